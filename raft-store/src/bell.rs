@@ -11,12 +11,12 @@ const SWEEP_AT: usize = 64;
 pub(crate) struct Bell(Mutex<Vec<oneshot::Sender<()>>>);
 
 impl Bell {
-    /// Wakes everybody.
+    /// Wakes all waiting tasks.
     pub(crate) fn ring(&self) {
         let waiting = std::mem::take(&mut *self.0.lock());
-        for one in waiting {
+        for waiter_tx in waiting {
             // A cancelled waiter needs no wake-up.
-            let _ = one.send(());
+            let _ = waiter_tx.send(());
         }
     }
 
@@ -31,7 +31,7 @@ impl Bell {
             if let Some(value) = ready() {
                 return value;
             }
-            // A bell is never dropped while somebody waits for it: an error is a ring.
+            // The bell outlives its waiters, so an error can be treated as a ring.
             let _ = receiver.await;
         }
     }
@@ -40,7 +40,7 @@ impl Bell {
         let (sender, receiver) = oneshot::channel();
         let mut waiting = self.0.lock();
         if waiting.len() >= SWEEP_AT {
-            waiting.retain(|one| !one.is_closed());
+            waiting.retain(|waiter_tx| !waiter_tx.is_closed());
         }
         waiting.push(sender);
         receiver
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn those_who_have_gone_are_forgotten() {
+    fn cancelled_waiters_are_removed() {
         let bell = Bell::default();
         (0..10_000).for_each(|_| drop(bell.listen()));
         assert!(bell.0.lock().len() <= SWEEP_AT);

@@ -2,19 +2,18 @@
 
 use std::time::Duration;
 
-/// A clock of one member. It never goes back; its zero means nothing, and no two members compare theirs.
+/// A member's monotonic clock. Its origin is arbitrary, so the times of different members cannot be compared.
 pub trait Clock: Send + Sync {
-    /// Since some moment before the start of the process.
+    /// The time since an arbitrary moment before the process started.
     fn now(&self) -> Duration;
 
-    /// How long the runtime has to sleep so that `time` passes on this clock: the same, but for simulated clocks that
-    /// are too fast or too slow.
+    /// Converts `time` on this clock to the duration for which to sleep. They differ only for simulated clocks that drift.
     fn wait(&self, time: Duration) -> Duration {
         time
     }
 }
 
-/// `CLOCK_BOOTTIME`: counts while the machine is suspended, and nobody sets it.
+/// `CLOCK_BOOTTIME`, which keeps counting while the machine is suspended and cannot be set.
 pub struct SystemClock;
 
 impl Clock for SystemClock {
@@ -37,7 +36,7 @@ impl WallClock for SystemClock {
     }
 }
 
-/// tokio's clock from a fixed beginning, faster or slower by `rate_ppm` millionths: for simulation.
+/// A simulated clock that follows tokio's clock, with a drift of `rate_ppm` parts per million.
 pub struct RuntimeClock {
     start: tokio::time::Instant,
     rate_ppm: i32,

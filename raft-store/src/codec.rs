@@ -1,13 +1,12 @@
 //! Bounded readers and writers of the formats on disk and on the wire: fixed little-endian integers, varints, byte strings.
 //!
-//! A [`Reader`] never allocates, never panics and never reads past its slice; whoever turns a count into an
-//! allocation gives the count a limit first ([`Reader::count`]). Every value has exactly one encoding, so that bytes
-//! that decode are the bytes that encoding gives again.
+//! A [`Reader`] never allocates, panics or reads past its slice. Read any count that sizes an allocation with [`Reader::count`],
+//! which limits it. Every value has exactly one encoding. The `what` arguments name the field in errors.
 
 /// Longest varint: 64 bits, 7 a byte.
 pub const VARINT_BYTES: usize = 10;
 
-/// What is wrong with bytes that were to be decoded, or with a value that was to be encoded.
+/// A decoding or encoding error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     #[error("{what}: {missing} bytes are missing")]
@@ -27,7 +26,7 @@ pub enum Error {
     Trailing { what: &'static str, bytes: usize },
 }
 
-/// Takes values from the front of a slice. After an error its position is unspecified; give it up.
+/// Reads values from the front of a slice. Do not use it after an error, because its position is then unspecified.
 #[derive(Debug, Clone)]
 pub struct Reader<'a> {
     rest: &'a [u8],

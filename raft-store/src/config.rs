@@ -32,12 +32,12 @@ pub struct Settings {
     pub limits: Limits,
     /// When members are promoted, replaced and removed. Only the leader's rules apply.
     pub rules: Rules,
-    /// After so much silence this member may be declared dead. Members may differ. Below [`LEASE`], its lease is
-    /// [`crate::Lease::Suspended`] while renewals are late; from there on, the lease alone counts.
+    /// How long this member may be silent before it can be declared dead. Members may use different values. Below [`LEASE`], the
+    /// lease is [`crate::Lease::Suspended`] while renewals are late. Higher values have no effect.
     pub failure_timeout: Duration,
     /// Watch limits, which may differ between members.
     pub watches: HubLimits,
-    /// Length of a segment file of the log in bytes; one frame is at most 4 MiB and a quarter of it.
+    /// The size of a log segment file. A frame is limited to a quarter of this, and to 4 MiB.
     pub segment_bytes: u64,
     /// Entries of the log on disk are kept in memory up to this many bytes.
     pub tail_cache_bytes: usize,

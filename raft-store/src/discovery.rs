@@ -1,4 +1,4 @@
-//! Finds peer addresses in sources outside the cluster. They are only hints: the hello identifies the peer.
+//! Finds peer addresses in sources outside the cluster. They are only hints: a peer is identified when it is connected to.
 
 mod command;
 mod dns;
@@ -16,7 +16,7 @@ pub use file::AddressFile;
 pub use fixed::Fixed;
 pub(crate) use search::Search;
 
-/// Why nothing was found this time.
+/// Why a query of a discovery source failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct DiscoveryError(pub String);

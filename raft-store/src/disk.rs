@@ -1,4 +1,4 @@
-//! The disk as a parameter: the few operations that durability is built from.
+//! The file system interface of the store, with a real and a simulated implementation.
 //!
 //! Data is durable only after [`File::sync_data`], and file names only after [`Disk::sync_dir`]. After a failed sync, a
 //! retry on that file cannot be trusted: the kernel may have discarded the data that it could not write.
@@ -13,14 +13,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// How a file is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Open {
-    /// For reading; it exists.
+    /// Opens an existing file for reading.
     Read,
-    /// For reading and writing; it exists.
+    /// Opens an existing file for reading and writing.
     Write,
-    /// For reading and writing; it does not exist yet.
+    /// Creates a new file for reading and writing.
     Create,
 }
 
@@ -33,7 +32,7 @@ pub trait Disk: Send + Sync {
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Unlinks the file. Durable after `sync_dir` of the directory.
     fn remove(&self, path: &Path) -> io::Result<()>;
-    /// Makes a directory, and those above it; it may exist. Durable on return.
+    /// Durably creates a directory and its parents, unless they exist.
     fn create_dir(&self, dir: &Path) -> io::Result<()>;
     /// Files of a directory, sorted, as paths below the root; directories in it are left out.
     fn list(&self, dir: &Path) -> io::Result<Vec<PathBuf>>;
@@ -49,7 +48,7 @@ pub trait File: Send + Sync {
     fn read_at(&self, buf: &mut [u8], at: u64) -> io::Result<usize>;
     /// Writes all of `buf` at offset `at`. After an error any part of it may have been written.
     fn write_at(&mut self, buf: &[u8], at: u64) -> io::Result<()>;
-    /// Claims `len` bytes from the start; what was not written reads as zeros. Fails with `StorageFull` early.
+    /// Reserves space for the first `len` bytes, or fails with `StorageFull`. Unwritten parts read as zeros.
     fn allocate(&mut self, len: u64) -> io::Result<()>;
     /// Makes written data durable. Returns the simulated latency, which must pass before the caller relies on the sync.
     /// It is zero on a real disk.
@@ -58,7 +57,6 @@ pub trait File: Send + Sync {
     fn wait_for_sync(&mut self) {}
     /// The length in bytes, including allocated space.
     fn len(&self) -> io::Result<u64>;
-    /// Whether the length is zero.
     fn is_empty(&self) -> io::Result<bool> {
         Ok(self.len()? == 0)
     }
@@ -72,8 +70,8 @@ pub fn read_exact_at(file: &dyn File, buf: &mut [u8], at: u64) -> io::Result<()>
     Err(io::ErrorKind::UnexpectedEof.into())
 }
 
-/// Replaces a small file of `dir` whole: written aside, synced, renamed, durable on return. Blocks its thread; a
-/// simulated disk's time is not waited for.
+/// Atomically and durably replaces a small file in `dir`, through a temporary file. Blocks the thread, and skips the latency of a
+/// simulated disk.
 pub fn replace(disk: &dyn Disk, dir: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
     let unfinished = dir.join(format!("{name}.unfinished"));
     if disk.list(dir)?.contains(&unfinished) {

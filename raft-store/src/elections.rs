@@ -1,13 +1,12 @@
 //! Elections and heartbeats. openraft does neither by itself here.
 //!
-//! A voter that has heard no leader for 1.0 to 1.4 s suspects that it is gone. The time is drawn again each time, so that two
-//! voters do not keep colliding. The voter asks the others whether they would vote for it (the pre-vote, which changes nothing),
-//! and elects itself when a majority of each configuration would. A member agrees when it hears no leader either, its lease in
-//! openraft is over, and the other's log ends no earlier than its own.
+//! A voter suspects that the leader has failed after 1.0 to 1.4 s without contact. The timeout is randomised each time, so that
+//! two voters do not keep colliding. The voter first asks the others whether they would vote for it (the pre-vote, which changes
+//! nothing), and starts an election if a majority of each configuration would. A member agrees if it has no contact with a leader
+//! either, openraft's leader lease has expired, and the candidate's log is at least as recent as its own.
 //!
-//! - A member that has given its vote to another, or has just asked for votes itself, agrees to
-//!   nobody else for 400 ms. One that has given it away asks for none in that time. Otherwise two
-//!   candidates with slow disks overtake each other term after term.
+//! - For 400 ms after voting for a candidate, including itself, a member supports no other candidate. Otherwise two candidates
+//!   with slow disks overtake each other term after term.
 //! - An election is lost when all voters have answered, or 880 ms after the member's own vote is durable. With a shorter time and
 //!   a slow disk, a retry would disrupt an election that is about to succeed.
 //! - Checking the member's own vote and starting the election are atomic with respect to vote requests
@@ -39,7 +38,7 @@ const PRE_VOTE_RETRY: (Duration, Duration) =
 const ELECTION_RETRY: (Duration, Duration) =
     (Duration::from_millis(150), Duration::from_millis(300));
 /// After granting its vote, a member waits this long before it supports another candidate or runs itself.
-const PROMISE: Duration = Duration::from_millis(400);
+const VOTE_PROMISE_TIME: Duration = Duration::from_millis(400);
 /// The timeout for pre-vote replies and for the result of an election.
 const VOTE_TIMEOUT: Duration = Duration::from_millis(880);
 /// An upper limit on the size of the entries that a new leader appends itself: its first entry and a membership.
@@ -57,7 +56,7 @@ async fn sleep(core: &Core, time: Duration) {
 }
 
 /// Returns `least` plus a random duration of up to `spread`.
-fn draw(random: &dyn Random, (least, spread): (Duration, Duration)) -> Duration {
+fn with_jitter(random: &dyn Random, (least, spread): (Duration, Duration)) -> Duration {
     let micros = random.below(spread.as_micros() as u64 + 1);
     least + Duration::from_micros(micros)
 }
@@ -79,28 +78,28 @@ async fn step(core: &Core) -> Option<()> {
         sleep(core, LEARNER_POLL_INTERVAL).await;
         return Some(());
     }
-    let timeout = draw(core.random(), (ELECTION_TIMEOUT, ELECTION_JITTER));
-    if !is_silent(core, timeout).await {
+    let timeout = with_jitter(core.random(), (ELECTION_TIMEOUT, ELECTION_JITTER));
+    if !wait_for_silence(core, timeout).await {
         return Some(());
     }
     tracing::info!(%member, term = core.term(), "no contact with a Raft leader");
     while core.silence() >= LEASE && !core.is_leading() {
         let before = core.standing().await?;
-        if before.has_promised(member, PROMISE) || !pre_vote(core).await {
+        if before.has_promised(member, VOTE_PROMISE_TIME) || !pre_vote(core).await {
             core.standing().await?;
-            sleep(core, draw(core.random(), PRE_VOTE_RETRY)).await;
+            sleep(core, with_jitter(core.random(), PRE_VOTE_RETRY)).await;
             continue;
         }
         if elect(core, before.vote).await? {
             break;
         }
-        sleep(core, draw(core.random(), ELECTION_RETRY)).await;
+        sleep(core, with_jitter(core.random(), ELECTION_RETRY)).await;
     }
     Some(())
 }
 
-/// openraft has one append to a peer under way, so on a slow network heartbeats are a round trip apart. Read rounds overlap,
-/// and fill the gaps: followers hear the leader, and renewals are granted, within a heartbeat interval of the earliest moment.
+/// openraft sends each peer one append at a time, so on a slow network heartbeats are a round trip apart. Leadership checks for
+/// reads can overlap, so they serve as extra heartbeats that keep followers in contact and lease renewals prompt.
 fn overlap_heartbeat(core: &Core) {
     let is_late = |sent| core.clock().now().saturating_sub(sent) > 2 * HEARTBEAT_INTERVAL;
     if core.has_quorum() && core.quorum_clock().is_some_and(is_late) {
@@ -112,8 +111,8 @@ fn overlap_heartbeat(core: &Core) {
     }
 }
 
-/// Waits until no leader was heard for `timeout`; `false`: this member has begun to lead.
-async fn is_silent(core: &Core, timeout: Duration) -> bool {
+/// Waits until there was no contact with a leader for `timeout`. Returns `false` if this member becomes leader first.
+async fn wait_for_silence(core: &Core, timeout: Duration) -> bool {
     loop {
         let silence = core.silence();
         if core.is_leading() {
@@ -156,16 +155,16 @@ pub(crate) async fn would_vote(core: &Core, from: MemberId, last: Option<LogId>)
         return false;
     };
     let leased = standing.vote.committed && !standing.leading && standing.vote_age <= LEASE;
-    // This member's own election is one that may be about to be won, too.
-    let promised = standing.has_promised(from, PROMISE);
+    // This includes a vote for itself, because this member may be about to win its own election.
+    let promised = standing.has_promised(from, VOTE_PROMISE_TIME);
     !leased && !promised && !has_leader() && last >= core.last()
 }
 
-/// Elects this member, unless it has given its vote to another or heard a leader since its vote was `before`, and waits
-/// for what comes of it. `None`: the core has ended.
+/// Runs an election, unless this member's vote has changed from `before` or a leader has made contact. Returns whether it won, or
+/// `None` if the core has stopped.
 async fn elect(core: &Core, before: Vote) -> Option<bool> {
-    let still = |now: &Standing| now.vote == before && core.silence() >= LEASE;
-    if !core.elect_if(still).await? {
+    let unchanged = |now: &Standing| now.vote == before && core.silence() >= LEASE;
+    if !core.elect_if(unchanged).await? {
         return Some(false);
     }
     let standing = core.standing().await?;
@@ -183,10 +182,10 @@ mod tests {
     use crate::random::Seeded;
 
     #[test]
-    fn suspicions_are_drawn_anew_from_all_of_their_time() {
+    fn election_timeouts_cover_their_whole_range() {
         let random = Seeded::new(1, "elections");
         let drawn: BTreeSet<Duration> = (0..1_000)
-            .map(|_| draw(&random, (ELECTION_TIMEOUT, ELECTION_JITTER)))
+            .map(|_| with_jitter(&random, (ELECTION_TIMEOUT, ELECTION_JITTER)))
             .collect();
         let (first, last) = (drawn.first().expect("many"), drawn.last().expect("many"));
         let (least, most) = (ELECTION_TIMEOUT, ELECTION_TIMEOUT + ELECTION_JITTER);

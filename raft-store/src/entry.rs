@@ -1,4 +1,4 @@
-//! The contents of a log entry: proposals, and at most one closing command.
+//! The contents of a log entry: callers' writes (proposals), and at most one internal command ([`Close`]), applied last.
 //!
 //! `[format 2][closes 1][close][count][proposal]…`. Leases are not here: they are between a member and the leader.
 
@@ -15,7 +15,7 @@ pub use registration::{MemberInfo, Registration};
 pub const ENTRY_FORMAT: u16 = 1;
 /// The maximum size of an encoded entry, including its closing command.
 pub const ENTRY_ENCODED_BYTES: usize = ENTRY_BYTES + 8 * 1024;
-/// Fewest bytes of a proposal and of a write (the deletion of an empty key, which apply refuses).
+/// The minimum encoded sizes of a proposal and of a write.
 const MIN_PROPOSAL_BYTES: usize = 4;
 const MIN_WRITE_BYTES: usize = 2;
 
@@ -90,7 +90,7 @@ pub enum Expect {
 pub enum Action {
     Put {
         value: Bytes,
-        /// A live incarnation, of whatever member; refused otherwise.
+        /// The owner must be a live incarnation of any member. Otherwise the write is refused.
         owner: Option<Incarnation>,
     },
     Delete,
@@ -127,7 +127,7 @@ impl EntryBody {
         Self::decode(&whole).map(|_| whole)
     }
 
-    /// The bytes that [`EntryBody::encode`] gave. Keys and values are not copied: they keep `whole` alive.
+    /// Decodes an entry. Keys and values are not copied, so they keep `whole` alive.
     pub fn decode(whole: &Bytes) -> Result<Self, Error> {
         let mut from = Reader::new(whole);
         let found = from.u16("entry format")?;
@@ -327,7 +327,7 @@ fn maybe_incarnation(
     Ok((value != 0).then_some(Incarnation(value)))
 }
 
-/// 1 ..= [`Incarnation::CEILING`]: no run is registered by the entry that founds the cluster, index 0.
+/// Reads an incarnation in 1 ..= [`Incarnation::CEILING`]. Zero is invalid, because log entry 0 founds the cluster.
 pub(crate) fn incarnation(
     from: &mut Reader<'_>,
     what: &'static str,

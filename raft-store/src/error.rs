@@ -26,8 +26,7 @@ pub enum Error {
     /// [`crate::Store::drain`] was called: pending proposals complete, but new ones are rejected.
     #[error("the store is being drained")]
     Draining,
-    /// This run was declared dead; it can propose nothing any more. A write that was under way may have been applied
-    /// before.
+    /// This process was declared dead and can no longer write. A write that was in flight may have been applied.
     #[error("this member's process was declared dead")]
     Dead,
     /// This member, or the one named in the call, was removed from the cluster. Its id is never reused.
@@ -72,7 +71,7 @@ pub enum Error {
     Open(#[from] OpenError),
 }
 
-/// Why a store did not open. Nothing was changed on disk that a later start would miss.
+/// Why a store failed to open. A failed attempt destroys no data.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
     #[error("{what}: {source}")]

@@ -1,9 +1,8 @@
 //! Decides whether a member with an empty directory founds a cluster or joins one.
 //!
-//! A cluster is identified by a UUID that its founder generates. An external record ([`FoundingRecord`]) holds at most
-//! one row, so only one of several members that start together becomes the founder. Reading the record leads only to
-//! joining or waiting. Founding depends on the result of [`FoundingRecord::create`] alone, so a stale read never
-//! creates a second cluster.
+//! A cluster is identified by a UUID that its founder generates. An external record ([`FoundingRecord`]) holds at most one row,
+//! so only one of several members that start together becomes the founder. Reading the record leads only to joining or waiting.
+//! Founding depends on the result of [`FoundingRecord::create`] alone, so a stale read never creates a second cluster.
 //!
 //! - An existing log determines the cluster, so a restart needs no record. A member with no vote, entry or snapshot has
 //!   made no commitment, and may still switch clusters.
@@ -39,10 +38,10 @@ pub struct Founding {
     pub founder: MemberId,
 }
 
-/// The founder in the row of a cluster whose founding is over.
+/// Replaces the founder in the row once founding is complete.
 pub const NOBODY: MemberId = MemberId(0);
 
-/// Why the record has given no answer.
+/// Why a request to the founding record failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
     /// The request may have taken effect, or may still do so.

@@ -13,7 +13,7 @@ use crate::clock::{Clock, SystemClock};
 use crate::state::test_random::Random;
 
 /// The number of inputs in a short run, for targets that take microseconds per input.
-pub(crate) const BRIEFLY: u64 = 3_000;
+pub(crate) const SHORT_RUN: u64 = 3_000;
 /// Longest input that is made.
 const MAX_INPUT_BYTES: usize = 64 << 10;
 /// Boundary values for limits, lengths and indexes, inserted as varints and as fixed-size integers.
@@ -29,8 +29,8 @@ const NUMBERS: [u64; 9] = [
     u64::MAX,
 ];
 
-/// Feeds the examples as they are, then damaged ones: `briefly` of them, or for as long as the environment says.
-pub(crate) fn run(name: &str, examples: &[Vec<u8>], briefly: u64, feed: impl Fn(&[u8])) {
+/// Calls `feed` with each example, and then with `short_run` mutated inputs, or for `RAFT_STORE_FUZZ_SECONDS` if that is set.
+pub(crate) fn run(name: &str, examples: &[Vec<u8>], short_run: u64, feed: impl Fn(&[u8])) {
     for example in examples {
         attempt(name, example, &feed);
     }
@@ -40,7 +40,7 @@ pub(crate) fn run(name: &str, examples: &[Vec<u8>], briefly: u64, feed: impl Fn(
     let until = SystemClock.now() + Duration::from_secs(seconds.unwrap_or(0));
     let mut inputs = 0;
     while match seconds {
-        None => inputs < briefly,
+        None => inputs < short_run,
         Some(_) => SystemClock.now() < until,
     } {
         attempt(name, &mutate(&mut random, examples), &feed);
@@ -57,8 +57,8 @@ fn attempt(name: &str, input: &[u8], feed: &impl Fn(&[u8])) {
         .join("../target/fuzz")
         .join(name);
     let path = dir.join(&blake3::hash(input).to_hex()[..16]);
-    let kept = std::fs::create_dir_all(&dir).and_then(|()| std::fs::write(&path, input));
-    eprintln!("{name}: failed on {} ({kept:?})", path.display());
+    let saved = std::fs::create_dir_all(&dir).and_then(|()| std::fs::write(&path, input));
+    eprintln!("{name}: failed on {} ({saved:?})", path.display());
     resume_unwind(panic);
 }
 

@@ -19,8 +19,8 @@ use crate::random::Random;
 use crate::spawner::{Job, Next, Spawned, Spawner};
 
 thread_local! {
-    /// The gate through which a task is being polled. openraft's runtime is a type, not a value (`AsyncRuntime` has
-    /// only functions without `self`): what belongs to a member can reach it in no other way.
+    /// The gate of the task being polled. It is a thread-local because openraft's `AsyncRuntime` functions take no `self`, so
+    /// per-member state cannot be passed to them.
     static CURRENT: RefCell<Option<Arc<Gate>>> = const { RefCell::new(None) };
 }
 
@@ -67,10 +67,10 @@ impl Tasks {
     }
 }
 
-/// Ends a job's wait.
-struct Woken(Notify);
+/// Wakes a job that is waiting for work.
+struct JobWaker(Notify);
 
-impl Wake for Woken {
+impl Wake for JobWaker {
     fn wake(self: Arc<Self>) {
         self.0.notify_one();
     }
@@ -79,7 +79,7 @@ impl Wake for Woken {
 /// Runs a job as a task. Its blocking operations are simulated, so they do not block the thread.
 impl Spawner for Tasks {
     fn spawn(&self, _name: &'static str, mut job: Box<dyn Job>) -> io::Result<Spawned> {
-        let woken = Arc::new(Woken(Notify::new()));
+        let woken = Arc::new(JobWaker(Notify::new()));
         let waker = Waker::from(woken.clone());
         Tasks::spawn(self, async move {
             loop {
@@ -166,7 +166,7 @@ impl Gate {
         state.tasks.push(task);
     }
 
-    /// Whether a task may be polled; else it is woken when it may.
+    /// Whether a task may be polled now. If the gate is closed, the task is woken when it opens.
     fn lets_through(&self, context: &Context<'_>) -> bool {
         let mut state = self.state.lock();
         if state.closed && !state.killed {
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn of_a_killed_member_nothing_is_left() {
+    async fn killing_a_gate_drops_its_tasks() {
         let gate = Gate::new(Box::new(SystemRandom));
         let count = counting(&gate);
         pass(1).await;

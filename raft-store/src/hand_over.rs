@@ -1,12 +1,10 @@
 //! Transfers leadership within milliseconds, without waiting for an election timeout.
 //!
-//! 1. The leader proposes nothing more, and waits until all of its log is applied here and is in
-//!    the target's log. So the target knows the newest membership; openraft panics at a vote from a
-//!    voter that it does not know.
+//! 1. The leader proposes nothing more, and waits until all of its log is applied here and is in the target's log. So the target
+//!    knows the newest membership; openraft panics at a vote from a voter that it does not know.
 //! 2. From here there is no way back. The leader stores a vote for the target, and each other voter
 //!    that still follows this leader stores it too. `raft::reign` says why that is safe.
-//! 3. When a majority has stored it, or 300 ms are over, the target elects itself. It asks the
-//!    voters that were left out.
+//! 3. When a majority has stored it, or 300 ms are over, the target elects itself. It asks the voters that were left out.
 //!
 //! A transfer loses no lease. A renewal is granted only after a round that started after it was received, and no voter
 //! in that round can have stored the new vote yet. The next leader therefore took office after the renewal was sent,
@@ -44,7 +42,7 @@ const SPACE_QUERY_TIMEOUT: Duration = Duration::from_millis(800);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
 /// The pause after a failed transfer. It is needed because each attempt blocks membership changes.
 const TRANSFER_RETRY_DELAY: Duration = Duration::from_secs(2);
-/// For the target to begin its election.
+/// The timeout for asking the target to start its election.
 const ELECT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Why leadership was not handed over.
@@ -77,7 +75,7 @@ struct Shared {
     under_way: AtomicBool,
 }
 
-/// While it lives, nothing is proposed and no other hand-over begins.
+/// Blocks proposals and other transfers until it is dropped.
 struct TransferGuard<'a>(&'a Shared);
 
 impl<'a> TransferGuard<'a> {
@@ -125,7 +123,7 @@ impl HandOver {
         if !core.is_leading() {
             return Err(HandOverError::NotLeading);
         }
-        let held = TransferGuard::new(&self.0).ok_or(HandOverError::UnderWay)?;
+        let guard = TransferGuard::new(&self.0).ok_or(HandOverError::UnderWay)?;
         let target = self.target(to)?;
         timeout_at(deadline, self.caught_up(target))
             .await
@@ -138,7 +136,7 @@ impl HandOver {
         };
         self.store(leader, vote, target).await?;
         // This member is now a follower, so queued proposals may go to the next leader.
-        drop(held);
+        drop(guard);
         let request = Request::Elect { leader, vote };
         let elected = core.link().call(target, request, ELECT_TIMEOUT).await;
         tracing::info!(%target, ?elected, "transferring leadership");
@@ -161,12 +159,12 @@ impl HandOver {
     ) -> Result<(), HandOverError> {
         waiters.drain();
         while Instant::now() < deadline && !waiters.is_closed() {
-            let heir = if self.0.core.is_leading() {
-                self.most_up_to_date(&self.with_space().await)
+            let successor = if self.0.core.is_leading() {
+                self.most_up_to_date(&self.voters_with_space().await)
             } else {
                 None
             };
-            let given = self.run(heir, deadline).await;
+            let given = self.run(successor, deadline).await;
             // A sole voter cannot transfer leadership.
             let membership = self.0.core.membership();
             let member = self.0.core.member();
@@ -183,16 +181,16 @@ impl HandOver {
 
     /// Runs until the store closes. A leader with a full disk transfers leadership to a voter with free space, if any.
     /// As a follower, it needs space only for the new leader's first entries.
-    pub(crate) async fn give_way(self, waiters: Waiters) {
+    pub(crate) async fn step_down_when_full(self, waiters: Waiters) {
         let core = &self.0.core;
         while core.wait_leading(&waiters).await {
             let mut pause = SPACE_POLL_INTERVAL;
             if core.log().is_full()
-                && let Some(heir) = self.heir_with_space().await
+                && let Some(successor) = self.successor_with_space().await
             {
                 let deadline = Instant::now() + core.clock().wait(TRANSFER_TIMEOUT);
-                let given = self.run(Some(heir), deadline).await;
-                tracing::warn!(?given, %heir, "the disk is full: transferring leadership to another member");
+                let given = self.run(Some(successor), deadline).await;
+                tracing::warn!(?given, heir = %successor, "the disk is full: transferring leadership to another member");
                 if given.is_err() {
                     pause = TRANSFER_RETRY_DELAY;
                 }
@@ -201,9 +199,9 @@ impl HandOver {
         }
     }
 
-    async fn heir_with_space(&self) -> Option<MemberId> {
+    async fn successor_with_space(&self) -> Option<MemberId> {
         let core = &self.0.core;
-        let space = self.with_space().await;
+        let space = self.voters_with_space().await;
         // If the successor needs this member for a quorum, this member must have room for the successor's first entries.
         let is_quorum = core.membership().is_quorum(|voter| space.contains(&voter));
         if !is_quorum && !core.takes(0) {
@@ -212,8 +210,8 @@ impl HandOver {
         self.most_up_to_date(&space)
     }
 
-    /// Other voters that say that they have space.
-    async fn with_space(&self) -> BTreeSet<MemberId> {
+    /// Asks the other voters for their disk state, and returns those with free space.
+    async fn voters_with_space(&self) -> BTreeSet<MemberId> {
         let core = &self.0.core;
         let others = &core.membership().all_voters() - &BTreeSet::from([core.member()]);
         let asked = Request::Ping { vote: core.vote() };
@@ -245,12 +243,12 @@ impl HandOver {
             return Err(HandOverError::Joint);
         };
         let connected: BTreeSet<_> = core.link().peers().iter().map(|peer| peer.member).collect();
-        let fit = |member: &&MemberId| {
+        let is_eligible = |member: &&MemberId| {
             **member != core.member() && connected.contains(member) && !core.is_barred(**member)
         };
         let found = match to {
-            Some(to) => voters.get(&to).filter(fit).copied(),
-            None => self.most_up_to_date(voters.iter().filter(fit)),
+            Some(to) => voters.get(&to).filter(is_eligible).copied(),
+            None => self.most_up_to_date(voters.iter().filter(is_eligible)),
         };
         found.ok_or(HandOverError::NoTarget)
     }

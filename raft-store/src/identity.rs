@@ -2,7 +2,7 @@
 //!
 //! `[magic 8][format 2][member 8][log has begun 1][belongs 1][cluster 16][founder 1][CRC-32C 4]`. Once the log has begun,
 //! a start without a log is refused: a member that lost its votes must not come back as the one it was.
-//! Format 1 ended behind "log has begun"; its members had no peers, so each gets a cluster of its own.
+//! Format 1 had no fields after "log has begun". Its members had no peers, so each gets a cluster of its own.
 
 use std::io;
 use std::path::Path;
@@ -30,11 +30,11 @@ pub(crate) struct Identity {
     pub(crate) belongs: Option<Belongs>,
 }
 
-/// The cluster that a directory was meant for. Only a log binds it: see [`crate::founding`].
+/// The cluster that the member chose to found or join. The choice is final only once it has a log. See [`crate::founding`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Belongs {
     pub(crate) cluster: ClusterId,
-    /// This member has minted the cluster's UUID.
+    /// This member generated the cluster's UUID.
     pub(crate) founder: bool,
 }
 
@@ -232,7 +232,7 @@ mod tests {
             belongs,
         };
         let example = fuzz::without_crc(&identity.encode());
-        fuzz::run("identity", &[example], fuzz::BRIEFLY, |input| {
+        fuzz::run("identity", &[example], fuzz::SHORT_RUN, |input| {
             let bytes = fuzz::with_crc(input);
             if let Ok((read, FORMAT)) = Identity::decode(&bytes) {
                 let again = Identity::decode(&read.encode());

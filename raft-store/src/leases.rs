@@ -1,4 +1,4 @@
-//! Renews this run's lease with the leader, and tracks the leases of all runs while this member leads.
+//! Leases. Each run (one lifetime of a member's process) renews its lease with the leader, or else is declared dead.
 //!
 //! Leases are the only guarantee that depends on clocks. `ledger` explains why a holder stops using its lease before it
 //! can be declared dead. Heartbeats confirm grants, so a renewal needs no extra round. The leader's own lease is
@@ -95,7 +95,7 @@ impl Leases {
         let before = holder.clone();
         change(&mut holder, now);
         let after = holder.at(now);
-        let has_changed = before.tells() != holder.tells();
+        let has_changed = before.phase() != holder.phase();
         drop(holder);
         if has_changed {
             self.0.changed.ring();
@@ -114,12 +114,11 @@ impl LeaseWatch {
         self.0.state()
     }
 
-    /// Whether it is held now.
     pub fn is_held(&self) -> bool {
         matches!(self.state(), Lease::Held { .. })
     }
 
-    /// Waits until it is granted for the first time; `false`: it is lost.
+    /// Waits until the lease is first granted. Returns `false` if it is lost instead.
     pub async fn held(&self) -> bool {
         let ready = || match self.state() {
             Lease::Awaited => None,
@@ -143,7 +142,7 @@ impl LeaseWatch {
                 Lease::Held { until } | Lease::Suspended { until } => {
                     let clock = shared.core.clock();
                     let left = until.saturating_sub(clock.now());
-                    // Whether it was renewed meanwhile is seen in the next round.
+                    // The next iteration checks whether the lease was renewed meanwhile.
                     let _ = timeout(clock.wait(left), lost).await;
                 }
             }

@@ -21,7 +21,7 @@ pub const COMMANDS_WAITING: usize = 256;
 pub const READS_IN_FLIGHT: usize = 8192;
 /// Watches of one member.
 pub const WATCHES: usize = 1024;
-/// Events waiting for one watcher, in bytes of keys and values (and 64 for each); over it, it gets `Resync`.
+/// Maximum bytes queued for one watcher (keys, values and 64 per event). Above this, it gets `Resync`.
 pub const WATCH_BACKLOG_BYTES: usize = 1024 * 1024;
 /// Recent events kept for watches that begin at an older revision, in the same bytes.
 pub const RECENT_EVENTS_BYTES: usize = 16 * 1024 * 1024;
@@ -46,18 +46,18 @@ pub const DISCOVERY_BYTES: usize = 64 * 1024;
 /// The zone of a member.
 pub const ZONE_BYTES: usize = 64;
 /// The timeout for a peer to authenticate.
-pub const PROVE_MS: u64 = 5_000;
+pub const AUTH_TIMEOUT_MS: u64 = 5_000;
 /// Maximum bytes read from a peer before it has authenticated.
-pub const PROVE_BYTES: usize = 16 << 10;
+pub const UNAUTHENTICATED_BYTES: usize = 16 << 10;
 /// Maximum unauthenticated connections in total.
 pub const UNFINISHED: usize = 256;
 /// Maximum unauthenticated connections per IPv4 address or IPv6 /64.
-pub const UNFINISHED_AN_ADDRESS: usize = 16;
+pub const UNFINISHED_PER_ADDRESS: usize = 16;
 /// The handshake rate limit per IPv4 address or IPv6 /64. Excess handshakes wait.
-pub const HANDSHAKES_A_SECOND: u64 = 64;
+pub const HANDSHAKES_PER_SECOND: u64 = 64;
 /// The combined handshake rate limit for addresses of no known member: about a tenth of one CPU's capacity.
-pub const STRANGERS_HANDSHAKES_A_SECOND: u64 = 256;
-/// Requests for certificates that wait for the store, at one time.
+pub const UNKNOWN_HANDSHAKES_PER_SECOND: u64 = 256;
+/// Maximum concurrent certificate requests from joining members.
 pub const JOINERS: usize = 16;
 /// Maximum ids that have a certificate but never became members. Above this, no new id gets a certificate.
 pub const UNCLAIMED_IDS: usize = 1_024;
@@ -67,7 +67,7 @@ pub const UNCLAIMED_IDS_KEPT: usize = 512;
 pub const ACCEPT_MS: u64 = 2_000;
 /// How long opening a connection to another member may take, with all that a join needs.
 pub const DIAL_MS: u64 = 10_000;
-/// What a record costs over its key and value, in bytes: charged to `store_bytes`.
+/// The bytes that each record counts towards `store_bytes` in addition to its key and value.
 pub const RECORD_OVERHEAD_BYTES: usize = 72;
 
 /// A member's lease, counted by the leader from the last renewal it received.
@@ -77,18 +77,18 @@ pub const LEASE: Duration = Duration::from_secs(6);
 pub const LEASE_MARGIN: Duration = Duration::from_millis(500);
 /// The shortest [`crate::Settings::failure_timeout`].
 pub const FAILURE_TIMEOUT_MIN: Duration = Duration::from_secs(2);
-/// A run with a failure timeout suspends its lease so much before that timeout is over.
+/// A run with a failure timeout suspends its lease this long before the timeout expires.
 pub const SUSPEND_EARLY: Duration = Duration::from_secs(1);
 
 /// One frame between members, its head of six bytes included.
 pub const FRAME_BYTES: usize = 1024 * 1024;
 /// Maximum bytes read from a connection before its hello is validated.
 pub const HELLO_BYTES: usize = 4 * 1024;
-/// Connections whose hello has not come yet, in all.
-pub const STRANGERS: usize = 256;
+/// Maximum connections awaiting their hello in total.
+pub const AWAITING_HELLO: usize = 256;
 /// Maximum connections awaiting their hello per member. The peer has already authenticated at that point.
-pub const STRANGERS_A_MEMBER: usize = 16;
-/// Requests of one connection that wait for a reply; more wait here.
+pub const AWAITING_HELLO_PER_MEMBER: usize = 16;
+/// Maximum unanswered requests per connection. Further requests wait before they are sent.
 pub const CALLS_IN_FLIGHT: usize = 128;
 /// Maximum requests being served per connection. At the limit, reading from the connection pauses.
 pub const CALLS_SERVED: usize = 256;
@@ -126,8 +126,8 @@ pub struct Limits {
     pub members: usize,
     /// Keys removed by one clean-up entry.
     pub clean_up_keys: usize,
-    /// The highest cluster format that this build reads. It alone may differ between members: one that meets a higher
-    /// one stops.
+    /// The highest cluster format that this build reads. Only this limit may differ between members. A member stops if the
+    /// cluster's format is higher.
     pub format_known: u16,
 }
 

@@ -6,8 +6,7 @@
 //! up neither votes nor pings. A connection that is silent for 2 s is closed and the peer is notified, so loss in one direction
 //! closes it on both sides. The traffic connection may be silent for 15 s, but also closes when the connection for calls does.
 //!
-//! Two live runs of one id mean a copied disk. Neither is talked to until one has been silent for
-//! five seconds.
+//! Two live runs (processes) with one member id mean a copied disk. Both are refused until one has been silent for five seconds.
 
 mod book;
 mod channel;
@@ -49,20 +48,20 @@ pub(crate) struct Hello {
     /// The stored vote and last entry, which let a peer detect a reverted log.
     pub(crate) vote: Option<Vote>,
     pub(crate) last: Option<LogId>,
-    /// Where it can be reached: hints.
+    /// Addresses at which the member may be reachable.
     pub(crate) addresses: Vec<String>,
 }
 
 /// Why a peer is refused. Sent to it before the connection is closed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Refused {
-    /// Of another cluster.
+    /// The peer belongs to another cluster.
     Cluster,
     /// The hello names another member than the certificate.
     Certificate,
     /// Two live runs of one id: a copied disk. Both are refused until one is gone.
     TwoRuns,
-    /// The id has a tombstone: it never comes back.
+    /// The member was permanently removed from the cluster.
     Removed,
     /// It has less on its disk than it once acknowledged.
     Reverted,
@@ -111,7 +110,7 @@ pub(crate) trait Link: Send + Sync {
     /// Sends a new hello to all peers. Call it when the result of [`Serve::hello`] or [`Serve::judge`] has changed.
     fn renew(&self);
 
-    /// Opens a channel with a peer, as the run `own`, once the peer is connected. A link without streams has none.
+    /// Opens a channel once the peer is connected. `own` is this process's incarnation. The default, for tests, always fails.
     fn channel<'a>(
         &'a self,
         _name: &'a str,

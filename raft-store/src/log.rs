@@ -1,4 +1,4 @@
-//! The log: votes and entries in one stream of checksummed, chained frames, one sync a batch.
+//! The Raft log on disk: votes and entries in checksummed, chained frames, stored in fixed-size files (segments).
 //!
 //! The log is independent of openraft. Calls update the readable state immediately and queue their writes, which reach the disk
 //! in call order. One job owns the file: it writes everything queued as one frame, syncs, and runs the callbacks. A second job
@@ -7,16 +7,15 @@
 //! - A frame's body is a list of records: a vote, entries, a truncation, a commit index or a log reset. The first frame of each
 //!   segment repeats the state of the earlier segments, so that they can be deleted. That state is not in the header, because a
 //!   power cut can persist only one of two writes that share a sync.
-//! - A truncation is a record, so no crash brings back what it took away.
+//! - A truncation is itself a record, so a crash cannot bring truncated entries back.
 //! - A purge is deferred. A segment's file is deleted when a *published* snapshot covers every entry ever written in it and a
 //!   later segment has a durable frame; the oldest goes first. openraft purges before it installs a snapshot, and a log that
 //!   obeyed at once could lose both in a power cut.
 //! - A snapshot that the log does not reach, or conflicts with, resets the log to continue after it. At startup, the reset is
 //!   made durable before openraft sees the log, because openraft's own repair compares ids and would leave unrelated entries
 //!   after the snapshot.
-//! - On a full disk `append` refuses before anything is queued. A part of each segment is kept for
-//!   votes, so that they still fit. The log fails only if the disk fills while entries wait for the
-//!   next segment already.
+//! - On a full disk `append` refuses before anything is queued. A part of each segment is kept for votes, so that they still fit.
+//!   The log fails only if the disk fills while entries wait for the next segment already.
 //! - After a failed write or sync, the log rejects all writes and the process exits. A sync is never retried.
 
 mod batch;
@@ -87,7 +86,7 @@ pub struct Settings {
     pub frame_bytes: usize,
     /// Entries on disk are kept in memory up to this many bytes.
     pub tail_cache_bytes: usize,
-    /// Idle time after a sync before a seal is written.
+    /// Idle time after a sync before a seal is written: a marker that proves that the last frame was durable.
     pub seal_after: Duration,
 }
 

@@ -4,9 +4,8 @@
 //! nothing. Each new cluster has its own UUID, member id and directory. The old data is left unchanged, and the old
 //! members do not belong to the new cluster.
 //!
-//! Acknowledged writes that never reached the survivor are lost. Entries at the end of its log that
-//! may never have been committed are taken: some may have been acknowledged, and nothing on one
-//! disk tells which.
+//! Acknowledged writes that never reached the survivor are lost. Possibly uncommitted entries at the end of its log are applied,
+//! because some may have been acknowledged and a single disk cannot show which.
 //!
 //! Indexes, incarnations and revisions jump ahead, partly based on the date. Only certificates depend on the date
 //! otherwise; here an operator is present to check it.
@@ -49,7 +48,7 @@ const RECORD_TIMEOUT: Duration = Duration::from_secs(10);
 const RECORD_ATTEMPTS: u32 = 8;
 const RECORD_PAUSE: Duration = Duration::from_millis(500);
 
-/// A new cluster, in its directory.
+/// The new cluster that [`recover`] or [`restore`] has created.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Anew {
     pub cluster: ClusterId,
@@ -81,7 +80,7 @@ pub enum OfflineError {
     Replaces(ClusterId),
     #[error("there is no founding record to replace")]
     NoRow,
-    /// All was written; the record may or may not name the new cluster. To try again, use another directory.
+    /// The directory was written, but the founding record may or may not name the new cluster. Retry with another directory.
     #[error(transparent)]
     Record(#[from] RecordError),
     #[error("{0}")]
@@ -110,16 +109,16 @@ pub async fn recover(
     }
     let mut replayed = offline::replay(recovered)?;
     leap(&mut replayed.state, wall);
-    let anew = begin(settings, parts, replayed.state, into).await?;
-    take_row(parts, anew.cluster, replaces).await?;
+    let created = write_new_cluster(settings, parts, replayed.state, into).await?;
+    take_row(parts, created.cluster, replaces).await?;
     Ok(Anew {
         uncertain_entries: replayed.uncertain,
-        ..anew
+        ..created
     })
 }
 
-/// Makes a cluster of a snapshot file in `settings.dir`. `replaces`: the cluster whose row in the founding record is
-/// replaced; none, if the record has no row. `wall` as with [`recover`].
+/// Creates a cluster in `settings.dir` from a snapshot file. `replaces` is the cluster that the founding record names now, if
+/// any. See [`recover`] for `wall`.
 pub async fn restore(
     settings: &Settings,
     (parts, wall): (&Parts, &dyn WallClock),
@@ -129,9 +128,9 @@ pub async fn restore(
     let mut loaded = load(&*parts.disk, file, settings.limits)?;
     refuse_early(parts, replaces).await?;
     leap(&mut loaded.state, wall);
-    let anew = begin(settings, parts, loaded.state, &settings.dir).await?;
-    take_row(parts, anew.cluster, replaces).await?;
-    Ok(anew)
+    let created = write_new_cluster(settings, parts, loaded.state, &settings.dir).await?;
+    take_row(parts, created.cluster, replaces).await?;
+    Ok(created)
 }
 
 /// Makes the empty directory `settings.dir` a founder, for a cluster that has lost all its disks. The row of `old` is
@@ -153,8 +152,8 @@ pub async fn refound(
     }
     let minted = identity
         .belongs
-        .filter(|is| is.founder && is.cluster != old);
-    let uuid = minted.map_or_else(|| mint(&*parts.random), |is| is.cluster);
+        .filter(|saved| saved.founder && saved.cluster != old);
+    let uuid = minted.map_or_else(|| mint(&*parts.random), |saved| saved.cluster);
     let belongs = Belongs {
         cluster: uuid,
         founder: true,
@@ -177,9 +176,9 @@ fn leap(state: &mut State, wall: &dyn WallClock) {
     state.leap(LEAP.max(floor.saturating_sub(state.applied())));
 }
 
-/// Writes the directory of a new cluster that begins with `state`, and reads it back. The log comes first and the identity
-/// last: until then no member starts there.
-async fn begin(
+/// Writes and verifies the directory of a new cluster that starts with `state`. The identity file is written last, so that no
+/// member can start from an incomplete directory.
+async fn write_new_cluster(
     settings: &Settings,
     parts: &Parts,
     mut state: State,
@@ -223,7 +222,7 @@ async fn publish(
 ) -> Result<Published, OfflineError> {
     let dir = into.join("snapshots");
     let (snapshots, _) = Snapshots::open(parts.disk.clone(), &dir, settings.limits)?;
-    let meta = offline::meta_of_one(member, state.applied())?;
+    let meta = offline::sole_voter_meta(member, state.applied())?;
     let (sender, receiver) = oneshot::channel();
     let built = Box::new(move |result| {
         // The caller may have been cancelled.
@@ -275,13 +274,13 @@ fn forget_members(state: &mut State, member: MemberId, info: &MemberInfo) -> Res
     for id in known {
         close(state, Close::Remove(id))?;
     }
-    let asked = Registration {
+    let registration = Registration {
         member,
         nonce: BootNonce(0),
         latest: None,
         info: info.clone(),
     };
-    close(state, Close::Register(asked))?;
+    close(state, Close::Register(registration))?;
     let incarnation = Incarnation(state.applied());
     for sequence in 1.. {
         let keys = state.scan(RESERVED_PREFIX, None, REMOVED_AT_ONCE);

@@ -10,14 +10,14 @@ use crate::state::Members;
 /// A change in another member's status.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Peer {
-    /// A run of it is registered.
+    /// A run (process) of the member has registered.
     Up {
         member: MemberId,
         incarnation: Incarnation,
         /// The addresses that it advertises.
         addresses: Vec<String>,
     },
-    /// That run is dead, by its lease, by a later run, or by the member's removal.
+    /// The run is dead: its lease expired, the member restarted, or the member was removed.
     Gone {
         member: MemberId,
         incarnation: Incarnation,
@@ -49,8 +49,8 @@ impl PeerWatch {
     pub async fn next(&mut self) -> Option<Peer> {
         while self.waiting.is_empty() {
             self.seen = self.machine.wait_members(&self.seen).await?;
-            let told = changes(&mut self.up, &self.seen, self.own);
-            self.waiting.extend(told);
+            let events = changes(&mut self.up, &self.seen, self.own);
+            self.waiting.extend(events);
         }
         self.waiting.pop_front()
     }
@@ -59,11 +59,11 @@ impl PeerWatch {
 /// Updates `up` from `rows` and returns the changes, with `Gone` events first.
 fn changes(up: &mut BTreeMap<MemberId, Incarnation>, rows: &Members, own: MemberId) -> Vec<Peer> {
     let live = |member: MemberId| rows.get(member).filter(|row| row.live);
-    let mut told = Vec::new();
+    let mut events = Vec::new();
     up.retain(|&member, &mut incarnation| {
         let same = live(member).is_some_and(|row| row.incarnation == incarnation);
         if !same {
-            told.push(Peer::Gone {
+            events.push(Peer::Gone {
                 member,
                 incarnation,
             });
@@ -72,14 +72,14 @@ fn changes(up: &mut BTreeMap<MemberId, Incarnation>, rows: &Members, own: Member
     });
     for (member, row) in rows.iter().filter(|(id, row)| *id != own && row.live) {
         if up.insert(member, row.incarnation).is_none() {
-            told.push(Peer::Up {
+            events.push(Peer::Up {
                 member,
                 incarnation: row.incarnation,
                 addresses: row.info.addresses.clone(),
             });
         }
     }
-    told
+    events
 }
 
 #[cfg(test)]
@@ -110,7 +110,7 @@ mod tests {
         let mut state = State::new(Limits::format_1());
         let mut up = BTreeMap::new();
         let mut index = 0;
-        let mut told = |close| {
+        let mut events = |close| {
             index += 1;
             let body = EntryBody {
                 proposals: Vec::new(),
@@ -128,12 +128,12 @@ mod tests {
             member: OTHER,
             incarnation: Incarnation(incarnation),
         };
-        assert_eq!(told(register(OWN, None, 8)), []);
-        assert_eq!(told(register(OTHER, None, 9)), [up(2, 9)]);
-        assert_eq!(told(register(OTHER, Some(2), 10)), [gone(2), up(3, 10)]);
-        assert_eq!(told(Close::Dead(Incarnation(3))), [gone(3)]);
-        assert_eq!(told(Close::Dead(Incarnation(3))), []);
-        assert_eq!(told(register(OTHER, Some(3), 11)), [up(6, 11)]);
-        assert_eq!(told(Close::Remove(OTHER)), [gone(6)]);
+        assert_eq!(events(register(OWN, None, 8)), []);
+        assert_eq!(events(register(OTHER, None, 9)), [up(2, 9)]);
+        assert_eq!(events(register(OTHER, Some(2), 10)), [gone(2), up(3, 10)]);
+        assert_eq!(events(Close::Dead(Incarnation(3))), [gone(3)]);
+        assert_eq!(events(Close::Dead(Incarnation(3))), []);
+        assert_eq!(events(register(OTHER, Some(3), 11)), [up(6, 11)]);
+        assert_eq!(events(Close::Remove(OTHER)), [gone(6)]);
     }
 }

@@ -20,9 +20,9 @@ pub(crate) fn ask(
 ) -> mpsc::UnboundedReceiver<(MemberId, Reply)> {
     let (sender, receiver) = mpsc::unbounded_channel();
     for voter in voters {
-        let (asked, sender, request) = (core.clone(), sender.clone(), request.clone());
+        let (task_core, sender, request) = (core.clone(), sender.clone(), request.clone());
         core.tasks().spawn(async move {
-            if let Ok(reply) = asked.link().call(voter, request, limit).await {
+            if let Ok(reply) = task_core.link().call(voter, request, limit).await {
                 // The caller may have stopped counting replies.
                 let _ = sender.send((voter, reply));
             }
@@ -35,7 +35,7 @@ pub(crate) fn ask(
 /// while a voter that was asked too early will agree on a retry.
 const AFTER_REFUSAL: Duration = Duration::from_millis(150);
 
-/// Asks the voters that are not among `agreed`, until a majority of each configuration has agreed. `false`: too few did.
+/// Asks the voters that are not in `agreed`. Returns whether a majority of each configuration has agreed.
 pub(crate) async fn majority(
     core: &Core,
     membership: &Membership,
@@ -45,9 +45,9 @@ pub(crate) async fn majority(
 ) -> bool {
     let others = &membership.all_voters() - &agreed;
     let mut replies = ask(core, others, &request, limit);
-    let mut refused = None;
+    let mut give_up_at = None;
     while !membership.is_quorum(|voter| agreed.contains(&voter)) {
-        let reply = match refused {
+        let reply = match give_up_at {
             None => replies.recv().await,
             Some(until) => timeout_at(until, replies.recv()).await.ok().flatten(),
         };
@@ -55,7 +55,7 @@ pub(crate) async fn majority(
             Some((voter, reply)) if agrees(&reply) => drop(agreed.insert(voter)),
             Some(_) => {
                 let grace = core.clock().wait(AFTER_REFUSAL);
-                refused.get_or_insert_with(|| Instant::now() + grace);
+                give_up_at.get_or_insert_with(|| Instant::now() + grace);
             }
             None => return false,
         }

@@ -1,10 +1,10 @@
-//! Group commit: everything that waits becomes one entry, at most two of which are unfinished, so
-//! that the sync of the second overlaps the commit of the first. A member that follows forwards
-//! instead, one batch at a time.
+//! Group commit. The leader combines all queued proposals (writes) into one log entry. At most two entries are in flight, so that
+//! syncing the second overlaps with committing the first. A follower forwards its proposals to the leader instead, one batch at a
+//! time.
 //!
-//! Answers come from apply (`waiters`). When leader or term change, or a forward had no reply, each
-//! call without an answer is sent again under the same id: the window in the state makes that safe.
-//! An entry that openraft gives up needs no other care.
+//! Callers get their results when the entry is applied (`waiters`). If the leader or term changes, or a forward gets no reply,
+//! each unanswered proposal is resent with the same id. That is safe because the state remembers recent results
+//! (`state::window`), and it also covers entries that openraft drops.
 //!
 //! A refused forward means only that the leader has not accepted this batch. A proposal that no leader ever accepted
 //! fails with `NoQuorum`, and any other unanswered one with `Unknown`.
@@ -48,28 +48,28 @@ pub(crate) struct Proposer {
     pub(crate) link: Arc<dyn Link>,
 }
 
-type Over<'a> = Pin<&'a mut (dyn Future<Output = ()> + Send)>;
+type LeadershipChange<'a> = Pin<&'a mut (dyn Future<Output = ()> + Send)>;
 
 impl Proposer {
     /// Proposes and forwards until the store has closed.
     pub(crate) async fn run(self) {
         while !self.waiters.is_closed() {
             let now = self.core.leadership();
-            self.queue.all_again();
-            let mut over = pin!(self.over(now));
+            self.queue.requeue_all();
+            let mut leadership_change = pin!(self.leadership_change(now));
             match now.leader {
                 _ if now.leading => {
-                    self.lead(now.term, over).await;
-                    self.queue.forget_foreign();
+                    self.lead(now.term, leadership_change).await;
+                    self.queue.drop_forwarded();
                 }
-                Some(leader) => self.follow(leader, over).await,
-                None => over.as_mut().await,
+                Some(leader) => self.follow(leader, leadership_change).await,
+                None => leadership_change.as_mut().await,
             }
         }
     }
 
-    /// Waits until leader or term are not `now`'s any more, or the store has closed.
-    async fn over(&self, now: Leadership) {
+    /// Waits until the leader or term differs from `now`, or the store has closed.
+    async fn leadership_change(&self, now: Leadership) {
         let ready = || {
             let same = self.core.leadership() == now;
             (!same || self.waiters.is_closed()).then_some(())
@@ -77,39 +77,39 @@ impl Proposer {
         self.core.wait_leadership(ready).await;
     }
 
-    async fn lead(&self, term: u64, mut over: Over<'_>) {
-        let mut unfinished = VecDeque::new();
+    async fn lead(&self, term: u64, mut leadership_change: LeadershipChange<'_>) {
+        let mut in_flight = VecDeque::new();
         loop {
             let no_space = self.core.log().is_full();
-            while unfinished.len() < ENTRIES_IN_FLIGHT && !no_space {
+            while in_flight.len() < ENTRIES_IN_FLIGHT && !no_space {
                 let Some(batch) = self.queue.take(&self.waiters, Some(term)) else {
                     break;
                 };
-                match self.hand_over(batch).await {
-                    Some(receiver) => unfinished.push_back(receiver),
+                match self.propose_batch(batch).await {
+                    Some(receiver) => in_flight.push_back(receiver),
                     // The store is about to stop.
-                    None => return over.await,
+                    None => return leadership_change.await,
                 }
             }
-            let full = unfinished.len() == ENTRIES_IN_FLIGHT;
+            let full = in_flight.len() == ENTRIES_IN_FLIGHT;
             let receipt = tokio::select! {
                 biased;
-                () = &mut over => return,
-                receipt = first(&mut unfinished) => receipt,
+                () = &mut leadership_change => return,
+                receipt = first(&mut in_flight) => receipt,
                 () = tokio::time::sleep(DISK_FULL_DELAY), if no_space => continue,
                 () = self.queue.added(), if !full => continue,
             };
-            unfinished.pop_front();
+            in_flight.pop_front();
             match receipt {
                 Receipt::Applied => {}
                 Receipt::NotLeader => return tokio::time::sleep(RETRY_DELAY).await,
                 // The store is about to stop, and notifies all waiters then.
-                Receipt::Ended => return over.await,
+                Receipt::Ended => return leadership_change.await,
             }
         }
     }
 
-    async fn hand_over(&self, batch: Batch) -> Option<Receiver> {
+    async fn propose_batch(&self, batch: Batch) -> Option<Receiver> {
         let body = EntryBody {
             proposals: batch.proposals,
             close: batch.command,
@@ -117,24 +117,24 @@ impl Proposer {
         match Command::new(body) {
             Ok(command) => self.core.propose(command).await,
             Err(error) => {
-                // The queue lets nothing in that an entry cannot hold.
+                // Unreachable: the queue rejects proposals that do not fit in an entry.
                 tracing::error!(%error, "an entry cannot be encoded");
                 None
             }
         }
     }
 
-    async fn follow(&self, leader: MemberId, mut over: Over<'_>) {
+    async fn follow(&self, leader: MemberId, mut leadership_change: LeadershipChange<'_>) {
         loop {
             let batch = tokio::select! {
                 biased;
-                () = &mut over => return,
+                () = &mut leadership_change => return,
                 batch = self.queue.next(&self.waiters) => batch,
             };
             let request = Request::Forward(batch.proposals.clone());
             let reply = tokio::select! {
                 biased;
-                () = &mut over => return,
+                () = &mut leadership_change => return,
                 reply = self.link.call(leader, request, FORWARD_TIMEOUT) => reply,
             };
             match reply {
@@ -153,16 +153,16 @@ impl Proposer {
             }
             tokio::select! {
                 biased;
-                () = &mut over => return,
+                () = &mut leadership_change => return,
                 () = tokio::time::sleep(RETRY_DELAY) => {}
             }
         }
     }
 }
 
-/// The receipt of the oldest entry; waits for ever if there is none.
-async fn first(unfinished: &mut VecDeque<Receiver>) -> Receipt {
-    match unfinished.front_mut() {
+/// Waits for the outcome of the oldest entry in flight, or forever if there is none.
+async fn first(in_flight: &mut VecDeque<Receiver>) -> Receipt {
+    match in_flight.front_mut() {
         Some(first) => first.receipt().await,
         None => std::future::pending().await,
     }

@@ -5,15 +5,13 @@
 //!
 //! # The core waits for its disk
 //!
-//! openraft's core is one task. It waits for each append, vote, truncation, purge and commit index
-//! that the log takes (`core/raft_core.rs:727`), and serves no message, heartbeat or vote
-//! meanwhile. Its commands run strictly in order, and one that waits for a condition holds up all
-//! behind it (`core/raft_core.rs:1607`, `:1617`). What follows:
+//! openraft's core is one task. It waits for each append, vote, truncation, purge and commit index that the log takes
+//! (`core/raft_core.rs:727`), and serves no message, heartbeat or vote meanwhile. Its commands run strictly in order, and one
+//! that waits for a condition holds up all behind it (`core/raft_core.rs:1607`, `:1617`). What follows:
 //!
 //! - No reply is sent before the sync that it depends on.
-//! - A leader sends an entry only after its own sync, so a commit takes two syncs, one after the
-//!   other.
-//! - `purge` and `save_committed` only take a note, and `install_snapshot` only swaps the state.
+//! - A leader sends an entry only after its own sync, so a commit takes two syncs, one after the other.
+//! - `purge` and `save_committed` must not do I/O, and `install_snapshot` only swaps the state.
 //!
 //! # Hazards and their mitigations
 //!
@@ -22,8 +20,8 @@
 //!   vote.
 //! - A leader that can send but not receive keeps its followers forever. `network` stops its appends (it goes *mute*).
 //! - The log is purged before the snapshot that covers it is installed
-//!   (`engine/handler/following_handler/mod.rs:325`). A purge is only a note for `crate::log`.
-//! - A snapshot of which openraft is told before its installation is never installed, silently
+//!   (`engine/handler/following_handler/mod.rs:325`). `crate::log` defers the deletion.
+//! - openraft silently skips installing a snapshot that it already knows about
 //!   (`update_snapshot` in the same file). `Machine::known` holds it back.
 //! - The queues to the core, to each stream and to the state machine have no bound. Two entries are
 //!   under way at most (`crate::proposer`), one heartbeat (`reign`), one append of each sender
@@ -31,9 +29,8 @@
 //! - The core panics, in release builds too, at an answer to any request but the last one, at a vote from a non-voter
 //!   (`proposer/candidate.rs:91`), and at a missing stream (`core/raft_core.rs:1703`). A peer has one request at a time, a
 //!   hand-over waits until its target has the newest membership, and the process exits if the core stops.
-//! - `PayloadTooLarge` as the answer to a snapshot unwraps a `None` (`replication/mod.rs:301`).
-//!   `Unreachable` begins a back-off with a random `select!` (`replication/mod.rs:610`). Neither is
-//!   ever returned.
+//! - `PayloadTooLarge` as the answer to a snapshot unwraps a `None` (`replication/mod.rs:301`). `Unreachable` begins a back-off
+//!   with a random `select!` (`replication/mod.rs:610`). Neither is ever returned.
 //! - A missing snapshot is fatal where one is needed (`replication/mod.rs:746`), and so is an error
 //!   while one is built. `compaction` builds and publishes it first, and purges only behind it.
 //! - A purge of an index that the log lacks unwraps a `None` (`engine/engine_impl.rs:641`).
@@ -42,18 +39,16 @@
 //!   once. `Core::needed` holds them back.
 //! - A stream that has panicked goes unnoticed (`core/raft_core.rs:1707`): its member stays behind for ever while all looks well.
 //!   `Peers::beat` notices it.
-//! - A stream outlives its reign until the next one begins (`core/raft_core.rs:860`). `log_store`
-//!   gives it nothing then.
+//! - A replication stream outlives its leader's term until this member leads again (`core/raft_core.rs:860`). `log_store` returns
+//!   no entries to such a stream.
 //! - Responders of entries that a snapshot jumps over are never called (`core/raft_core.rs:503`).
 //!   Results come from apply, and every call has a deadline.
 //! - Holding a borrow of the metrics blocks the core. They are copied immediately, and `Raft::wait` is not used.
-//! - The result of a snapshot's build may lower the number of the last finished command
-//!   (`core/raft_core.rs:1396`). That does no harm: what waits for a command is looked at after
-//!   each result.
+//! - The result of a snapshot's build may lower the number of the last finished command (`core/raft_core.rs:1396`). That does no
+//!   harm: what waits for a command is looked at after each result.
 //! - A dropped responder makes its caller wait a second for the core's end
 //!   (`raft/raft_inner.rs:35`). No caller of the store waits for one.
-//! - Each lost request is logged as an error. A daemon shows the target `raft_store` and not
-//!   `openraft`.
+//! - Each lost request is logged as an error. A daemon should enable the log target `raft_store`, but not `openraft`.
 
 mod budget;
 pub(crate) mod compaction;

@@ -1,10 +1,9 @@
-//! Randomness as a parameter: the system's in production, a named stream of a seed in tests and simulation.
+//! Injectable randomness: from the operating system in production, and from a seed in tests and simulations.
 
 use parking_lot::Mutex;
 
-/// A source of random bytes. Logic never asks the system itself, so that a run can be repeated from its seed.
+/// A source of random bytes. All code draws from this, so that a simulation can be reproduced from its seed.
 pub trait Random: Send + Sync {
-    /// Fills all of `bytes`.
     fn fill(&self, bytes: &mut [u8]);
 
     /// A uniformly distributed number.
@@ -14,20 +13,18 @@ pub trait Random: Send + Sync {
         u64::from_le_bytes(bytes)
     }
 
-    /// Below `limit`, which is at least 1; the bias of the remainder is below 2⁻³² for limits below 2³².
+    /// A number below `limit`, or 0 if `limit` is 0. The modulo bias is under 2⁻³² for limits under 2³².
     fn below(&self, limit: u64) -> u64 {
         self.u64() % limit.max(1)
     }
 }
 
-/// A reproducible stream. Streams of one seed and other names have nothing in common, so that one more draw in one
-/// place shifts no other.
+/// A reproducible random stream. Streams with different names are independent, so an extra draw from one affects no other.
 pub struct Seeded {
     stream: Mutex<blake3::OutputReader>,
 }
 
 impl Seeded {
-    /// From the beginning of the stream `name` of `seed`.
     pub fn new(seed: u64, name: &str) -> Self {
         let mut hasher = blake3::Hasher::new();
         hasher.update(&seed.to_le_bytes());
@@ -48,7 +45,7 @@ impl Random for Seeded {
 pub struct SystemRandom;
 
 impl Random for SystemRandom {
-    /// Panics when the system has none, which Linux does not do once it has started.
+    /// Panics if `getrandom` fails, which does not happen once Linux has booted.
     fn fill(&self, bytes: &mut [u8]) {
         let mut filled = 0;
         while filled < bytes.len() {

@@ -1,8 +1,8 @@
-//! Read barriers. One quorum round runs at a time and serves all waiting reads. A read that arrives during a round
-//! waits for the next, because it must see writes that may have completed after the round began.
+//! Read barriers for linearizable reads. In a *round*, a quorum confirms the leader. One round runs at a time and serves all
+//! waiting reads. A read that arrives during a round waits for the next, because it must see writes completed in between.
 //!
-//! The leader notes its commit index and then has a majority answer an empty append. A member that
-//! follows asks the leader for that index. Both wait until their own apply has passed it.
+//! The leader records its commit index and then has a majority acknowledge an empty append. A follower asks the leader for that
+//! index. In both cases the read waits until that entry has been applied locally.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -29,37 +29,37 @@ pub(crate) struct Rounds(Arc<Shared>);
 
 #[derive(Default)]
 struct Shared {
-    waiting: Mutex<Vec<Waiting>>,
+    waiting: Mutex<Vec<PendingRead>>,
     /// Wakes the task that runs the rounds, which is its only waiter.
     added: Notify,
 }
 
-enum Waiting {
+enum PendingRead {
     /// A local read, woken once the read index has been applied here.
-    Own(oneshot::Sender<()>),
+    Local(oneshot::Sender<()>),
     /// A peer's request to the leader, answered with the read index.
     Peer(oneshot::Sender<Result<u64, NoIndex>>),
 }
 
-impl Waiting {
-    fn is_gone(&self) -> bool {
+impl PendingRead {
+    fn is_cancelled(&self) -> bool {
         match self {
-            Self::Own(sender) => sender.is_closed(),
+            Self::Local(sender) => sender.is_closed(),
             Self::Peer(sender) => sender.is_closed(),
         }
     }
 }
 
 impl Rounds {
-    fn push(&self, one: Waiting) -> Result<(), Error> {
+    fn push(&self, read: PendingRead) -> Result<(), Error> {
         let mut waiting = self.0.waiting.lock();
         if waiting.len() >= READS_IN_FLIGHT {
-            waiting.retain(|one| !one.is_gone());
+            waiting.retain(|read| !read.is_cancelled());
         }
         if waiting.len() >= READS_IN_FLIGHT {
             return Err(Error::Busy);
         }
-        waiting.push(one);
+        waiting.push(read);
         drop(waiting);
         self.0.added.notify_one();
         Ok(())
@@ -68,7 +68,7 @@ impl Rounds {
     /// Waits until everything acknowledged before this call is applied here. `NoQuorum` at the deadline.
     pub(crate) async fn barrier(&self, waiters: &Waiters, deadline: Instant) -> Result<(), Error> {
         let (sender, receiver) = oneshot::channel();
-        self.push(Waiting::Own(sender))?;
+        self.push(PendingRead::Local(sender))?;
         if waiters.is_closed() {
             return Err(Error::Closed);
         }
@@ -82,7 +82,7 @@ impl Rounds {
     /// The index that a read started before this call must see. Only for use on the leader.
     pub(crate) async fn index(&self) -> Result<u64, NoIndex> {
         let (sender, receiver) = oneshot::channel();
-        self.push(Waiting::Peer(sender))
+        self.push(PendingRead::Peer(sender))
             .map_err(|_| NoIndex::NoQuorum)?;
         receiver.await.unwrap_or(Err(NoIndex::Ended))
     }
@@ -122,8 +122,8 @@ impl Rounds {
                         if !self.wait_leader(core, waiters, &mut waiting).await {
                             return;
                         }
-                        waiting.retain(|one| !one.is_gone());
-                        // A later round serves those who came meanwhile as well.
+                        waiting.retain(|read| !read.is_cancelled());
+                        // The retry also serves the reads that arrived meanwhile.
                         waiting.append(&mut self.0.waiting.lock());
                     }
                 }
@@ -136,7 +136,7 @@ impl Rounds {
         &self,
         core: &Core,
         waiters: &Waiters,
-        waiting: &mut Vec<Waiting>,
+        waiting: &mut Vec<PendingRead>,
     ) -> bool {
         loop {
             let known = core.wait_leadership(|| {
@@ -155,7 +155,7 @@ impl Rounds {
     }
 }
 
-/// One exchange that proves leadership, here or at the leader.
+/// Obtains the read index, by confirming this member's leadership or by asking the leader.
 async fn round(core: &Core, link: &dyn Link) -> Result<u64, NoIndex> {
     if core.is_leading() {
         return core.read_index().await;
@@ -174,22 +174,22 @@ async fn round(core: &Core, link: &dyn Link) -> Result<u64, NoIndex> {
     }
 }
 
-fn answer_peers(waiting: &mut Vec<Waiting>, what: Result<u64, NoIndex>) {
+fn answer_peers(waiting: &mut Vec<PendingRead>, result: Result<u64, NoIndex>) {
     let (peers, own) = std::mem::take(waiting)
         .into_iter()
-        .partition::<Vec<_>, _>(|one| matches!(one, Waiting::Peer(_)));
+        .partition::<Vec<_>, _>(|read| matches!(read, PendingRead::Peer(_)));
     *waiting = own;
-    for one in peers {
-        if let Waiting::Peer(sender) = one {
+    for read in peers {
+        if let PendingRead::Peer(sender) = read {
             // The request may have been cancelled.
-            let _ = sender.send(what);
+            let _ = sender.send(result);
         }
     }
 }
 
-fn wake_local_readers(waiting: &mut Vec<Waiting>) {
-    for one in waiting.drain(..) {
-        if let Waiting::Own(sender) = one {
+fn wake_local_readers(waiting: &mut Vec<PendingRead>) {
+    for read in waiting.drain(..) {
+        if let PendingRead::Local(sender) = read {
             // Its deadline may have passed.
             let _ = sender.send(());
         }

@@ -1,4 +1,4 @@
-//! Serves peers: provides this member's hello, checks theirs, and dispatches their requests.
+//! Serves peers: provides this member's hello (the first message on a connection), checks theirs, and dispatches requests.
 
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -21,14 +21,14 @@ use crate::rounds::Rounds;
 use crate::state::Member;
 use crate::transport::BoxFuture;
 
-/// Who this member is.
-pub(crate) struct Who {
+/// The identity that this member announces to its peers.
+pub(crate) struct LocalMember {
     pub(crate) member: MemberId,
     pub(crate) nonce: BootNonce,
     pub(crate) info: MemberInfo,
 }
 
-/// The parts that serve, once they run. Until then everything is answered `Unfit`.
+/// The components that handle requests. Until they have started, every request is answered with `Unfit`.
 pub(crate) struct Running {
     pub(crate) core: Core,
     pub(crate) inbox: Inbox,
@@ -42,7 +42,7 @@ pub(crate) struct Running {
 
 /// Dispatches requests from peers to the parts of the store. Links start before those parts, because the core needs them.
 pub(crate) struct Server {
-    who: Who,
+    local: LocalMember,
     log: Log,
     /// `None` on an empty disk, until this member founds or joins a cluster.
     cluster: Mutex<Option<ClusterId>>,
@@ -53,13 +53,13 @@ pub(crate) struct Server {
 
 impl Server {
     pub(crate) fn new(
-        who: Who,
+        local: LocalMember,
         log: Log,
         cluster: Option<ClusterId>,
         standing: Standing,
     ) -> Arc<Self> {
         Arc::new(Self {
-            who,
+            local,
             log,
             cluster: Mutex::new(cluster),
             standing,
@@ -72,13 +72,12 @@ impl Server {
         *self.cluster.lock() = Some(cluster);
     }
 
-    /// From now on requests are served, as long as somebody holds the parts.
+    /// Starts serving requests, for as long as `running` is kept alive elsewhere.
     pub(crate) fn begin(&self, running: &Arc<Running>) {
         // Set only once: a second call would mean a second store on the same link.
         let _ = self.running.set(Arc::downgrade(running));
     }
 
-    /// The parts, while they run.
     fn running(&self) -> Option<Arc<Running>> {
         self.running.get()?.upgrade()
     }
@@ -88,13 +87,13 @@ impl Serve for Server {
     fn hello(&self) -> Hello {
         Hello {
             cluster: *self.cluster.lock(),
-            member: self.who.member,
-            nonce: self.who.nonce,
-            formats: self.who.info.formats,
+            member: self.local.member,
+            nonce: self.local.nonce,
+            formats: self.local.info.formats,
             // Peers remember the vote, and bar a later run that reports an older one.
             vote: self.log.durable_vote(),
             last: self.log.log_state().last,
-            addresses: self.who.info.addresses.clone(),
+            addresses: self.local.info.addresses.clone(),
         }
     }
 
@@ -103,7 +102,7 @@ impl Serve for Server {
         if own.is_some() && peer.cluster.is_some() && own != peer.cluster {
             return Err(Refused::Cluster);
         }
-        let (lowest, highest) = self.who.info.formats;
+        let (lowest, highest) = self.local.info.formats;
         if peer.formats.1 < lowest || peer.formats.0 > highest {
             return Err(Refused::Format);
         }
@@ -120,7 +119,7 @@ impl Serve for Server {
         };
         tracing::error!(%by, "a peer reports that this member was removed");
         let tasks = running.core.tasks().clone();
-        tasks.spawn(async move { running.removed.told(&running.core).await });
+        tasks.spawn(async move { running.removed.stop_store(&running.core).await });
     }
 
     fn serve(&self, from: MemberId, request: Request) -> BoxFuture<'static, Reply> {
@@ -144,18 +143,18 @@ impl Running {
 
     async fn serve(self: Arc<Self>, from: MemberId, request: Request) -> Reply {
         match request {
-            Request::Forward(proposals) => match self.leads() {
+            Request::Forward(proposals) => match self.check_leading() {
                 Ok(()) if self.is_removed(from) => Reply::Forwarded(Forwarded::Removed),
                 // The batch could be queued but not proposed. Refusing lets the sender know that it had no effect.
                 Ok(()) if self.core.log().is_full() => {
                     Reply::Forwarded(Forwarded::Not(NotServed::Busy))
                 }
-                Ok(()) => Reply::Forwarded(forwarded(self.queue.push_foreign(proposals))),
+                Ok(()) => Reply::Forwarded(forwarded(self.queue.push_forwarded(proposals))),
                 Err(why) => Reply::Forwarded(Forwarded::Not(why)),
             },
-            Request::Register(asked) if asked.member != from => Reply::Unfit,
-            Request::Register(asked) => match self.leads() {
-                Ok(()) => Reply::Forwarded(self.register(asked)),
+            Request::Register(registration) if registration.member != from => Reply::Unfit,
+            Request::Register(registration) => match self.check_leading() {
+                Ok(()) => Reply::Forwarded(self.register(registration)),
                 Err(why) => Reply::Forwarded(Forwarded::Not(why)),
             },
             // Otherwise two members that each consider the other the leader would deadlock.
@@ -194,7 +193,7 @@ impl Running {
         NotServed::NotLeader(self.core.leader())
     }
 
-    fn leads(&self) -> Result<(), NotServed> {
+    fn check_leading(&self) -> Result<(), NotServed> {
         if !self.core.is_leading() {
             Err(self.not_leader())
         } else if self.core.has_quorum() {
@@ -209,32 +208,35 @@ impl Running {
         state.is_some_and(|state| state.members().is_removed(member))
     }
 
-    fn register(&self, asked: crate::entry::Registration) -> Forwarded {
-        // It is removed as soon as its last run is over.
-        if self.reconciler.sees_off(asked.member) {
+    fn register(&self, registration: crate::entry::Registration) -> Forwarded {
+        // The member is being removed, which requires that it has no live process.
+        if self.reconciler.is_removing(registration.member) {
             return Forwarded::Not(NotServed::Busy);
         }
-        let mut lives = None;
+        let mut live_run = None;
         if let Some(state) = self.core.machine().read() {
             let members = state.members();
-            if members.is_removed(asked.member) {
+            if members.is_removed(registration.member) {
                 return Forwarded::Removed;
             }
-            let (lowest, highest) = asked.info.formats;
+            let (lowest, highest) = registration.info.formats;
             if !(lowest..=highest).contains(&state.cluster_format()) {
                 return Forwarded::Format(state.cluster_format());
             }
-            let row = members.get(asked.member);
+            let row = members.get(registration.member);
             if row.is_none() && members.iter().count() >= self.limits.members {
                 return Forwarded::Full;
             }
-            let own = |row: &&Member| row.live && row.nonce == asked.nonce;
-            lives = row.filter(own).map(|row| row.incarnation);
+            let own = |row: &&Member| row.live && row.nonce == registration.nonce;
+            live_run = row.filter(own).map(|row| row.incarnation);
         }
-        if let Some(incarnation) = lives {
+        if let Some(incarnation) = live_run {
             self.leases.heard(incarnation);
         }
-        forwarded(self.queue.command(crate::entry::Close::Register(asked)))
+        forwarded(
+            self.queue
+                .command(crate::entry::Close::Register(registration)),
+        )
     }
 }
 

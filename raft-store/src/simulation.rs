@@ -69,41 +69,41 @@ pub fn alone<T>(
     result.and_then(|report| panicked.map_or(Ok(report), Err))
 }
 
-fn number(name: &str) -> Option<u64> {
+fn env_number(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
 
 /// How many of its seeds a test runs: all of them if `EIDER_TESTS_LONG=1`, otherwise an eighth, rounded up.
 pub fn seed_count(all: u64) -> u64 {
-    let is_long = number("EIDER_TESTS_LONG") == Some(1);
+    let is_long = env_number("EIDER_TESTS_LONG") == Some(1);
     if is_long { all } else { all.div_ceil(8) }
 }
 
-/// Runs `one` on all cores with [`seed_count`] of `count` seeds, or with `SEEDS` seeds from `FIRST` on. Runs none if
-/// `SCENARIO` names another scenario. Panics if any fails; `command` repeats one.
+/// Calls `run_seed` in parallel for [`seed_count`] of `count` seeds, or for `$SEEDS` seeds starting at `$FIRST`. Does nothing if
+/// `$SCENARIO` names another scenario. If a seed fails, prints how to repeat it with `command`, and panics.
 pub fn seeds<R: Send + 'static>(
     name: &str,
     command: &str,
     count: u64,
-    one: impl Fn(u64) -> Result<R, Failure> + Send + Sync + 'static,
+    run_seed: impl Fn(u64) -> Result<R, Failure> + Send + Sync + 'static,
 ) -> Vec<R> {
     if std::env::var("SCENARIO").is_ok_and(|asked| asked != name) {
         return Vec::new();
     }
-    let first = number("FIRST").unwrap_or(1);
-    let count = number("SEEDS").unwrap_or_else(|| seed_count(count));
+    let first = env_number("FIRST").unwrap_or(1);
+    let count = env_number("SEEDS").unwrap_or_else(|| seed_count(count));
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
-    let (next, one) = (Arc::new(AtomicU64::new(first)), Arc::new(one));
+    let (next, run_seed) = (Arc::new(AtomicU64::new(first)), Arc::new(run_seed));
     let (sender, results) = mpsc::channel();
     for _ in 0..(threads as u64).min(count) {
-        let (next, one, sender) = (next.clone(), one.clone(), sender.clone());
+        let (next, run_seed, sender) = (next.clone(), run_seed.clone(), sender.clone());
         std::thread::spawn(move || {
             loop {
                 let seed = next.fetch_add(1, Ordering::Relaxed);
                 if seed >= first + count {
                     return;
                 }
-                let ran = catch_unwind(AssertUnwindSafe(|| one(seed)));
+                let ran = catch_unwind(AssertUnwindSafe(|| run_seed(seed)));
                 let ran = ran.unwrap_or_else(|_| {
                     let what = "the simulation itself panicked".to_owned();
                     Err(Failure::without_trace(what))
@@ -120,7 +120,7 @@ pub fn seeds<R: Send + 'static>(
         match results.recv_timeout(WALL_LIMIT) {
             Ok((_, Ok(report))) => reports.push(report),
             Ok((seed, Err(Failure { what, steps, tail }))) => {
-                if number("SEEDS").is_none_or(|seeds| seeds == 1) {
+                if env_number("SEEDS").is_none_or(|seeds| seeds == 1) {
                     println!("{tail}");
                 }
                 println!("{name} seed {seed}, step {steps}: {what}");

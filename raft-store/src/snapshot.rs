@@ -1,5 +1,4 @@
-//! Snapshots of the state: written and read back by jobs, at a pace that leaves disk and processors
-//! to commits.
+//! Snapshots of the state. Background jobs write and read them at a limited rate, so that commits are not starved.
 
 pub mod file;
 pub(crate) mod paced;

@@ -7,7 +7,7 @@ use std::task::{Wake, Waker};
 use std::thread::{JoinHandle, Thread};
 use std::time::Duration;
 
-/// What a job wants after a step.
+/// When a job's next step should run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Next {
     /// Another step at once.
@@ -20,15 +20,15 @@ pub enum Next {
     Done,
 }
 
-/// Work in steps that may block on I/O but never on other work. A step too many does no harm.
+/// Work that proceeds in steps, which may block on I/O but never on other jobs. Spurious steps must be harmless.
 pub trait Job: Send {
     /// Performs one step. The job itself reports failures to its waiters.
     fn step(&mut self) -> Next;
 }
 
-/// A job that runs.
+/// A handle to a running job.
 pub struct Spawned {
-    /// Ends a `Next::Wait`, also one that has not begun yet.
+    /// Interrupts the current `Next::Wait`, or else the next one.
     pub waker: Waker,
     thread: Option<JoinHandle<()>>,
 }
@@ -43,7 +43,7 @@ impl Spawned {
     /// Waits for the end of the job's thread, if it has one of its own.
     pub fn join(mut self) {
         if let Some(thread) = self.thread.take() {
-            // A job that panicked has poisoned what it owned; its callers know.
+            // A job that panics reports the failure to its callers when it is dropped.
             let _ = thread.join();
         }
     }
@@ -107,14 +107,14 @@ impl Spawner for Threads {
     }
 }
 
-/// Runs nothing by itself: [`Inline::run`] steps all jobs until they wait. Time never passes for them.
+/// A spawner for tests, whose jobs run only during [`Inline::run`]. Their delays are ignored.
 #[derive(Default)]
 pub struct Inline {
     jobs: Mutex<Vec<Box<dyn Job>>>,
 }
 
 impl Inline {
-    /// Steps every job until all do nothing but wait, at least twice each: what one does may give work to another.
+    /// Steps all jobs until they are idle twice in a row, because one job may create work for another.
     pub fn run(&self) {
         let mut quiet_rounds = 0;
         while quiet_rounds < 2 {
@@ -144,7 +144,7 @@ impl Inline {
         self.jobs.lock().first_mut().map(|job| job.step())
     }
 
-    /// Drops the jobs where they stand, as a kill does.
+    /// Drops all jobs immediately, as if the process was killed.
     pub fn kill(&self) {
         let jobs = std::mem::take(&mut *self.jobs.lock());
         drop(jobs);

@@ -1,8 +1,7 @@
 //! The replicated state: a pure function of the entries applied. No clock, no randomness, no I/O.
 //!
-//! A key's version is the revision of the put that wrote it, and each event is one revision. The
-//! index of an entry would not do: two proposals of one entry may write one key, and a write
-//! conditioned on the first would then succeed over the second.
+//! Each change increments the revision, and a key's version is the revision of its last put. The log index could not serve as the
+//! version: one entry may write a key twice, and a write conditional on the first value would then overwrite the second.
 
 mod apply;
 mod hash;
@@ -64,12 +63,12 @@ pub struct Item {
     pub versioned: Versioned,
 }
 
-/// Everything replicated. Cloning shares all records: a hundred or so reference counts for a million of them.
+/// The whole replicated state. Clones share the records, so cloning a million of them copies only about a hundred pointers.
 #[derive(Clone)]
 pub struct State {
     map: Map,
     owners: Owners,
-    /// The result windows. Exactly the live incarnations have one.
+    /// The recent proposal results of each live incarnation (member process). Dead incarnations have no entry.
     windows: BTreeMap<Incarnation, Arc<Window>>,
     members: Arc<Members>,
     revision: Revision,
@@ -80,7 +79,7 @@ pub struct State {
 }
 
 impl State {
-    /// Before the first entry. The limits are those of the cluster's format, equal on all members.
+    /// Creates an empty state. `limits` must be the same on all members.
     pub fn new(limits: Limits) -> Self {
         Self {
             map: Map::new(),
@@ -94,7 +93,6 @@ impl State {
         }
     }
 
-    /// What is under `key`.
     pub fn get(&self, key: &[u8]) -> Option<Versioned> {
         self.map.get(key).map(|record| self.versioned(record))
     }
@@ -143,7 +141,7 @@ impl State {
         &self.members
     }
 
-    /// [`State::members`]; the pointer changes with the content.
+    /// Like [`State::members`]. Any change yields a new pointer, so `Arc::ptr_eq` with an earlier clone detects it.
     pub(crate) fn shared_members(&self) -> &Arc<Members> {
         &self.members
     }
@@ -153,7 +151,6 @@ impl State {
         self.windows.get(&incarnation).map(|window| &**window)
     }
 
-    /// The records.
     pub fn map(&self) -> &Map {
         &self.map
     }
@@ -198,7 +195,7 @@ impl State {
         (found, true)
     }
 
-    /// The sum modulo 2^128 over all items. Members that applied the same entries have the same, however their maps are cut.
+    /// The sum of all item hashes, modulo 2^128. It is equal on members that applied the same entries, regardless of chunking.
     pub fn hash(&self) -> u128 {
         let windows = self.windows.iter();
         let windows = windows.map(|(incarnation, window)| window.hash(*incarnation));

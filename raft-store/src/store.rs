@@ -29,7 +29,7 @@ use crate::snapshot::save::{Save, Saved};
 use crate::spawner::Spawner;
 use crate::state::{self, Fate, Item, Outcome, Registered, State, Versioned};
 use crate::transport::registry::RESERVED_PREFIX;
-use crate::waiters::{Ticket, Told, Waiters};
+use crate::waiters::{Notice, Ticket, Waiters};
 use crate::watch::{self, Watch};
 
 mod opening;
@@ -41,7 +41,7 @@ mod trust;
 pub use opening::open;
 pub use status::{MemberStatus, Prefix, Role, SeenByLeader, Status};
 
-/// An open store. Clones are handles to the same; it runs until [`Store::shutdown`].
+/// An open store. Clones share it, and it runs until [`Store::shutdown`].
 #[derive(Clone)]
 pub struct Store(Arc<Inner>);
 
@@ -65,7 +65,7 @@ struct Inner {
 /// The result of one write.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WriteOutcome {
-    /// The key's revision. A delete of what was not there changes nothing and gives the store's revision.
+    /// Applied at this revision. Deleting a missing key changes nothing and returns the store's current revision.
     Written(Revision),
     /// The condition failed. Contains the key's current value, which may be newer than the one that the write saw.
     Conflict(Option<Versioned>),
@@ -107,7 +107,7 @@ pub struct Inspection {
 pub struct FatalWatch(tokio::sync::oneshot::Receiver<Fatal>);
 
 impl FatalWatch {
-    /// Waits. `None`: the store was shut down.
+    /// Waits for a fatal error. Returns `None` after a normal shutdown.
     pub async fn wait(&mut self) -> Option<Fatal> {
         (&mut self.0).await.ok()
     }
@@ -125,8 +125,8 @@ impl Store {
         })
     }
 
-    /// Waits until this run is registered (it can propose, and local reads are open) and the founding record names no
-    /// other cluster; one that gives no answer is not waited for.
+    /// Waits until this run (this process) is registered and can read and write, and until the founding record is known not to
+    /// name another cluster. An unavailable record does not block this.
     pub async fn ready(&self, deadline: Instant) -> Result<Incarnation, Error> {
         let outcome = timeout_at(deadline, self.0.waiters.registered()).await;
         match outcome.map_err(|_| Error::NoQuorum)? {
@@ -151,9 +151,8 @@ impl Store {
         }
     }
 
-    /// Returns the local value of `key` and the state's revision, without waiting. Reads are monotonic, even across
-    /// restarts: this fails with [`Error::NotReady`] until everything that was readable before the restart is readable
-    /// again.
+    /// Returns the local value of `key` and the state's revision, without waiting. Reads are monotonic, even across restarts:
+    /// this fails with [`Error::NotReady`] until everything that was readable before the restart is readable again.
     pub fn get(&self, key: &[u8]) -> Result<(Option<Versioned>, Revision), Error> {
         let state = self.state()?;
         Ok((state.get(key), state.revision()))
@@ -225,15 +224,19 @@ impl Store {
             action,
         };
         self.check(&write)?;
-        self.write_own(write, deadline).await
+        self.write_unchecked(write, deadline).await
     }
 
     /// Writes without validation, so reserved keys are allowed.
-    async fn write_own(&self, write: Write, deadline: Instant) -> Result<WriteOutcome, Error> {
+    async fn write_unchecked(
+        &self,
+        write: Write,
+        deadline: Instant,
+    ) -> Result<WriteOutcome, Error> {
         let key = write.key.clone();
         match self.propose(Op::Write(write), deadline).await? {
-            (id, Outcome::Write(outcome)) => Ok(self.told(id, &key, outcome)??),
-            (_, other) => Err(unwritten(&other)),
+            (id, Outcome::Write(outcome)) => Ok(self.with_current_value(id, &key, outcome)??),
+            (_, other) => Err(not_applied_error(&other)),
         }
     }
 
@@ -261,13 +264,13 @@ impl Store {
             (id, Outcome::Batch(outcomes)) => keys
                 .iter()
                 .zip(outcomes.iter())
-                .map(|(key, outcome)| self.told(id, key, *outcome))
+                .map(|(key, outcome)| self.with_current_value(id, key, *outcome))
                 .collect(),
-            (_, other) => Err(unwritten(&other)),
+            (_, other) => Err(not_applied_error(&other)),
         }
     }
 
-    /// Learns what became of a proposal that was answered [`Error::Unknown`]: a `Nop` is proposed in its place.
+    /// Determines the outcome of a proposal that failed with [`Error::Unknown`], by proposing a no-op with the same id.
     pub async fn resolve(&self, id: ProposalId, deadline: Instant) -> Result<Resolution, Error> {
         if self.0.waiters.incarnation() != Some(id.incarnation) {
             let live = self.state()?.window(id.incarnation).is_some();
@@ -279,10 +282,10 @@ impl Store {
         }
         let mut ticket = self.0.waiters.again(id)?;
         let _place = self.0.queue.push(id, Op::Nop)?;
-        let told = timeout_at(deadline, ticket.fate()).await;
-        let fate = match told.ok().flatten() {
-            Some(Told::Fate(fate)) => fate,
-            Some(Told::NoQuorum) => return Err(Error::NoQuorum),
+        let answer = timeout_at(deadline, ticket.fate()).await;
+        let fate = match answer.ok().flatten() {
+            Some(Notice::Fate(fate)) => fate,
+            Some(Notice::NoQuorum) => return Err(Error::NoQuorum),
             None => return Err(Error::Unknown(id)),
         };
         Ok(match fate {
@@ -299,8 +302,7 @@ impl Store {
         })
     }
 
-    /// A watch of the keys that begin with `prefix`: what changes after the revision `from`, at which the caller
-    /// scanned, or after now.
+    /// Watches the keys that start with `prefix` for changes after revision `from` (usually that of a scan), or from now on.
     pub fn watch(&self, prefix: &[u8], from: Option<Revision>) -> Result<Watch, Error> {
         let watch = self.0.core.machine().hub().watch(prefix, from);
         watch.map_err(|error| match error {
@@ -319,11 +321,11 @@ impl Store {
         let captured = self.0.core.machine().to_save();
         let captured = captured.map_err(|_| Content("meta that cannot be encoded"))?;
         let state = captured.ok_or(Content("nothing is applied"))?;
-        let (tell, told) = oneshot::channel();
+        let (sender, receiver) = oneshot::channel();
         let to = (self.0.disk.clone(), path.to_owned());
-        let job = Save::new(to, self.0.limits, state, tell);
+        let job = Save::new(to, self.0.limits, state, sender);
         let job = self.0.spawner.spawn("save", Box::new(job))?;
-        let saved = told.await;
+        let saved = receiver.await;
         drop(job);
         saved.map_err(|_| Content("the task that saves the snapshot has stopped"))?
     }
@@ -352,7 +354,7 @@ impl Store {
         self.0.hand_over.run(to, deadline).await
     }
 
-    /// Prepares the end of this run: gives leadership away, takes no more calls, and waits for those under way.
+    /// Prepares for shutdown: transfers leadership, rejects new writes, and waits for those in flight.
     pub async fn drain(&self, deadline: Instant) -> Result<(), HandOverError> {
         self.0.hand_over.drain(&self.0.waiters, deadline).await
     }
@@ -409,7 +411,7 @@ impl Store {
         }
     }
 
-    /// Ends the store: what is under way is answered, `Unknown` at worst, and the log is closed.
+    /// Stops the store and closes its log. Calls in flight return, possibly with [`Error::Unknown`].
     pub async fn shutdown(self) {
         self.0.core.shutdown().await;
         self.0.waiters.closed().await;
@@ -450,40 +452,39 @@ impl Store {
             }
         };
         match timeout_at(deadline, ticket.fate()).await {
-            Ok(Some(Told::Fate(Fate::Known(outcome)))) => Ok((id, outcome)),
-            Ok(Some(Told::Fate(Fate::Stale))) => Err(Error::Stale),
-            Ok(Some(Told::Fate(Fate::Dead))) => Err(Error::Dead),
-            Ok(Some(Told::NoQuorum)) => Err(Error::NoQuorum),
-            Ok(None) => Err(given_up(ticket, place, Error::Closed)),
-            Err(_) => Err(given_up(ticket, place, Error::NoQuorum)),
+            Ok(Some(Notice::Fate(Fate::Known(outcome)))) => Ok((id, outcome)),
+            Ok(Some(Notice::Fate(Fate::Stale))) => Err(Error::Stale),
+            Ok(Some(Notice::Fate(Fate::Dead))) => Err(Error::Dead),
+            Ok(Some(Notice::NoQuorum)) => Err(Error::NoQuorum),
+            Ok(None) => Err(unanswered_error(ticket, place, Error::Closed)),
+            Err(_) => Err(unanswered_error(ticket, place, Error::NoQuorum)),
         }
     }
 
-    /// Converts a write's result, adding the key's current value after a conflict. If the store has closed meanwhile,
-    /// the error is `Unknown`: it must not claim that nothing was proposed, because other writes of the batch were
-    /// applied.
-    fn told(
+    /// Converts a write's result, adding the key's current value after a conflict. If the store has closed meanwhile, the error
+    /// is `Unknown`: it must not claim that nothing was proposed, because other writes of the batch were applied.
+    fn with_current_value(
         &self,
         id: ProposalId,
         key: &[u8],
         outcome: state::WriteOutcome,
     ) -> Result<Result<WriteOutcome, Refusal>, Error> {
-        let there = || self.get(key).map_err(|_| Error::Unknown(id));
+        let current = || self.get(key).map_err(|_| Error::Unknown(id));
         Ok(match outcome {
-            state::WriteOutcome::Conflict(_) => Ok(WriteOutcome::Conflict(there()?.0)),
+            state::WriteOutcome::Conflict(_) => Ok(WriteOutcome::Conflict(current()?.0)),
             other => outcome_of(other),
         })
     }
 }
 
-/// The error for an unanswered proposal: `never` if no leader can have received it, otherwise `Unknown`.
-fn given_up(ticket: Ticket, place: Place, never: Error) -> Error {
+/// The error for an unanswered proposal: `if_never_sent` if no leader can have received it, otherwise `Unknown`.
+fn unanswered_error(ticket: Ticket, place: Place, if_never_sent: Error) -> Error {
     let id = ticket.id;
     if place.leave() {
         Error::Unknown(id)
     } else {
         ticket.forget();
-        never
+        if_never_sent
     }
 }
 
@@ -496,8 +497,8 @@ fn outcome_of(outcome: state::WriteOutcome) -> Result<WriteOutcome, Refusal> {
     }
 }
 
-/// An outcome that is not of the kind proposed.
-fn unwritten(outcome: &Outcome) -> Error {
+/// The error for a proposal that was rejected as too large, or replaced by a no-op.
+fn not_applied_error(outcome: &Outcome) -> Error {
     match outcome {
         Outcome::TooLarge => Error::TooLarge {
             what: "a batch",

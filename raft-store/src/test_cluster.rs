@@ -27,13 +27,13 @@ use crate::raft::core::{self, Core};
 use crate::raft::inbox::Inbox;
 use crate::random::{Random, Seeded};
 use crate::rounds::Rounds;
-use crate::serve::{Running, Server, Who};
+use crate::serve::{LocalMember, Running, Server};
 use crate::state::{Fate, Outcome};
 use crate::transport::BoxFuture;
-use crate::waiters::{Told, Waiters};
+use crate::waiters::{Notice, Waiters};
 
 /// The one-way latency between two members.
-const WAY: Duration = Duration::from_millis(1);
+const LATENCY: Duration = Duration::from_millis(1);
 
 /// The simulated network between the members.
 #[derive(Clone, Default)]
@@ -42,15 +42,15 @@ pub(crate) struct Fabric(Arc<Mutex<Inner>>);
 #[derive(Default)]
 struct Inner {
     members: BTreeMap<MemberId, (Arc<Server>, Tasks)>,
-    /// From and to.
+    /// Blocked directions, as (from, to).
     cut: BTreeSet<(MemberId, MemberId)>,
     runs: u64,
     /// Requests for a read index.
     reads: u64,
     forwards: u64,
-    /// So many forwards are served, and the sender is told that it is refused; later ones are not sent.
+    /// If set, all forwards fail as refused, but this many still reach the leader.
     refused: Option<u64>,
-    /// Of the members that are opened from now on.
+    /// Applied to members that are opened later.
     failure_timeouts: BTreeMap<MemberId, Duration>,
 }
 
@@ -74,7 +74,6 @@ impl Fabric {
         self.0.lock().failure_timeouts.insert(member, time);
     }
 
-    /// What a member is opened with.
     fn settings(&self, member: MemberId) -> Settings {
         let mut settings = Settings::new("member");
         settings.segment_bytes = 1 << 20;
@@ -88,8 +87,7 @@ impl Fabric {
         self.0.lock().cut.clear();
     }
 
-    /// The next forward is taken, but its sender is told that its connection is refused; so are all later attempts to
-    /// connect.
+    /// Makes all forwards fail with a refused connection, although the next one still reaches the leader.
     pub(crate) fn refuse_forwards(&self) {
         self.0.lock().refused = Some(1);
     }
@@ -118,15 +116,15 @@ impl Fabric {
         self.0.lock().forwards
     }
 
-    /// Seeds a run: no two draw the same nonce.
+    /// A unique seed for each member start, so that their nonces differ.
     fn next_run(&self) -> u64 {
         let mut inner = self.0.lock();
         inner.runs += 1;
         inner.runs
     }
 
-    async fn way(&self, from: MemberId, to: MemberId) {
-        tokio::time::sleep(WAY).await;
+    async fn travel(&self, from: MemberId, to: MemberId) {
+        tokio::time::sleep(LATENCY).await;
         if self.0.lock().cut.contains(&(from, to)) {
             std::future::pending::<()>().await;
         }
@@ -161,10 +159,10 @@ impl Link for Wire {
             }
             let own = self.own;
             let exchange = async {
-                self.fabric.way(own, to).await;
+                self.fabric.travel(own, to).await;
                 let served = tasks.spawn(async move { server.serve(own, request).await });
                 let reply = served.await;
-                self.fabric.way(to, own).await;
+                self.fabric.travel(to, own).await;
                 reply
             };
             match timeout(limit, exchange).await {
@@ -184,7 +182,7 @@ impl Link for Wire {
     fn connected(&self, to: MemberId) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             while !self.fabric.0.lock().members.contains_key(&to) {
-                tokio::time::sleep(WAY).await;
+                tokio::time::sleep(LATENCY).await;
             }
         })
     }
@@ -216,7 +214,7 @@ pub(crate) fn disk(seed: u64) -> SimDisk {
     SimDisk::new(Arc::new(Seeded::new(seed, "disk")))
 }
 
-/// What a simulated member in `disk` is opened with; nothing is asked over its transport.
+/// The dependencies of a simulated member on `disk`. Its transport is unused.
 pub(crate) fn parts(disk: &SimDisk, rate_ppm: i32, random: Arc<Seeded>, tasks: Tasks) -> Parts {
     let disk = Arc::new(disk.clone());
     Parts {
@@ -231,7 +229,6 @@ pub(crate) fn parts(disk: &SimDisk, rate_ppm: i32, random: Arc<Seeded>, tasks: T
     }
 }
 
-/// A log was begun there.
 pub(crate) fn has_log(disk: &SimDisk) -> bool {
     let names = disk.list(Path::new("member/log"));
     names.is_ok_and(|names| !names.is_empty())
@@ -252,14 +249,14 @@ impl Member {
         let begun = has_log(&disk);
         let recovered = core::recover(&settings, &parts, id, begun).expect("a good disk");
         let info = settings.info.clone();
-        let who = Who {
+        let local = LocalMember {
             member: id,
             nonce,
             info: info.clone(),
         };
         let cluster = Some(ClusterId([7; 16]));
         let standing = crate::founding::Standing::new(parts.clock.clone());
-        let server = Server::new(who, recovered.log.clone(), cluster, standing);
+        let server = Server::new(local, recovered.log.clone(), cluster, standing);
         let own = id;
         let link: Arc<dyn Link> = Arc::new(Wire {
             own,
@@ -299,14 +296,14 @@ impl Member {
         member
     }
 
-    /// What its server serves from.
+    /// The components that handle this member's incoming requests.
     fn running(&self, settings: &Settings, rounds: Rounds) -> Running {
         let (core, queue) = (self.core.clone(), self.queue.clone());
         let rules = (settings.rules.clone(), settings.limits);
         Running {
             inbox: Inbox::new(core.clone()),
             rounds,
-            // Nobody runs it: tests say who votes.
+            // The reconciler is never started, because tests choose the voters themselves.
             reconciler: Reconciler::new(
                 core.clone(),
                 queue.clone(),
@@ -346,7 +343,11 @@ impl Member {
         };
         tasks.spawn(registrar.run());
         tasks.spawn(rounds.run(self.core.clone(), self.waiters.clone(), link));
-        tasks.spawn(self.hand_over.clone().give_way(self.waiters.clone()));
+        tasks.spawn(
+            self.hand_over
+                .clone()
+                .step_down_when_full(self.waiters.clone()),
+        );
         tasks.spawn(self.leases.clone().hold());
         tasks.spawn(self.leases.clone().rule());
     }
@@ -383,15 +384,15 @@ impl Member {
         let _place = self.queue.push(ticket.id, op)?;
         let deadline = Instant::now() + limit;
         match tokio::time::timeout_at(deadline, ticket.fate()).await {
-            Ok(Some(Told::Fate(Fate::Known(Outcome::Write(_))))) => Ok(()),
-            Ok(Some(Told::Fate(Fate::Dead))) => Err(Error::Dead),
-            Ok(Some(Told::NoQuorum)) | Err(_) => Err(Error::NoQuorum),
+            Ok(Some(Notice::Fate(Fate::Known(Outcome::Write(_))))) => Ok(()),
+            Ok(Some(Notice::Fate(Fate::Dead))) => Err(Error::Dead),
+            Ok(Some(Notice::NoQuorum)) | Err(_) => Err(Error::NoQuorum),
             Ok(other) => panic!("{other:?}"),
         }
     }
 }
 
-/// A cluster of voters with ids from 1, all registered, one for each rate (in millionths) of their clocks.
+/// Starts a cluster of registered voters with ids from 1. `rates` has each member's clock drift in parts per million.
 pub(crate) async fn cluster(fabric: &Fabric, rates: &[i32]) -> Vec<Member> {
     let mut members = Vec::new();
     for (at, rate_ppm) in rates.iter().enumerate() {

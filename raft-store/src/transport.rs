@@ -44,7 +44,7 @@ pub struct Connected {
     pub address: String,
 }
 
-/// Opens streams to other members and accepts theirs. Dropping a future that is not ready gives the attempt up.
+/// Opens streams to other members and accepts theirs. Dropping a pending future cancels the attempt.
 pub trait Transport: Send + Sync {
     /// Opens a stream to `address` (`host:port`). If this member needs a certificate, it requests one there first. That fails
     /// with `NotConnected` if the peer has no cluster, `PermissionDenied` if refused, or `WouldBlock` if refused temporarily.
@@ -60,9 +60,9 @@ pub trait Transport: Send + Sync {
     fn accept(&self) -> BoxFuture<'_, io::Result<Connected>>;
 
     /// Durably creates the credentials of a new cluster. Called once the founding record names this member, before consensus
-    /// starts. Idempotent. `goes_on` means that consensus started in an earlier run, so existing credentials belong to this
+    /// starts. Idempotent. `resuming` means that consensus started in an earlier run, so existing credentials belong to this
     /// cluster.
-    fn found(&self, _goes_on: bool) -> BoxFuture<'_, io::Result<()>> {
+    fn found(&self, _resuming: bool) -> BoxFuture<'_, io::Result<()>> {
         Box::pin(std::future::ready(Ok(())))
     }
 

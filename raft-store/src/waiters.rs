@@ -1,8 +1,8 @@
-//! Tracks the callers that wait for the results of this run's proposals.
+//! Tracks the callers that wait for the results of proposals (writes) made by this run, that is, by this process.
 //!
-//! Each member applies each entry, so the member that made a call finds its result there. A caller
-//! so reads its own writes, and a lost reply costs nothing. When a snapshot is installed over the
-//! entry, the window in it has the result.
+//! Every member applies every entry, so a proposal's result is computed locally. Callers therefore read their own writes, and a
+//! lost reply does no harm. If a snapshot replaces the entry, the result is taken from the snapshot's *window*: the recent
+//! results that the state keeps for each run.
 //!
 //! The window keeps a limited number of results. Counting from the oldest waiting proposal, no more are started than it
 //! can hold (`made`), or it would drop that result before delivery. An abandoned proposal is remembered until its
@@ -23,7 +23,7 @@ use crate::state::{Applied, Closed, Event, Fate, Registered, State};
 
 mod made;
 
-use made::Made;
+use made::WindowForecast;
 
 /// The registry of waiting callers. Clones share their state.
 #[derive(Clone)]
@@ -42,8 +42,8 @@ struct Inner {
     /// No new calls are taken.
     draining: bool,
     closed: bool,
-    made: Made,
-    waiting: BTreeMap<u64, Vec<(u64, oneshot::Sender<Told>)>>,
+    made: WindowForecast,
+    waiting: BTreeMap<u64, Vec<(u64, oneshot::Sender<Notice>)>>,
     /// The number of waiters. One sequence number may have several.
     count: usize,
     /// The next ticket number.
@@ -57,12 +57,12 @@ pub(crate) struct Ticket {
     waiters: Waiters,
     pub(crate) id: ProposalId,
     number: u64,
-    told: oneshot::Receiver<Told>,
+    receiver: oneshot::Receiver<Notice>,
 }
 
-/// What a waiter is told.
+/// The notification that a waiting caller receives.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Told {
+pub(crate) enum Notice {
     Fate(Fate),
     /// No leader has accepted the proposal, and none will: the leader has no quorum.
     NoQuorum,
@@ -75,7 +75,7 @@ impl Waiters {
             dead: false,
             draining: false,
             closed: false,
-            made: Made::new(limits),
+            made: WindowForecast::new(limits),
             waiting: BTreeMap::new(),
             count: 0,
             ticket: 0,
@@ -193,7 +193,7 @@ impl Waiters {
     }
 
     fn wait_for(&self, inner: &mut Inner, id: ProposalId) -> Ticket {
-        let (tell, told) = oneshot::channel();
+        let (sender, receiver) = oneshot::channel();
         let number = inner.ticket;
         inner.ticket += 1;
         inner.count += 1;
@@ -201,19 +201,19 @@ impl Waiters {
             .waiting
             .entry(id.sequence)
             .or_default()
-            .push((number, tell));
+            .push((number, sender));
         Ticket {
             waiters: self.clone(),
             id,
             number,
-            told,
+            receiver,
         }
     }
 
     /// The lowest sequence whose result somebody may still ask for.
     pub(crate) fn lowest_unanswered(&self) -> u64 {
         let mut inner = self.0.inner.lock();
-        // Below that the window has dropped it.
+        // The window has dropped the results below its floor.
         let floor = inner.made.floor();
         inner.unresolved = inner.unresolved.split_off(&floor);
         let waiting = inner.waiting.first_key_value().map(|(lowest, _)| *lowest);
@@ -225,11 +225,11 @@ impl Waiters {
     /// Delivers the results of an applied entry.
     pub(crate) fn applied(&self, body: &EntryBody, applied: Applied) {
         let mut inner = self.0.inner.lock();
-        let asked = match &body.close {
-            Some(Close::Register(asked)) if asked.nonce == self.0.nonce => applied.closed,
+        let own_registration = match &body.close {
+            Some(Close::Register(request)) if request.nonce == self.0.nonce => applied.closed,
             _ => None,
         };
-        if let Some(Closed::Registered { outcome, .. }) = asked
+        if let Some(Closed::Registered { outcome, .. }) = own_registration
             && inner.incarnation().is_none()
         {
             // Once the run is registered, a repeated registration is ignored.
@@ -241,13 +241,14 @@ impl Waiters {
                 inner.answer(answer.id.sequence, &answer.fate);
             }
         }
-        // A run dies by a command, and its death is an event of its own.
-        let died = applied.closed.is_some() && own.is_some_and(|own| ends(&applied.events, own));
+        // Only an entry's internal command can declare a run dead, which yields an `Orphaned` event.
+        let died =
+            applied.closed.is_some() && own.is_some_and(|own| declares_dead(&applied.events, own));
         if died {
             inner.die();
         }
         drop(inner);
-        if asked.is_some() || died {
+        if own_registration.is_some() || died {
             self.0.changed.ring();
         }
     }
@@ -280,7 +281,7 @@ impl Waiters {
     pub(crate) fn refuse(&self, sequences: &[u64]) {
         let mut inner = self.0.inner.lock();
         for sequence in sequences {
-            inner.tell(*sequence, &Told::NoQuorum);
+            inner.notify(*sequence, &Notice::NoQuorum);
         }
     }
 
@@ -295,7 +296,7 @@ impl Waiters {
     }
 }
 
-fn ends(events: &[Event], run: Incarnation) -> bool {
+fn declares_dead(events: &[Event], run: Incarnation) -> bool {
     let is_death = |event: &Event| matches!(event, Event::Orphaned { owner, .. } if *owner == run);
     events.iter().any(is_death)
 }
@@ -318,30 +319,30 @@ impl Inner {
     }
 
     fn answer(&mut self, sequence: u64, fate: &Fate) {
-        self.tell(sequence, &Told::Fate(fate.clone()));
+        self.notify(sequence, &Notice::Fate(fate.clone()));
     }
 
-    fn tell(&mut self, sequence: u64, what: &Told) {
+    fn notify(&mut self, sequence: u64, notice: &Notice) {
         // Without a waiter the proposal stays unresolved, so that the window keeps its result for a later `resolve`.
         let Some(waiting) = self.waiting.remove(&sequence) else {
             return;
         };
         // A refused retry says nothing about the outcome of the original proposal.
-        if let Told::Fate(_) = what {
+        if let Notice::Fate(_) = notice {
             self.unresolved.remove(&sequence);
         }
         self.count -= waiting.len();
-        for (_, tell) in waiting {
-            // Its caller may have gone in this moment.
-            let _ = tell.send(what.clone());
+        for (_, sender) in waiting {
+            // The caller may just have been cancelled.
+            let _ = sender.send(notice.clone());
         }
     }
 }
 
 impl Ticket {
     /// Waits for the outcome. Returns `None` if the store has stopped.
-    pub(crate) async fn fate(&mut self) -> Option<Told> {
-        (&mut self.told).await.ok()
+    pub(crate) async fn fate(&mut self) -> Option<Notice> {
+        (&mut self.receiver).await.ok()
     }
 
     /// Drops the ticket without marking it unresolved, because nothing was proposed.
@@ -356,7 +357,7 @@ impl Drop for Ticket {
     fn drop(&mut self) {
         let mut inner = self.waiters.0.inner.lock();
         // The result arrived just as the caller gave up, so the caller has not seen it.
-        if self.told.try_recv().is_ok() {
+        if self.receiver.try_recv().is_ok() {
             inner.unresolved.insert(self.id.sequence);
         }
         let Some(waiting) = inner.waiting.get_mut(&self.id.sequence) else {

@@ -29,7 +29,7 @@ pub enum Error {
 /// An event delivered to a watcher. Revisions never decrease.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Event {
-    /// `revision` is the key's from now on; `owner`: the run that owns it.
+    /// The key was written at `revision`. `owner` is the member process whose death orphans the key.
     Put {
         key: Bytes,
         value: Bytes,
@@ -47,7 +47,6 @@ pub enum Event {
     Resync { at: Revision },
 }
 
-/// Limits of a hub.
 #[derive(Clone, Copy, Debug)]
 pub struct HubLimits {
     /// Watches at one time.
@@ -89,8 +88,8 @@ pub struct Watch {
     queue: Arc<Mutex<Queue>>,
 }
 
-/// What a snapshot installed over `old` changed, as events up to `new`'s revision; `None` above `limit` changes, or
-/// when `new` is no later state. Changes between the two that were undone again are not told.
+/// The events that lead from `old` to the installed snapshot `new`. Changes that were undone in between are not included. Returns
+/// `None` if there are more than `limit` changes, or if `new` is older.
 pub fn installed(old: &State, new: &State, limit: usize) -> Option<Vec<state::Event>> {
     let at = new.revision();
     if at < old.revision() {
@@ -120,7 +119,7 @@ pub fn installed(old: &State, new: &State, limit: usize) -> Option<Vec<state::Ev
 }
 
 impl Hub {
-    /// Without events; `at` is the revision of the state that readers see.
+    /// Creates an empty hub. `at` is the revision of the state that readers see.
     pub fn new(at: Revision, limits: HubLimits) -> Self {
         Self(Arc::new(Mutex::new(Inner {
             limits,
@@ -158,8 +157,8 @@ impl Hub {
         wake.into_iter().for_each(Waker::wake);
     }
 
-    /// A watch of the keys that begin with `prefix`: all events after the revision `from`, at which the caller scanned, or
-    /// after now. `Resync` is the first thing told if some of them are gone.
+    /// Watches the keys that start with `prefix` for events after revision `from` (usually that of a scan), or from now on. If
+    /// some of those events are no longer kept, the first event is `Resync`.
     pub fn watch(&self, prefix: &[u8], from: Option<Revision>) -> Result<Watch, Error> {
         let mut inner = self.0.lock();
         if inner.closed {
@@ -232,7 +231,7 @@ impl Inner {
                 // The ring was cleared, so a pending `Resync` must name at least the installed revision.
                 queue.resync = queue.resync.map(|waiting| waiting.max(at));
             }
-            None => queue.give_up(at, wake),
+            None => queue.require_resync(at, wake),
         });
     }
 
@@ -245,7 +244,7 @@ impl Inner {
                     queue.push(event, self.limits.backlog_bytes, &mut unused_wakers);
                 }
             }
-            None => queue.give_up(self.ring.last, &mut unused_wakers),
+            None => queue.require_resync(self.ring.last, &mut unused_wakers),
         }
     }
 
@@ -276,7 +275,6 @@ impl Watch {
         poll_fn(|context| self.poll_next(context)).await
     }
 
-    /// As [`Watch::next`].
     pub fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Option<Event>> {
         let mut queue = self.queue.lock();
         if let Some(event) = queue.take() {
@@ -298,7 +296,7 @@ impl Watch {
     pub fn resume(&mut self, from: Revision) {
         let inner = self.hub.0.lock();
         let mut queue = self.queue.lock();
-        queue.begin_anew();
+        queue.reset();
         inner.replay(&mut queue, from);
     }
 }

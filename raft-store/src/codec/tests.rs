@@ -23,7 +23,7 @@ fn varint(value: u64) -> Vec<u8> {
 }
 
 #[test]
-fn all_shapes_come_back() {
+fn all_value_types_round_trip() {
     let mut writer = Writer::new(1024);
     writer.u8(7);
     writer.u16(0x0102);

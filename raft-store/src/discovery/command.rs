@@ -26,9 +26,9 @@ pub struct Command {
 }
 
 /// Kills the process group before its leader is reaped, so that the id cannot have been reused.
-struct Group(Option<Pid>);
+struct ProcessGroup(Option<Pid>);
 
-impl Group {
+impl ProcessGroup {
     fn end(&mut self) {
         if let Some(leader) = self.0.take() {
             // No such group: it has ended by itself.
@@ -37,7 +37,7 @@ impl Group {
     }
 }
 
-impl Drop for Group {
+impl Drop for ProcessGroup {
     fn drop(&mut self) {
         self.end();
     }
@@ -68,8 +68,8 @@ impl Command {
         command.stdout(Stdio::piped()).kill_on_drop(true);
         let mut child = command.spawn().map_err(failed)?;
         let leader = child.id().and_then(|id| Pid::from_raw(id.cast_signed()));
-        // Dropped before the child is, also when this future is dropped: locals go in the reverse order.
-        let mut group = Group(leader);
+        // Declared after `child`, so that it is dropped first, even if this future is cancelled.
+        let mut group = ProcessGroup(leader);
         let ended = timeout(self.limit, output(&mut child, leader)).await;
         group.end();
         let status = child.wait().await.map_err(failed)?;
@@ -151,14 +151,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn one_that_prints_for_ever_is_ended() {
+    async fn a_command_with_endless_output_is_killed() {
         let endless = shell("while :; do echo one:1; done", LONG).run().await;
         let error = endless.expect_err("too much").0;
         assert!(error.contains("printed more than"), "{error}");
     }
 
     /// Whether a `sleep` process with `mark` in its command line is running.
-    fn runs(mark: &str) -> bool {
+    fn is_running(mark: &str) -> bool {
         let processes = std::fs::read_dir("/proc").expect("there is one");
         let mut lines = processes.flatten().map(|process| {
             let line = std::fs::read(process.path().join("cmdline")).unwrap_or_default();
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn its_whole_group_ends_with_it() {
+    async fn the_whole_process_group_is_killed() {
         let mark = format!("600.{}", SystemRandom.u64());
         let late = shell(
             &format!("sleep {mark} & sleep {mark}"),
@@ -185,7 +185,7 @@ mod tests {
         );
         // The processes are killed at once, but disappear only when reaped.
         for _ in 0..500 {
-            if !runs(&mark) {
+            if !is_running(&mark) {
                 return;
             }
             sleep(POLL_INTERVAL).await;

@@ -1,4 +1,4 @@
-//! Addresses from the DNS: those of a name, or the targets of a service (RFC 2782).
+//! Discovers members through DNS address records or SRV records (RFC 2782).
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -46,7 +46,7 @@ impl Dns {
         }
     }
 
-    async fn ask(&self, kind: RecordType) -> Result<Vec<RData>, DiscoveryError> {
+    async fn query(&self, kind: RecordType) -> Result<Vec<RData>, DiscoveryError> {
         let asked = self.resolver.lookup(self.domain.as_str(), kind);
         match timeout(QUERY_TIMEOUT, asked).await {
             Ok(Ok(found)) => {
@@ -62,13 +62,13 @@ impl Dns {
     /// The result is sorted, so that round-robin answers do not look like changes.
     async fn search(&self) -> Result<Vec<String>, DiscoveryError> {
         let Some(port) = self.port else {
-            let found = self.ask(RecordType::SRV).await?;
+            let found = self.query(RecordType::SRV).await?;
             let mut targets: Vec<_> = found.iter().filter_map(target).collect();
             targets.sort();
             return Ok(targets);
         };
-        let mut found = self.ask(RecordType::A).await?;
-        match self.ask(RecordType::AAAA).await {
+        let mut found = self.query(RecordType::A).await?;
+        match self.query(RecordType::AAAA).await {
             Ok(more) => found.extend(more),
             Err(error) if found.is_empty() => return Err(error),
             Err(_) => {}
@@ -94,7 +94,7 @@ fn fresh(
     builder
 }
 
-/// `None`: no such record, or one that says there is no such service.
+/// The `host:port` of an SRV record. Returns `None` for other record types and for the target ".", which means no service.
 fn target(record: &RData) -> Option<String> {
     let RData::SRV(srv) = record else {
         return None;

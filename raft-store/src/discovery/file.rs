@@ -55,7 +55,7 @@ impl Discovery for AddressFile {
     }
 
     fn find(&self) -> BoxFuture<'_, Result<Vec<String>, DiscoveryError>> {
-        // A small local file: as quick as looking whether it has changed.
+        // The file is small and local, so reading it is as cheap as checking for changes.
         Box::pin(std::future::ready(self.read()))
     }
 
@@ -73,12 +73,15 @@ mod tests {
     fn a_file_is_read_again() {
         let name = format!("raft-store-addresses-{:016x}", SystemRandom.u64());
         let path = std::env::temp_dir().join(name);
-        let way = AddressFile::new(&path);
-        assert_eq!(way.read(), Ok(Vec::new()));
+        let source = AddressFile::new(&path);
+        assert_eq!(source.read(), Ok(Vec::new()));
         std::fs::write(&path, "one:1 # the first\n\n# none\n  two:2\n").expect("written");
-        assert_eq!(way.read(), Ok(vec!["one:1".to_owned(), "two:2".to_owned()]));
+        assert_eq!(
+            source.read(),
+            Ok(vec!["one:1".to_owned(), "two:2".to_owned()])
+        );
         std::fs::write(&path, "x".repeat(DISCOVERY_BYTES + 1)).expect("written");
-        assert!(way.read().is_err());
+        assert!(source.read().is_err());
         std::fs::remove_file(&path).expect("removed");
     }
 }

@@ -36,11 +36,12 @@ impl Search {
         let sources = parts.discovery.iter().map(|_| Source::default());
         let search = Self(Arc::new(Mutex::new(sources.collect())));
         for at in 0..parts.discovery.len() {
-            let (ways, found, book) = (parts.discovery.clone(), search.clone(), book.clone());
+            let (discoveries, found, book) =
+                (parts.discovery.clone(), search.clone(), book.clone());
             let (clock, random) = (parts.clock.clone(), parts.random.clone());
             parts.tasks.spawn(async move {
-                let way = &*ways[at];
-                found.follow(at, way, &book, &*clock, &*random).await;
+                let way = &*discoveries[at];
+                found.poll_source(at, way, &book, &*clock, &*random).await;
             });
         }
         search
@@ -58,7 +59,7 @@ impl Search {
         (found, sources.iter().all(|source| source.answered))
     }
 
-    async fn follow(
+    async fn poll_source(
         &self,
         at: usize,
         way: &dyn Discovery,
@@ -73,7 +74,7 @@ impl Search {
             let wait = match found.unwrap_or_else(|_| Err(DiscoveryError("no answer".into()))) {
                 Ok(found) => {
                     (pause, error) = (FIRST_PAUSE, None);
-                    self.note(at, way.name(), &found, book);
+                    self.record_result(at, way.name(), &found, book);
                     way.holds()
                 }
                 Err(new) => {
@@ -90,7 +91,7 @@ impl Search {
         }
     }
 
-    fn note(&self, at: usize, way: &str, found: &[String], book: &AddressBook) {
+    fn record_result(&self, at: usize, way: &str, found: &[String], book: &AddressBook) {
         let addresses = usable(found);
         let left_out = found.len() - addresses.len();
         for address in &addresses {
@@ -125,7 +126,7 @@ fn usable(found: &[String]) -> Vec<String> {
     usable
 }
 
-/// `host:port`.
+/// Whether `text` has the form `host:port`.
 pub(super) fn is_address(text: &str) -> bool {
     let Some((host, port)) = text.rsplit_once(':') else {
         return false;
@@ -133,7 +134,7 @@ pub(super) fn is_address(text: &str) -> bool {
     let bare = host
         .strip_prefix('[')
         .and_then(|host| host.strip_suffix(']'));
-    let host_fits = match bare {
+    let host_is_valid = match bare {
         Some(number) => number.parse::<std::net::Ipv6Addr>().is_ok(),
         None => {
             let letter = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
@@ -141,8 +142,8 @@ pub(super) fn is_address(text: &str) -> bool {
         }
     };
     let digits = !port.is_empty() && port.bytes().all(|byte| byte.is_ascii_digit());
-    let port_fits = digits && port.parse::<u16>().is_ok_and(|port| port > 0);
-    text.len() <= ADDRESS_BYTES && host_fits && port_fits
+    let port_is_valid = digits && port.parse::<u16>().is_ok_and(|port| port > 0);
+    text.len() <= ADDRESS_BYTES && host_is_valid && port_is_valid
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ pub struct FileDisk {
 }
 
 impl FileDisk {
-    /// Makes `root` if need be and locks it. `WouldBlock`: another process has it.
+    /// Creates `root` if necessary and locks it. Fails with `WouldBlock` if another process holds the lock.
     pub fn open(root: &Path) -> io::Result<Self> {
         create_dir_synced(root)?;
         let mut options = fs::OpenOptions::new();
@@ -33,7 +33,7 @@ impl FileDisk {
     }
 }
 
-/// Makes a directory and those above it, each name synced in its parent.
+/// Creates a directory and its parents, and syncs each new directory entry.
 fn create_dir_synced(dir: &Path) -> io::Result<()> {
     if dir.as_os_str().is_empty() || dir.is_dir() {
         return Ok(());

@@ -1,9 +1,8 @@
-//! A disk in memory that can lose what was not synced, tear, flip, fill up and fail, all by seed or on command.
+//! An in-memory disk that simulates lost and torn writes, bit flips, a full disk and I/O errors, at random or on command.
 //!
-//! Each file is a durable image and a list of changes since; names likewise, in the order they were made. A power cut
-//! keeps any subset of the changes of each file, whole or torn, and the first few changes of the names: file systems
-//! order those by a journal. A kill keeps everything. A sync has done its work at some moment between its beginning and
-//! its end, if the disk has a clock; before it, all of it is unsynced.
+//! Each file consists of its durable contents and a list of unsynced changes, and so does the set of file names. A power cut
+//! keeps any subset of a file's changes, whole or torn, but only a prefix of the name changes, which file systems journal in
+//! order. Killing the process loses nothing. If the disk has a clock, a sync takes effect at a random moment while it runs.
 
 mod world;
 
@@ -17,7 +16,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use world::{Change, Naming, Node, World};
+use world::{Change, NameChange, Node, World};
 
 /// An in-memory disk that injects faults for tests. A clone is another handle to the same disk.
 #[derive(Clone)]
@@ -69,20 +68,20 @@ impl SimDisk {
         self.world.lock().capacity_bytes = bytes;
     }
 
-    /// Ends the process that uses the disk: open files are dead, everything written stays, synced or not.
+    /// Simulates killing the process. Open files become invalid, but all written data remains, even if unsynced.
     pub fn kill(&self) {
         let mut world = self.world.lock();
-        world.life += 1;
+        world.generation += 1;
         world.power_is_off = false;
     }
 
-    /// A power cut; what stays of unsynced changes is drawn by seed.
+    /// Simulates a power cut, which keeps a random part of the unsynced changes.
     pub fn power_cut(&self) {
         let mut world = self.world.lock();
         let names = world.unsynced_names.len() as u64 + 1;
         let names_kept = world.random.below(names) as usize;
         world.cut(names_kept, &mut |world, _number, length| {
-            world.keep_by_chance(length)
+            world.random_keep(length)
         });
     }
 
@@ -98,8 +97,8 @@ impl SimDisk {
         self.world.lock().unsynced_names.len()
     }
 
-    /// Another disk as this one would be after a power cut that keeps the first `names_kept` changes of names, and of
-    /// the change with each number what `keep(number)` says. Faults and limits are not taken over.
+    /// Returns a copy of this disk after a power cut. The first `names_kept` name changes survive, and `keep(number)` decides
+    /// what survives of each unsynced file change. Faults and limits are not copied.
     pub fn after_power_cut(&self, names_kept: usize, keep: &dyn Fn(usize) -> Keep) -> Self {
         let copy = self.copy();
         copy.world
@@ -124,7 +123,7 @@ impl SimDisk {
         copy
     }
 
-    /// Flips bits of one byte at rest; says whether the file has such a byte.
+    /// Flips bits of one stored byte. Returns `false` if the byte does not exist.
     pub fn flip(&self, path: &Path, at: usize, mask: u8) -> bool {
         let mut world = self.world.lock();
         let Some(node) = world.names.get(path).copied() else {
@@ -140,7 +139,7 @@ impl SimDisk {
         true
     }
 
-    /// Cuts a file short at rest, or lengthens it with zeros; says whether it exists.
+    /// Durably truncates a file or pads it with zeros. Returns `false` if it does not exist.
     pub fn set_len(&self, path: &Path, length: usize) -> bool {
         let mut world = self.world.lock();
         let Some(node) = world.names.get(path).copied() else {
@@ -163,7 +162,7 @@ impl Disk for SimDisk {
                 world.operation()?;
                 world.nodes.push(Node::default());
                 let node = world.nodes.len() - 1;
-                world.name(Naming::Link(path.to_owned(), node));
+                world.name(NameChange::Link(path.to_owned(), node));
                 node
             }
             (_, Some(node)) => node,
@@ -171,7 +170,7 @@ impl Disk for SimDisk {
         };
         Ok(Box::new(SimFile {
             world: self.world.clone(),
-            life: world.life,
+            generation: world.generation,
             node,
             writable: how != Open::Read,
         }))
@@ -183,7 +182,7 @@ impl Disk for SimDisk {
         if !world.names.contains_key(from) {
             return Err(io::ErrorKind::NotFound.into());
         }
-        world.name(Naming::Rename(from.to_owned(), to.to_owned()));
+        world.name(NameChange::Rename(from.to_owned(), to.to_owned()));
         Ok(())
     }
 
@@ -193,7 +192,7 @@ impl Disk for SimDisk {
         if !world.names.contains_key(path) {
             return Err(io::ErrorKind::NotFound.into());
         }
-        world.name(Naming::Remove(path.to_owned()));
+        world.name(NameChange::Remove(path.to_owned()));
         Ok(())
     }
 
@@ -229,14 +228,14 @@ impl Disk for SimDisk {
 
 struct SimFile {
     world: Arc<Mutex<World>>,
-    life: u64,
+    generation: u64,
     node: usize,
     writable: bool,
 }
 
 impl SimFile {
     fn alive(&self, world: &World) -> io::Result<()> {
-        if self.life == world.life {
+        if self.generation == world.generation {
             return Ok(());
         }
         Err(io::Error::other("a file of an earlier life"))
@@ -309,7 +308,7 @@ impl File for SimFile {
 
     fn wait_for_sync(&mut self) {
         let mut world = self.world.lock();
-        let alive = self.life == world.life && !world.power_is_off;
+        let alive = self.generation == world.generation && !world.power_is_off;
         if alive && !world.nodes[self.node].syncing.is_empty() {
             world.sync(self.node, false);
         }

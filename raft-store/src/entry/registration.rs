@@ -1,4 +1,4 @@
-//! The information that a member registers at the start of each run.
+//! The information that a member registers in the log at the start of each run (one lifetime of its process).
 
 use super::maybe_incarnation;
 use crate::codec::{self, Reader, Writer};
@@ -7,7 +7,7 @@ use crate::limits::{
     ADDRESS_BYTES, CLUSTER_FORMAT_FIRST, CLUSTER_FORMAT_KNOWN, MEMBER_ADDRESSES, ZONE_BYTES,
 };
 
-/// A run of a member asks for its incarnation.
+/// A request to register a run. The index of its log entry becomes the run's incarnation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Registration {
     pub member: MemberId,
@@ -17,14 +17,14 @@ pub struct Registration {
     pub info: MemberInfo,
 }
 
-/// What others must know of a member.
+/// The information that a member advertises to its peers.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct MemberInfo {
     /// ≤ [`MEMBER_ADDRESSES`] of ≤ [`ADDRESS_BYTES`].
     pub addresses: Vec<String>,
     /// ≤ [`ZONE_BYTES`].
     pub zone: String,
-    /// Cluster formats it reads, both ends included.
+    /// The inclusive range of cluster formats that the member can read.
     pub formats: (u16, u16),
 }
 

@@ -76,7 +76,7 @@ fn body(random: &mut Random) -> EntryBody {
 }
 
 #[test]
-fn entries_come_back() {
+fn entries_round_trip() {
     for seed in 0..seed_count(300) {
         let mut random = Random::new(seed);
         let body = body(&mut random);
@@ -97,7 +97,7 @@ fn entries_come_back() {
 }
 
 #[test]
-fn damage_gives_an_error_or_another_entry_of_one_encoding() {
+fn a_damaged_entry_is_rejected_or_canonical() {
     let mut random = Random::new(7);
     for _ in 0..60 {
         let bytes = body(&mut random).encode().expect("small");
@@ -112,7 +112,7 @@ fn damage_gives_an_error_or_another_entry_of_one_encoding() {
     }
 }
 
-/// What decodes has this one encoding, and whatever it says is applied without harm and the same everywhere.
+/// Every input that decodes is canonical, and is applied deterministically without a panic.
 #[test]
 fn fuzz_entry() {
     let mut world = World::new(5, small_limits());
@@ -124,7 +124,7 @@ fn fuzz_entry() {
     let mut random = Random::new(9);
     examples.extend((0..100).map(|_| body(&mut random).encode().expect("small").to_vec()));
     let (state, next) = (world.state.clone(), world.state.head().applied + 1);
-    fuzz::run("entry", &examples, 3 * fuzz::BRIEFLY, |input| {
+    fuzz::run("entry", &examples, 3 * fuzz::SHORT_RUN, |input| {
         let bytes = Bytes::copy_from_slice(input);
         let Ok(body) = EntryBody::decode(&bytes) else {
             return;
@@ -140,12 +140,12 @@ fn fuzz_entry() {
 fn another_format_is_named() {
     let error = EntryBody::decode(&Bytes::from_static(&[2, 0, 0, 0]));
     assert_eq!(error, Err(Error::Format { found: 2 }));
-    let told = Error::Format { found: 2 }.to_string();
-    assert_eq!(told, "an entry of format 2; this build reads format 1");
+    let message = Error::Format { found: 2 }.to_string();
+    assert_eq!(message, "an entry of format 2; this build reads format 1");
 }
 
 #[test]
-fn what_could_not_be_read_again_is_not_written() {
+fn undecodable_entries_are_not_encoded() {
     let put = |key: usize, value: usize| {
         Op::Write(Write {
             key: vec![1; key].into(),
@@ -156,7 +156,7 @@ fn what_could_not_be_read_again_is_not_written() {
             },
         })
     };
-    let of = |op: Op, count: usize| {
+    let encode_entry = |op: Op, count: usize| {
         let id = ProposalId {
             incarnation: Incarnation(1),
             sequence: 1,
@@ -173,14 +173,14 @@ fn what_could_not_be_read_again_is_not_written() {
         }
         .encode()
     };
-    assert!(of(put(512, 64 * 1024), 1).is_ok());
-    assert!(of(Op::Nop, 512).is_ok());
-    assert!(of(put(KEY_BYTES_CEILING + 1, 0), 1).is_err());
-    assert!(of(put(1, ENTRY_ENCODED_BYTES), 1).is_err());
-    assert!(of(Op::Nop, 513).is_err());
+    assert!(encode_entry(put(512, 64 * 1024), 1).is_ok());
+    assert!(encode_entry(Op::Nop, 512).is_ok());
+    assert!(encode_entry(put(KEY_BYTES_CEILING + 1, 0), 1).is_err());
+    assert!(encode_entry(put(1, ENTRY_ENCODED_BYTES), 1).is_err());
+    assert!(encode_entry(Op::Nop, 513).is_err());
     let mut random = Random::new(1);
     let writes = (0..513).map(|_| write(&mut random)).collect();
-    assert!(of(Op::Batch(writes), 1).is_err());
+    assert!(encode_entry(Op::Batch(writes), 1).is_err());
     let mut register = EntryBody::default();
     let info = MemberInfo {
         addresses: vec!["a".to_owned(); MEMBER_ADDRESSES + 1],
@@ -195,7 +195,7 @@ fn what_could_not_be_read_again_is_not_written() {
     assert!(register.encode().is_err());
 }
 
-/// The shortest writes, at the very end: what is let in must be let out again, or the entry is never proposed.
+/// The smallest writes at the end of an entry must pass the decoder's size check, or the entry could not be proposed.
 #[test]
 fn the_shortest_batches_come_back() {
     for key in [&b""[..], b"k"] {

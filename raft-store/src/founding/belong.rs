@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
-use super::keep::Keep;
+use super::keep::RecordMonitor;
 use super::settle::{Settled, Settling};
 use crate::raft::core::Core;
 use crate::serve::Server;
@@ -69,7 +69,7 @@ impl Belong {
             // Peers still know this member from a hello without a cluster.
             link.renew();
         }
-        let keep = Keep {
+        let keep = RecordMonitor {
             record: parts.founding.clone(),
             clock: parts.clock.clone(),
             standing: standing.clone(),
@@ -92,7 +92,7 @@ impl Belong {
                 _ = self.waiters.registered() => {}
                 () = greets => {}
             }
-            standing.waits_no_more();
+            standing.clear_waiting();
         };
         Ok(tokio::join!(biased; keep.run(leading), registered).0)
     }

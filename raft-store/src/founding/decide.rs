@@ -7,23 +7,23 @@ use super::{Founding, NOBODY};
 use crate::identity::Belongs;
 use crate::ids::{ClusterId, MemberId};
 
-/// What the record says.
+/// What is known about the founding record, the external row that names the cluster and its founder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Row {
-    /// It gave no answer, or one that leaves open what happened.
+    /// The request failed, or its outcome is unknown.
     Unknown,
     /// A read found no row. Reads may be stale.
     Missing,
     Read(Founding),
     /// The result of `create`, which is authoritative.
-    Sure(Founding),
+    Confirmed(Founding),
 }
 
 /// The inputs of the decision.
 #[derive(Debug, Clone)]
 pub(super) struct View {
     pub(super) member: MemberId,
-    /// What the directory was meant for.
+    /// The cluster named in this member's identity file.
     pub(super) belongs: Option<Belongs>,
     /// It has no vote, no entry and no snapshot: this member has promised nothing to anybody.
     pub(super) log_empty: bool,
@@ -35,43 +35,42 @@ pub(super) struct View {
     pub(super) may_found: bool,
 }
 
-/// What to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Decision {
-    /// The log says where this member belongs, whatever the record says: see [`assess`].
+    /// Rejoin the cluster of the existing log, regardless of the record. See [`assess`].
     Resume(ClusterId),
     /// Note the UUID (a new one if `None`) in the identity, then ask the record to create the row.
     Claim(Option<ClusterId>),
-    /// Initialise.
+    /// Initialise a new cluster.
     Found(ClusterId),
-    /// Become a member of what peers hold.
+    /// Join the cluster of the peers.
     Join(ClusterId),
-    /// Look again later.
+    /// Decide again later.
     Wait(Reason),
     /// An operator must intervene.
     Refuse(Reason),
 }
 
-/// What is waited for, or why it is refused.
+/// Why the member waits, or refuses to start.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Reason {
     Record,
     Looking,
     /// The record has a row; none of its members answers.
     Members(Founding),
-    /// This directory was to join; the record has no row, and no member answers.
+    /// This member was joining the cluster, but the record has no row and no member responds.
     MembersOf(ClusterId),
     /// Nobody has a cluster, and this member may not found one.
     SomeCluster,
-    /// Peers hold another cluster than the record's.
+    /// Peers belong to a different cluster than the record names.
     Others {
         row: ClusterId,
         held: BTreeSet<ClusterId>,
     },
-    /// Peers hold several, and the record has no row.
+    /// Peers belong to several clusters, and the record has no row.
     Several(BTreeSet<ClusterId>),
     /// Peers still run the cluster that this member founded, but its own log is empty.
-    SetBack(ClusterId),
+    RolledBack(ClusterId),
     /// There is a log, and the identity says nothing of a cluster.
     NoIdentity,
 }
@@ -109,7 +108,7 @@ impl fmt::Display for Reason {
                 "the founding record to name one of the clusters {}",
                 list(held)
             ),
-            Self::SetBack(cluster) => write!(
+            Self::RolledBack(cluster) => write!(
                 f,
                 "this member founded cluster {cluster}, which is still running, but its own log is empty: the \
                  directory was restored to an earlier state; start with an empty directory"
@@ -133,11 +132,11 @@ fn list(clusters: &BTreeSet<ClusterId>) -> String {
 pub(super) fn decide(view: &View) -> Decision {
     if !view.log_empty {
         let belongs = view.belongs.ok_or(Reason::NoIdentity);
-        return belongs.map_or_else(Decision::Refuse, |is| Decision::Resume(is.cluster));
+        return belongs.map_or_else(Decision::Refuse, |saved| Decision::Resume(saved.cluster));
     }
     match view.row {
-        Row::Read(row) | Row::Sure(row) if row.founder == view.member => own_row(view, row),
-        Row::Read(row) | Row::Sure(row) => others_row(view, row),
+        Row::Read(row) | Row::Confirmed(row) if row.founder == view.member => own_row(view, row),
+        Row::Read(row) | Row::Confirmed(row) => others_row(view, row),
         Row::Missing => no_row(view),
         Row::Unknown => match view.belongs {
             // Only founding needs the record. The decision to join was made earlier.
@@ -152,7 +151,7 @@ pub(super) fn decide(view: &View) -> Decision {
 
 fn own_row(view: &View, row: Founding) -> Decision {
     if view.held.contains(&row.uuid) {
-        return Decision::Refuse(Reason::SetBack(row.uuid));
+        return Decision::Refuse(Reason::RolledBack(row.uuid));
     }
     if !view.held.is_empty() {
         let (row, held) = (row.uuid, view.held.clone());
@@ -160,7 +159,7 @@ fn own_row(view: &View, row: Founding) -> Decision {
     }
     match view.row {
         _ if !view.looked => Decision::Wait(Reason::Looking),
-        Row::Sure(_) => Decision::Found(row.uuid),
+        Row::Confirmed(_) => Decision::Found(row.uuid),
         _ => Decision::Claim(Some(row.uuid)),
     }
 }
@@ -179,7 +178,7 @@ fn others_row(view: &View, row: Founding) -> Decision {
 fn no_row(view: &View) -> Decision {
     if let Some(Belongs { cluster, founder }) = view.belongs {
         match (view.held.contains(&cluster), founder) {
-            (true, true) => return Decision::Refuse(Reason::SetBack(cluster)),
+            (true, true) => return Decision::Refuse(Reason::RolledBack(cluster)),
             (true, false) => return Decision::Join(cluster),
             // A cluster exists, so a lost row is no reason to found another.
             (false, false) => return Decision::Wait(Reason::MembersOf(cluster)),
@@ -193,7 +192,10 @@ fn no_row(view: &View) -> Decision {
         (None, _) if !view.may_found => Decision::Wait(Reason::SomeCluster),
         (None, _) if !view.looked => Decision::Wait(Reason::Looking),
         (None, _) => {
-            let minted = view.belongs.filter(|is| is.founder).map(|is| is.cluster);
+            let minted = view
+                .belongs
+                .filter(|saved| saved.founder)
+                .map(|saved| saved.cluster);
             Decision::Claim(minted)
         }
     }
@@ -203,7 +205,7 @@ fn no_row(view: &View) -> Decision {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Assessment {
     Fine,
-    /// The leader puts this row, if there is none.
+    /// The leader inserts this row, unless one exists.
     Create(Founding),
     /// The leader replaces its cluster's row with this one, to mark founding as complete.
     Retire(Founding),
@@ -211,8 +213,8 @@ pub(super) enum Assessment {
     Other(ClusterId),
 }
 
-/// The row of a cluster that runs.
-pub(super) fn over(uuid: ClusterId) -> Founding {
+/// The row of a cluster whose founding is complete.
+pub(super) fn completed_row(uuid: ClusterId) -> Founding {
     let founder = NOBODY;
     Founding { uuid, founder }
 }
@@ -222,8 +224,8 @@ pub(super) fn over(uuid: ClusterId) -> Founding {
 pub(super) fn assess(cluster: ClusterId, row: Option<Founding>, leading: bool) -> Assessment {
     match row {
         Some(row) if row.uuid != cluster => Assessment::Other(row.uuid),
-        Some(row) if row.founder != NOBODY && leading => Assessment::Retire(over(cluster)),
-        None if leading => Assessment::Create(over(cluster)),
+        Some(row) if row.founder != NOBODY && leading => Assessment::Retire(completed_row(cluster)),
+        None if leading => Assessment::Create(completed_row(cluster)),
         Some(_) | None => Assessment::Fine,
     }
 }

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use tokio::time::{sleep, timeout};
 
-use super::decide::{Assessment, assess, over};
-use super::settle::RECORD_LIMIT;
+use super::decide::{Assessment, assess, completed_row};
+use super::settle::RECORD_TIMEOUT;
 use super::{Created, Founding, FoundingRecord, RecordError, Standing};
 use crate::clock::Clock;
 use crate::ids::ClusterId;
@@ -19,23 +19,23 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The monitoring task. It runs until dropped.
-pub(crate) struct Keep {
+pub(crate) struct RecordMonitor {
     pub(crate) record: Arc<dyn FoundingRecord>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) standing: Standing,
     pub(crate) cluster: ClusterId,
 }
 
-impl Keep {
+impl RecordMonitor {
     pub(crate) async fn run(self, leading: impl Fn() -> bool) -> Infallible {
         // A read may be stale, so only two conflicting reads in a row count. The result of `create` is authoritative.
         let mut suspected = None;
         loop {
             let other = match self.check(leading()).await {
-                Ok(Seen::Own) => None,
-                Ok(Seen::Other(other)) => Some(other),
-                Ok(Seen::MaybeOther(other)) if suspected == Some(other) => Some(other),
-                Ok(Seen::MaybeOther(other)) => {
+                Ok(RecordNames::ThisCluster) => None,
+                Ok(RecordNames::Other(other)) => Some(other),
+                Ok(RecordNames::MaybeOther(other)) if suspected == Some(other) => Some(other),
+                Ok(RecordNames::MaybeOther(other)) => {
                     suspected = Some(other);
                     sleep(self.clock.wait(RECHECK_INTERVAL)).await;
                     continue;
@@ -59,33 +59,33 @@ impl Keep {
         }
     }
 
-    async fn check(&self, leading: bool) -> Result<Seen, RecordError> {
+    async fn check(&self, leading: bool) -> Result<RecordNames, RecordError> {
         let row = self.with_timeout(self.record.read()).await?;
         match assess(self.cluster, row, leading) {
-            Assessment::Fine => Ok(Seen::Own),
+            Assessment::Fine => Ok(RecordNames::ThisCluster),
             Assessment::Create(row) => self.create(row).await,
             Assessment::Retire(row) => {
                 let done = self.with_timeout(self.record.replace(self.cluster, row));
                 if done.await? {
-                    Ok(Seen::Own)
+                    Ok(RecordNames::ThisCluster)
                 } else {
                     // The row has changed; `create` returns the current one.
                     self.create(row).await
                 }
             }
-            Assessment::Other(_) if leading => self.create(over(self.cluster)).await,
-            Assessment::Other(other) => Ok(Seen::MaybeOther(other)),
+            Assessment::Other(_) if leading => self.create(completed_row(self.cluster)).await,
+            Assessment::Other(other) => Ok(RecordNames::MaybeOther(other)),
         }
     }
 
-    async fn create(&self, row: Founding) -> Result<Seen, RecordError> {
+    async fn create(&self, row: Founding) -> Result<RecordNames, RecordError> {
         match self.with_timeout(self.record.create(row)).await? {
             Created::Yes => {
                 tracing::warn!(cluster = %row.uuid, "the founding record was missing and has been written again");
-                Ok(Seen::Own)
+                Ok(RecordNames::ThisCluster)
             }
-            Created::Exists(found) if found.uuid == self.cluster => Ok(Seen::Own),
-            Created::Exists(found) => Ok(Seen::Other(found.uuid)),
+            Created::Exists(found) if found.uuid == self.cluster => Ok(RecordNames::ThisCluster),
+            Created::Exists(found) => Ok(RecordNames::Other(found.uuid)),
         }
     }
 
@@ -93,13 +93,13 @@ impl Keep {
         &self,
         call: impl Future<Output = Result<T, RecordError>>,
     ) -> Result<T, RecordError> {
-        let result = timeout(self.clock.wait(RECORD_LIMIT), call).await;
+        let result = timeout(self.clock.wait(RECORD_TIMEOUT), call).await;
         result.unwrap_or_else(|_| Err(RecordError::Unknown("the request timed out".into())))
     }
 }
 
-enum Seen {
-    Own,
+enum RecordNames {
+    ThisCluster,
     Other(ClusterId),
     MaybeOther(ClusterId),
 }

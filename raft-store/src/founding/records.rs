@@ -1,4 +1,4 @@
-//! Founding records in files: of a directory that members on one machine share, and of a member that is alone.
+//! File-based founding records: [`FileRecord`] for several members on one machine, and [`Alone`] for a single member.
 //!
 //! `[magic 8][format 2][uuid 16][founder 8][CRC-32C 4]`, written to a temporary file, synced and renamed under a lock.
 
@@ -81,7 +81,7 @@ impl FileRecord {
         Self { path: path.into() }
     }
 
-    fn beside(&self, extension: &str) -> PathBuf {
+    fn path_with_suffix(&self, extension: &str) -> PathBuf {
         let mut name = self.path.file_name().unwrap_or_default().to_owned();
         name.push(extension);
         self.path.with_file_name(name)
@@ -97,7 +97,7 @@ impl FileRecord {
     async fn locked(&self) -> io::Result<fs::File> {
         let mut options = fs::OpenOptions::new();
         let options = options.read(true).write(true).create(true).truncate(false);
-        let lock = options.open(self.beside(".lock"))?;
+        let lock = options.open(self.path_with_suffix(".lock"))?;
         loop {
             match rustix::fs::flock(&lock, FlockOperation::NonBlockingLockExclusive) {
                 Ok(()) => return Ok(lock),
@@ -123,7 +123,7 @@ impl FileRecord {
 
     /// The caller must hold the lock.
     fn store(&self, founding: Founding) -> io::Result<()> {
-        let unfinished = self.beside(".unfinished");
+        let unfinished = self.path_with_suffix(".unfinished");
         let mut file = fs::File::create(&unfinished)?;
         file.write_all(&encode(founding))?;
         file.sync_all()?;
@@ -165,7 +165,7 @@ impl FoundingRecord for FileRecord {
     }
 }
 
-/// The record of a member that shares none: a file in its own directory, so that an empty directory founds at once.
+/// The founding record of a standalone member. It is in the member's own directory, so a new member founds a cluster at once.
 pub struct Alone {
     disk: Arc<dyn Disk>,
     dir: PathBuf,

@@ -18,13 +18,12 @@ use crate::ids::ClusterId;
 use crate::link::{Hello, Link, LinkError, Refused};
 
 /// The timeout for one request to the founding record.
-pub(super) const RECORD_LIMIT: Duration = Duration::from_secs(5);
-/// Discovery that has not answered by then is not waited for any more: the record decides.
-const LOOKING_LIMIT: Duration = Duration::from_secs(30);
+pub(super) const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
+/// After this time, the decision no longer waits for discovery sources that have not responded.
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The delay between attempts. It doubles each time, with up to 50% jitter added.
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
 const LAST_PAUSE: Duration = Duration::from_secs(5);
-/// How soon a change among peers is seen.
 const PEER_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Where this member belongs.
@@ -46,7 +45,7 @@ impl Settled {
 
 /// Why a member cannot start.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Unsettled {
+pub(crate) enum SettleError {
     #[error("{0}")]
     Refused(String),
     #[error(transparent)]
@@ -73,7 +72,7 @@ fn held(hello: &Hello) -> Option<ClusterId> {
 
 impl Settling {
     /// Runs without a timeout. The result is stored durably in the identity file.
-    pub(crate) async fn run(mut self) -> Result<Settled, Unsettled> {
+    pub(crate) async fn run(mut self) -> Result<Settled, SettleError> {
         let begun = self.parts.clock.now();
         let mut pause = FIRST_PAUSE;
         let mut claimed = None;
@@ -103,7 +102,7 @@ impl Settling {
                     }
                 }
                 Decision::Wait(reason) => self.wait(reason, &held, &mut pause).await,
-                Decision::Refuse(reason) => return Err(Unsettled::Refused(reason.to_string())),
+                Decision::Refuse(reason) => return Err(SettleError::Refused(reason.to_string())),
             }
         }
     }
@@ -129,13 +128,13 @@ impl Settling {
         };
         tracing::info!(member = %self.identity.member, %cluster, "this member {does} cluster");
         self.standing.belongs(cluster);
-        self.standing.waits_no_more();
+        self.standing.clear_waiting();
         settled
     }
 
     async fn read(&self) -> Row {
         let read = timeout(
-            self.parts.clock.wait(RECORD_LIMIT),
+            self.parts.clock.wait(RECORD_TIMEOUT),
             self.parts.founding.read(),
         );
         match read.await {
@@ -154,9 +153,9 @@ impl Settling {
         let founder = self.identity.member;
         let own = Founding { uuid, founder };
         let create = self.parts.founding.create(own);
-        match timeout(self.parts.clock.wait(RECORD_LIMIT), create).await {
-            Ok(Ok(Created::Yes)) => Row::Sure(own),
-            Ok(Ok(Created::Exists(row))) => Row::Sure(row),
+        match timeout(self.parts.clock.wait(RECORD_TIMEOUT), create).await {
+            Ok(Ok(Created::Yes)) => Row::Confirmed(own),
+            Ok(Ok(Created::Exists(row))) => Row::Confirmed(row),
             Ok(Err(error)) => {
                 tracing::warn!(%error, "cannot tell whether this member's founding record was written");
                 Row::Unknown
@@ -188,22 +187,26 @@ impl Settling {
                 })
             })
             .collect();
-        let (mut silent, mut turned_away) = (false, None);
+        let (mut any_refused, mut auth_failed_at) = (false, None);
         for greeting in greetings {
             match greeting.await {
                 Ok((_, Ok(hello))) => held.extend(self::held(&hello)),
                 // A peer exists and may have a cluster. The secret may be wrong, or its cluster may have no leader.
                 Ok((address, Err(LinkError::Refused(why)))) => {
-                    silent = true;
-                    turned_away = turned_away.or((why == Refused::Certificate).then_some(address));
+                    any_refused = true;
+                    auth_failed_at =
+                        auth_failed_at.or((why == Refused::Certificate).then_some(address));
                 }
                 Ok((_, Err(_))) | Err(_) => {}
             }
         }
-        self.standing.turned_away(turned_away);
+        self.standing.auth_failed_at(auth_failed_at);
         held.extend(self.connected_clusters());
         let waited = self.parts.clock.now().saturating_sub(begun);
-        (held, !silent && (answered || waited >= LOOKING_LIMIT))
+        (
+            held,
+            !any_refused && (answered || waited >= DISCOVERY_TIMEOUT),
+        )
     }
 
     /// The clusters that connected peers hold.
@@ -219,14 +222,15 @@ impl Settling {
         Ok(())
     }
 
-    /// Until the pause is over, or peers hold something new.
+    /// Waits until the pause ends, discovery completes, or a peer reports a cluster that is not in `held`.
     async fn wait(&self, reason: Reason, held: &BTreeSet<ClusterId>, pause: &mut Duration) {
         self.standing.waits(reason.to_string());
         let clock = &self.parts.clock;
-        let over = clock.now() + *pause + pause.mul_f64(self.parts.random.below(500) as f64 / 1e3);
+        let deadline =
+            clock.now() + *pause + pause.mul_f64(self.parts.random.below(500) as f64 / 1e3);
         *pause = (*pause * 2).min(LAST_PAUSE);
         let looking = !self.search.found().1;
-        while clock.now() < over {
+        while clock.now() < deadline {
             sleep(clock.wait(PEER_POLL_INTERVAL)).await;
             let answered = looking && self.search.found().1;
             if answered || !self.connected_clusters().is_subset(held) {

@@ -23,7 +23,7 @@ pub struct Belonging {
     pub other: Option<ClusterId>,
 }
 
-/// Something that is waited for.
+/// What a starting member is waiting for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Waiting {
     pub what: String,
@@ -40,7 +40,7 @@ fn refusal_message(why: Refused) -> Option<&'static str> {
         Refused::TwoRuns => Some("another process has the same member id: its disk was copied"),
         Refused::Certificate => Some("its certificate names another member"),
         Refused::Format => Some("their versions have no data format in common"),
-        // Another cluster's address, a removal (which ends the member), a full port.
+        // These need no explanation: the peer is in another cluster, this member exits anyway, or the peer is overloaded.
         Refused::Cluster | Refused::Removed | Refused::Busy => None,
     }
 }
@@ -64,7 +64,7 @@ struct State {
     /// Who has last refused this member, and why.
     refused: Option<(MemberId, Refused)>,
     /// The address of a member with which authentication failed.
-    turned_away: Option<String>,
+    auth_failed_at: Option<String>,
     /// The founding record has been checked at least once, successfully or not.
     looked: bool,
 }
@@ -85,13 +85,13 @@ impl Standing {
             let why = refusal_message(why)?;
             Some(format!("; member {by} refuses this member: {why}"))
         });
-        let turned_away = now.turned_away.as_ref().map(|address| {
+        let auth_failed_at = now.auth_failed_at.as_ref().map(|address| {
             format!(
                 "; the member at {address} has a different join secret, or this directory's certificate is from \
                  another cluster (in that case, start with an empty directory)"
             )
         });
-        let more = [turned_away, refused].into_iter().flatten();
+        let more = [auth_failed_at, refused].into_iter().flatten();
         let more: String = more.collect();
         let waiting = now.waiting.as_ref().map(|(what, since)| Waiting {
             what: format!("{what}{more}"),
@@ -104,7 +104,7 @@ impl Standing {
         }
     }
 
-    /// Waits until the record was looked at and names no other cluster.
+    /// Waits until the founding record has been checked and names no other cluster.
     pub(crate) async fn undisputed(&self) {
         let fine = || {
             let now = self.0.now.lock();
@@ -137,14 +137,14 @@ impl Standing {
         now.waiting = Some((what, self.0.clock.now()));
     }
 
-    pub(super) fn waits_no_more(&self) {
+    pub(super) fn clear_waiting(&self) {
         let mut now = self.0.now.lock();
-        (now.waiting, now.refused, now.turned_away) = (None, None, None);
+        (now.waiting, now.refused, now.auth_failed_at) = (None, None, None);
     }
 
     /// Records the address of a member with which authentication failed, if any.
-    pub(super) fn turned_away(&self, at: Option<String>) {
-        self.0.now.lock().turned_away = at;
+    pub(super) fn auth_failed_at(&self, at: Option<String>) {
+        self.0.now.lock().auth_failed_at = at;
     }
 
     /// Records a refusal by a peer. Refusals repeat, so logging is rate-limited.
@@ -163,11 +163,11 @@ impl Standing {
 
     /// Records whether the founding record names another cluster, and logs each change.
     pub(super) fn disputed(&self, own: ClusterId, other: Option<ClusterId>) {
-        self.note(own, other);
+        self.set_conflict(own, other);
         self.looked();
     }
 
-    fn note(&self, own: ClusterId, other: Option<ClusterId>) {
+    fn set_conflict(&self, own: ClusterId, other: Option<ClusterId>) {
         let mut now = self.0.now.lock();
         if now.other == other {
             return;

@@ -1,5 +1,4 @@
-//! Hand-over under load, with each participant killed at each moment of it. In one process it takes
-//! 2 to 3 ms, in simulation two round trips and two syncs.
+//! Tests leadership transfers under load, and with each participant killed at each stage.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -23,11 +22,11 @@ fn soon() -> Instant {
     Instant::now() + SOON
 }
 
-/// Puts keys of its own at a member, one after the other, until it is told to end. What was acknowledged.
-async fn load(member: &Member, go_on: &Cell<bool>) -> BTreeSet<String> {
+/// Writes new keys at `member` until `running` is cleared. Returns the acknowledged keys.
+async fn load(member: &Member, running: &Cell<bool>) -> BTreeSet<String> {
     let mut put = BTreeSet::new();
     for number in 0.. {
-        if !go_on.get() {
+        if !running.get() {
             break;
         }
         let key = format!("{}/{number}", member.id);
@@ -55,14 +54,14 @@ async fn three(fabric: &Fabric) -> Vec<Member> {
 async fn leadership_moves_at_once_and_back() {
     let fabric = Fabric::default();
     let members = three(&fabric).await;
-    let go_on = Cell::new(true);
+    let running = Cell::new(true);
     let moves = async {
         for (from, to) in [(0, 2), (2, 1), (1, 0), (0, 1)] {
             tokio::time::sleep(ms(333)).await;
             let (began, term) = (Instant::now(), members[from].core.leadership().term);
             let to = members[to].id;
-            let led = members[from].hand_over.run(Some(to), soon()).await;
-            assert_eq!(led, Ok(to));
+            let new_leader = members[from].hand_over.run(Some(to), soon()).await;
+            assert_eq!(new_leader, Ok(to));
             let took = began.elapsed();
             assert!(took < ms(50), "{took:?}");
             assert_eq!(members[from].core.leadership().term, term + 1);
@@ -70,15 +69,15 @@ async fn leadership_moves_at_once_and_back() {
             assert_eq!(again, Err(HandOverError::NotLeading));
         }
         tokio::time::sleep(ms(333)).await;
-        go_on.set(false);
+        running.set(false);
     };
     let (first, second, third, ()) = tokio::join!(
-        load(&members[0], &go_on),
-        load(&members[1], &go_on),
-        load(&members[2], &go_on),
+        load(&members[0], &running),
+        load(&members[1], &running),
+        load(&members[2], &running),
         moves
     );
-    // What was acknowledged last is told to the others with the next heartbeat.
+    // The followers learn of the last commit with the next heartbeat.
     tokio::time::sleep(ms(500)).await;
     for keys in [&first, &second, &third] {
         assert!(keys.len() > 50, "{}", keys.len());
@@ -88,34 +87,40 @@ async fn leadership_moves_at_once_and_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_cannot_hand_over_leads_on() {
+async fn the_leader_keeps_leading_if_a_transfer_fails() {
     let fabric = Fabric::default();
     let members = three(&fabric).await;
-    let led = &members[0];
-    let nobody = led.hand_over.run(Some(MemberId(9)), soon()).await;
+    let founder = &members[0];
+    let nobody = founder.hand_over.run(Some(MemberId(9)), soon()).await;
     assert_eq!(nobody, Err(HandOverError::NoTarget));
-    let own = led.hand_over.run(Some(led.id), soon()).await;
+    let own = founder.hand_over.run(Some(founder.id), soon()).await;
     assert_eq!(own, Err(HandOverError::NoTarget));
-    // The target answers nothing, so it never has what the leader has.
-    fabric.cut(led.id, members[2].id);
-    led.put("more", false, ms(500)).await.expect("two of three");
+    // The target is unreachable, so it never catches up.
+    fabric.cut(founder.id, members[2].id);
+    founder
+        .put("more", false, ms(500))
+        .await
+        .expect("two of three");
     let (behind, twice) = tokio::join!(
-        led.hand_over.run(Some(members[2].id), soon()),
-        led.hand_over.run(Some(members[1].id), soon())
+        founder.hand_over.run(Some(members[2].id), soon()),
+        founder.hand_over.run(Some(members[1].id), soon())
     );
     assert_eq!(behind, Err(HandOverError::Behind));
     assert_eq!(twice, Err(HandOverError::UnderWay));
-    assert!(led.core.is_leading());
-    led.put("after", false, ms(500)).await.expect("it leads on");
+    assert!(founder.core.is_leading());
+    founder
+        .put("after", false, ms(500))
+        .await
+        .expect("it leads on");
     fabric.heal();
     // A change of voters that cannot end.
-    fabric.cut_off(led.id);
-    let change = led
+    fabric.cut_off(founder.id);
+    let change = founder
         .core
-        .replace_voters(BTreeSet::from([led.id, members[1].id]));
+        .replace_voters(BTreeSet::from([founder.id, members[1].id]));
     let joint = async {
         tokio::time::sleep(ms(100)).await;
-        led.hand_over.run(None, soon()).await
+        founder.hand_over.run(None, soon()).await
     };
     tokio::select! {
         biased;
@@ -128,15 +133,15 @@ async fn who_cannot_hand_over_leads_on() {
 async fn a_drained_member_leads_no_more_and_takes_nothing_new() {
     let fabric = Fabric::default();
     let members = three(&fabric).await;
-    let led = &members[0];
+    let founder = &members[0];
     let (put, drained) = tokio::join!(
-        led.put("last", false, ms(500)),
-        led.hand_over.drain(&led.waiters, soon())
+        founder.put("last", false, ms(500)),
+        founder.hand_over.drain(&founder.waiters, soon())
     );
     put.expect("it was under way");
     drained.expect("there are others");
-    assert!(!led.core.is_leading());
-    let refused = led.put("more", false, ms(500)).await;
+    assert!(!founder.core.is_leading());
+    let refused = founder.put("more", false, ms(500)).await;
     assert!(matches!(refused, Err(Error::Draining)), "{refused:?}");
     assert!(leader(&members).is_some());
     let alone = Fabric::default();
@@ -145,11 +150,11 @@ async fn a_drained_member_leads_no_more_and_takes_nothing_new() {
     drained.await.expect("nobody else could lead");
 }
 
-/// `victim` (0: who leads, 1: the target, 2: the third) dies `after` the beginning.
+/// Kills `victim` (0: the leader, 1: the target, 2: the third member) at the time `after` into a transfer.
 async fn killed(victim: usize, after: Duration) {
     let fabric = Fabric::default();
     let members = three(&fabric).await;
-    let go_on = Cell::new(true);
+    let running = Cell::new(true);
     let kill = async {
         tokio::time::sleep(ms(100)).await;
         let handing = members[0].hand_over.run(Some(members[1].id), soon());
@@ -158,14 +163,14 @@ async fn killed(victim: usize, after: Duration) {
             members[victim].kill();
         };
         let _ = tokio::join!(handing, killing);
-        // Who is left has a leader that commits within four seconds.
+        // The survivors must be able to commit within four seconds.
         tokio::time::sleep(ms(4_000)).await;
-        go_on.set(false);
+        running.set(false);
     };
     let (first, second, third, ()) = tokio::join!(
-        load(&members[0], &go_on),
-        load(&members[1], &go_on),
-        load(&members[2], &go_on),
+        load(&members[0], &running),
+        load(&members[1], &running),
+        load(&members[2], &running),
         kill
     );
     let acknowledged = [first, second, third];
@@ -183,7 +188,7 @@ async fn killed(victim: usize, after: Duration) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn whoever_dies_at_whatever_moment_the_others_go_on() {
+async fn the_cluster_survives_any_crash_during_a_transfer() {
     // The short form has each moment once, and the victims take turns.
     for round in 0..seed_count(3) {
         for after in 0..7 {

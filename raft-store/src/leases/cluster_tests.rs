@@ -1,4 +1,4 @@
-//! Leases in a cluster: no run holds its lease after others have declared it dead.
+//! Leases in a cluster: no run (member process) holds its lease after others have declared it dead.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -24,7 +24,7 @@ fn live(member: &Member) -> BTreeSet<u64> {
     rows.map(|(id, _)| id.0).collect()
 }
 
-/// Where a run that holds its lease is known at all, it is live.
+/// Asserts that no member considers a lease holder dead.
 fn assert_exclusive(members: &[Member]) {
     for holder in members.iter().filter(|member| member.lease().is_held()) {
         let run = holder.waiters.incarnation().expect("it holds a lease");
@@ -100,7 +100,7 @@ async fn a_killed_leader_costs_nobody_a_lease() {
     }
 }
 
-/// Stops a member for longer than a lease; what the others know of it then.
+/// Pauses a member for longer than a lease, and checks that it loses the lease and is declared dead.
 async fn stopped(which: usize) -> Vec<Member> {
     let fabric = Fabric::default();
     let members = three(&fabric).await;
@@ -144,7 +144,7 @@ async fn a_run_that_is_declared_dead_sees_it_at_once() {
     let run = members[2].waiters.incarnation().expect("registered");
     let lease = members[2].lease();
     assert!(lease.is_held());
-    // By a person, say: its lease would last.
+    // Declare it dead directly, while its lease is still valid.
     let asked = members[0].queue.command(Close::Dead(run));
     asked.expect("there is room");
     tokio::time::timeout(ms(500), lease.lost())
@@ -206,7 +206,7 @@ async fn a_leader_without_a_majority_grants_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_way_is_not_enough() {
+async fn leases_stay_exclusive_in_a_one_way_partition() {
     for deaf in [true, false] {
         let fabric = Fabric::default();
         let members = three(&fabric).await;
@@ -217,7 +217,7 @@ async fn one_way_is_not_enough() {
             fabric.cut(holder, leader);
         }
         pass(&members, 20_000).await;
-        // Whoever leads now: the run is dead there, or hears a leader again.
+        // The member holds its lease exactly if the others consider it live.
         let held = members[2].lease().is_held();
         let known = live(&members[1]).contains(&3);
         assert_eq!(held, known);
@@ -225,7 +225,7 @@ async fn one_way_is_not_enough() {
 }
 
 /// Restarts the members that have lost their lease, and returns their number.
-async fn again(fabric: &Fabric, members: &mut [Member], rates: &[i32]) -> usize {
+async fn restart_lost(fabric: &Fabric, members: &mut [Member], rates: &[i32]) -> usize {
     let mut lost = 0;
     for (member, rate_ppm) in members.iter_mut().zip(rates) {
         if member.lease().state() == Lease::Lost {
@@ -237,8 +237,8 @@ async fn again(fabric: &Fabric, members: &mut [Member], rates: &[i32]) -> usize 
     lost
 }
 
-/// Members that are stopped, cut off, killed and come back as their disks have them. Whoever has lost its lease ends,
-/// as a daemon should.
+/// Randomly pauses, partitions and restarts members. A member that loses its lease restarts, as a daemon would. Returns the
+/// numbers of lost leases and of terms.
 async fn random_faults(seed: u64) -> (usize, usize) {
     let random = Seeded::new(seed, "faults");
     let fabric = Fabric::default();
@@ -271,12 +271,12 @@ async fn random_faults(seed: u64) -> (usize, usize) {
         members.iter().for_each(|member| member.gate.open());
         let seen = members.iter().map(|member| member.core.leadership().term);
         terms.extend(seen);
-        lost += again(&fabric, &mut members, &rates).await;
+        lost += restart_lost(&fabric, &mut members, &rates).await;
         pass(&members, random.below(4_000)).await;
     }
-    // What was lost at last.
+    // Restart the members that lost their lease to the last fault.
     pass(&members, 10_000).await;
-    again(&fabric, &mut members, &rates).await;
+    restart_lost(&fabric, &mut members, &rates).await;
     pass(&members, 10_000).await;
     for member in &members {
         assert!(member.lease().is_held(), "seed {seed}: {}", member.id);
@@ -323,8 +323,8 @@ async fn a_run_that_catches_up_for_long_is_not_declared_dead() {
     assert_eq!(live(&members[0]), BTreeSet::from([1, 2, 3, 4]));
 }
 
-/// Three members with a failure timeout of three seconds, so many milliseconds after they hold their leases.
-async fn impatient(fabric: &Fabric, wait: u64) -> Vec<Member> {
+/// Starts three members with a failure timeout of three seconds, and runs them for `wait` milliseconds.
+async fn with_failure_timeout(fabric: &Fabric, wait: u64) -> Vec<Member> {
     for id in 1..=3 {
         fabric.set_failure_timeout(MemberId(id), ms(3_000));
     }
@@ -347,7 +347,7 @@ async fn a_stopped_member_is_dead_after_its_failure_timeout() {
         // The first one leads.
         for (which, least, most) in [(2, 2_400, 3_300), (0, 2_900, 4_000)] {
             let fabric = Fabric::default();
-            let members = impatient(&fabric, wait).await;
+            let members = with_failure_timeout(&fabric, wait).await;
             members[which].gate.close();
             pass(&members, least).await;
             assert_eq!(live(&members[1]).len(), 3, "{which} after {wait}");
@@ -364,7 +364,7 @@ async fn a_stopped_member_is_dead_after_its_failure_timeout() {
 #[tokio::test(start_paused = true)]
 async fn a_run_without_a_failure_timeout_keeps_its_whole_lease() {
     let fabric = Fabric::default();
-    let mut members = impatient(&fabric, 0).await;
+    let mut members = with_failure_timeout(&fabric, 0).await;
     // As after a downgrade.
     fabric.set_failure_timeout(MemberId(3), crate::limits::LEASE);
     let disk = members[2].kill();
@@ -378,11 +378,11 @@ async fn a_run_without_a_failure_timeout_keeps_its_whole_lease() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn trouble_for_all_suspends_leases_and_ends_none() {
+async fn a_brief_outage_of_all_members_only_suspends_leases() {
     for wait in [0, 140, 280, 420] {
         for is_network in [true, false] {
             let fabric = Fabric::default();
-            let members = impatient(&fabric, wait).await;
+            let members = with_failure_timeout(&fabric, wait).await;
             for member in &members {
                 if is_network {
                     fabric.cut_off(member.id);
@@ -404,7 +404,7 @@ async fn trouble_for_all_suspends_leases_and_ends_none() {
 async fn a_disk_that_is_slower_than_the_failure_timeout_ends_no_run() {
     for which in [0, 2] {
         let fabric = Fabric::default();
-        let members = impatient(&fabric, 0).await;
+        let members = with_failure_timeout(&fabric, 0).await;
         members[which].disk.set_sync_time(ms(4_500), ms(4_500));
         // The write is only there to cause a sync.
         let _ = members[1].put("key", false, ms(100)).await;

@@ -1,7 +1,7 @@
-//! A run's failure timeout: how soon it agrees to be declared dead, if that is sooner than [`LEASE`].
+//! The failure timeout lets a run (one process of a member) agree to be declared dead sooner than after [`LEASE`].
 //!
-//! The run keeps to its timeout from its start, and announces it in a key that it owns. A leader that has not applied that key,
-//! or whose build does not know it, waits for the whole lease. So members need not agree on a value.
+//! The run observes its timeout from the start, and announces it in a key that it owns. A leader that has not applied that key,
+//! or is too old to know it, waits for the whole lease. Members therefore need not agree on a value.
 
 use std::time::Duration;
 
@@ -15,12 +15,10 @@ use crate::limits::{FAILURE_TIMEOUT_MIN, LEASE};
 use crate::state::State;
 use crate::transport::registry::RESERVED_PREFIX;
 
-/// For one attempt to write the key.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(4);
-/// Between two attempts.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// The timeout that a setting stands for. `None`: the lease alone counts.
+/// The timeout that results from `setting`, or `None` if it is not shorter than the lease.
 pub(super) fn effective(setting: Duration) -> Option<Duration> {
     (setting < LEASE).then(|| setting.max(FAILURE_TIMEOUT_MIN))
 }
@@ -30,7 +28,7 @@ fn key(member: MemberId) -> Vec<u8> {
     [RESERVED_PREFIX, name.as_bytes()].concat()
 }
 
-/// What this run of `member` has announced. The key of an earlier run says nothing about it.
+/// The timeout that this run of `member` has announced. A key left by an earlier run is ignored.
 pub(super) fn announced(state: &State, member: MemberId, run: Incarnation) -> Option<Duration> {
     let found = state.get(&key(member))?;
     let millis = u64::from_be_bytes(<[u8; 8]>::try_from(&found.value[..]).ok()?);
@@ -44,7 +42,7 @@ impl Leases {
             let run = self.0.waiters.run().await;
             self.write_timeout(run, time).await;
             while !self.has_announced(run) {
-                sleep(self.0.core.clock().wait(RETRY)).await;
+                sleep(self.0.core.clock().wait(RETRY_DELAY)).await;
                 self.write_timeout(run, time).await;
             }
         }
@@ -57,7 +55,7 @@ impl Leases {
         state.is_some_and(|state| announced(&state, core.member(), run).is_some())
     }
 
-    /// One attempt. The state shows whether it has succeeded.
+    /// Tries once to write the key. The caller checks the replicated state for the result.
     async fn write_timeout(&self, run: Incarnation, time: Duration) {
         let core = &self.0.core;
         if core.log().is_full() {
@@ -77,8 +75,8 @@ impl Leases {
         let Ok(place) = self.0.queue.push(ticket.id, Op::Write(write)) else {
             return ticket.forget();
         };
-        let told = timeout(core.clock().wait(WRITE_TIMEOUT), ticket.fate()).await;
-        if told.is_err() && !place.leave() {
+        let outcome = timeout(core.clock().wait(WRITE_TIMEOUT), ticket.fate()).await;
+        if outcome.is_err() && !place.leave() {
             ticket.forget();
         }
     }

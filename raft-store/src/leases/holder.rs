@@ -7,9 +7,9 @@ use crate::limits::{LEASE, LEASE_MARGIN, SUSPEND_EARLY};
 /// The state of a run's own lease.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Lease {
-    /// Not yet: this run is not registered, or its first renewal is under way.
+    /// Not granted yet: this run is not registered, or its first renewal is in flight.
     Awaited,
-    /// Until this time of the member's [`crate::clock::Clock`]; by then it was renewed, or it is suspended or lost.
+    /// Valid until this time on the member's [`crate::clock::Clock`]. Unless renewed, it is then suspended or lost.
     Held { until: Duration },
     /// Renewals are late, and this run may have been declared dead after its [`crate::Settings::failure_timeout`]. It must not
     /// act on what it owns. The lease is held again if a renewal is granted before this time, and lost otherwise.
@@ -21,7 +21,7 @@ pub enum Lease {
 /// Tracks whether this run's own lease is still valid. The times passed to one holder never decrease.
 #[derive(Debug, Clone)]
 pub(super) struct Holder {
-    /// The whole lease, which is never `Suspended`.
+    /// The state without regard to the failure timeout, so never `Suspended`.
     lease: Lease,
     /// For how long before its end the lease is suspended.
     suspension: Duration,
@@ -51,7 +51,7 @@ impl Holder {
         }
     }
 
-    /// A renewal that was sent at `sent` has been granted. One whose time is over already changes nothing.
+    /// Records the grant of a renewal that was sent at `sent`. A grant that has already expired is ignored.
     pub(super) fn granted(&mut self, sent: Duration, now: Duration) {
         self.at(now);
         let until = sent + LEASE - LEASE_MARGIN;
@@ -78,7 +78,7 @@ impl Holder {
     }
 
     /// Whether it is awaited, held, or lost.
-    pub(super) fn tells(&self) -> std::mem::Discriminant<Lease> {
+    pub(super) fn phase(&self) -> std::mem::Discriminant<Lease> {
         std::mem::discriminant(&self.lease)
     }
 
@@ -120,7 +120,7 @@ mod tests {
     fn what_is_lost_stays_lost() {
         let mut holder = Holder::new(None);
         granted(&mut holder, 0, 10);
-        // Nobody looked meanwhile (the process was stopped): the answer comes too late all the same.
+        // The process was paused, so the expiry was not observed. The grant is still too late.
         assert_eq!(granted(&mut holder, 5000, 5500), Lease::Lost);
         assert_eq!(granted(&mut holder, 6000, 6001), Lease::Lost);
         holder.proven(ms(6001), ms(6001));
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn a_first_grant_that_is_over_is_none() {
+    fn an_expired_first_grant_is_ignored() {
         let mut holder = Holder::new(None);
         assert_eq!(granted(&mut holder, 0, 5500), Lease::Awaited);
         let held = Lease::Held { until: ms(10_600) };
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_quorum_proves_holds_for_the_past() {
+    fn a_quorum_response_extends_the_lease_retroactively() {
         let mut holder = Holder::new(None);
         let mut proven = |sent, now| {
             holder.proven(ms(sent), ms(now));

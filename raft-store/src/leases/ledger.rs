@@ -1,18 +1,16 @@
-//! The leader's side of leases: when it last heard from each run, and who may be called dead. Pure;
-//! times are of its own clock.
+//! The leader's record of when each run (one process of a member) last renewed its lease, and which runs may be declared dead.
+//! Does no I/O. All times are on the leader's clock.
 //!
-//! A holder counts `LEASE - LEASE_MARGIN` from when it sent the granted renewal. A grant requires a quorum response
-//! after the leader received the renewal, so any later leader took office after it was sent. Each leader waits `LEASE +
-//! LEASE_MARGIN` from the later of taking office and the last receipt. By then the holder has stopped, if both clock
-//! rates are within one percent. The remaining 0.87 s also covers a leader that learns slightly late that it was
-//! deposed.
+//! A holder counts `LEASE - LEASE_MARGIN` from when it sent the granted renewal. A grant requires a quorum response after the
+//! leader received the renewal, so any later leader took office after it was sent. Each leader waits `LEASE + LEASE_MARGIN` from
+//! the later of taking office and the last receipt. By then the holder has stopped, if both clock rates are within one percent.
+//! The remaining 0.87 s also covers a leader that learns slightly late that it was deposed.
 //!
-//! A run with a failure timeout counts that time less `SUSPEND_EARLY`, and a leader waits at least
-//! that time less `HEAD_START`, from the same moments. The 250 ms between them are three times what
-//! two clocks drift apart.
+//! With a failure timeout, the holder counts that timeout minus `SUSPEND_EARLY`, and the leader waits at least the timeout minus
+//! `HEAD_START`, from the same moments. The difference of 250 ms is three times the possible clock drift.
 //!
-//! A run whose death is proposed is granted nothing more by this leader, committed or not. A later
-//! leader has applied the death, or never will.
+//! Once a leader has proposed a run's death, it refuses that run's renewals, even before the entry is committed. A later leader
+//! has either applied the death already, or never will.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,30 +19,30 @@ use crate::ids::Incarnation;
 use crate::limits::{LEASE, LEASE_MARGIN, SUSPEND_EARLY};
 
 /// A gap this long between checks means that the leader itself was paused, and could not receive renewals.
-const STOPPED: Duration = Duration::from_secs(2);
-/// The same for failure timeouts, which leave less room.
-const LATE: Duration = Duration::from_millis(750);
-/// So much of the previous leader's failure timeout has passed during the election, which its silence has caused.
+const PAUSE_THRESHOLD: Duration = Duration::from_secs(2);
+/// Like `PAUSE_THRESHOLD`, but for failure timeouts, which have a smaller margin.
+const LATE_THRESHOLD: Duration = Duration::from_millis(750);
+/// Subtracted from the previous leader's failure timeout, because it was already silent for this long before the election.
 const HEAD_START: Duration = SUSPEND_EARLY.saturating_sub(Duration::from_millis(250));
 
 /// A live run that has announced a failure timeout.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Timed {
+pub(super) struct RunTimeout {
     pub(super) run: Incarnation,
     pub(super) timeout: Duration,
-    /// Its member led before this one.
+    /// Whether the run's member was the previous leader.
     pub(super) led: bool,
 }
 
-/// What becomes of a renewal at its receipt.
+/// The leader's first verdict on a renewal request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Noted {
-    /// To be granted once a quorum has answered after the receipt and the run is seen to live.
+pub(super) enum Receipt {
+    /// It will be granted once a quorum confirms the leader again, if the run is still live.
     Received,
-    /// It is being declared dead.
+    /// The run is being declared dead.
     Condemned,
     /// The leader's term has ended.
-    Over,
+    TermEnded,
 }
 
 /// The leader's record of lease renewals, from which it decides when a run may be declared dead.
@@ -54,12 +52,12 @@ pub(super) struct Ledger {
     /// When this member was elected, or last resumed after a pause.
     began: Duration,
     last_active: Duration,
-    /// Since when this member has had a quorum and was never late. Silence before that may have been its own fault.
+    /// Since when this leader has had a quorum and run its checks on time. Earlier missed renewals may be its own fault.
     responsive_since: Duration,
     /// When failure timeouts were last looked at.
     checked: Duration,
     heard: BTreeMap<Incarnation, Duration>,
-    /// Those that have sent a renewal in this term.
+    /// The runs that have sent a renewal in this term.
     renewed: BTreeSet<Incarnation>,
     /// Runs whose renewals this leader refuses for the rest of its term, even before their death is proposed or committed.
     condemned: BTreeSet<Incarnation>,
@@ -79,24 +77,29 @@ impl Ledger {
                 checked: now,
                 ..Self::default()
             };
-        } else if now.saturating_sub(self.last_active) >= STOPPED {
+        } else if now.saturating_sub(self.last_active) >= PAUSE_THRESHOLD {
             self.began = now;
         }
         self.last_active = now;
         true
     }
 
-    /// A renewal has come.
-    pub(super) fn received(&mut self, term: u64, incarnation: Incarnation, now: Duration) -> Noted {
+    /// Records the receipt of a renewal request.
+    pub(super) fn received(
+        &mut self,
+        term: u64,
+        incarnation: Incarnation,
+        now: Duration,
+    ) -> Receipt {
         if !self.lead(term, now) {
-            return Noted::Over;
+            return Receipt::TermEnded;
         }
         if self.condemned.contains(&incarnation) {
-            return Noted::Condemned;
+            return Receipt::Condemned;
         }
         self.heard.insert(incarnation, now);
         self.renewed.insert(incarnation);
-        Noted::Received
+        Receipt::Received
     }
 
     /// Stops granting renewals to a run. It is declared dead once its current lease expires.
@@ -126,7 +129,7 @@ impl Ledger {
         self.condemned.retain(|known| live.contains(known));
         let mut dead = Vec::new();
         for incarnation in live {
-            // A run that has just registered begins now.
+            // The lease of a newly registered run starts now.
             let heard = *self.heard.entry(*incarnation).or_insert(now);
             if now < heard.max(self.began) + LEASE + LEASE_MARGIN {
                 continue;
@@ -142,7 +145,7 @@ impl Ledger {
     pub(super) fn timed_out(
         &mut self,
         term: u64,
-        runs: &[Timed],
+        runs: &[RunTimeout],
         has_quorum: bool,
         now: Duration,
     ) -> (Vec<Incarnation>, Duration) {
@@ -150,11 +153,11 @@ impl Ledger {
         if !self.lead(term, now) {
             return (dead, next);
         }
-        if !has_quorum || now.saturating_sub(self.checked) >= LATE {
+        if !has_quorum || now.saturating_sub(self.checked) >= LATE_THRESHOLD {
             self.responsive_since = now;
         }
         self.checked = now;
-        for Timed { run, timeout, led } in runs.iter().copied() {
+        for RunTimeout { run, timeout, led } in runs.iter().copied() {
             let heard = *self.heard.entry(run).or_insert(now);
             let deadline = if led && !self.renewed.contains(&run) {
                 self.responsive_since + timeout - HEAD_START
@@ -189,8 +192,8 @@ mod tests {
         Duration::from_millis(time)
     }
 
-    /// Looks each 250 ms from `from` up to and with `upto`; when each was first called dead.
-    fn look(
+    /// Checks every 250 ms from `from` to `upto` inclusive. Returns when each run was first reported dead.
+    fn poll_dead(
         ledger: &mut Ledger,
         term: u64,
         live: &[Incarnation],
@@ -207,63 +210,63 @@ mod tests {
     }
 
     #[test]
-    fn the_silent_die_after_lease_and_margin() {
+    fn a_silent_run_dies_after_lease_and_margin() {
         let mut ledger = Ledger::default();
-        assert!(look(&mut ledger, 3, &[A, B], (1000, 4000)).is_empty());
-        assert_eq!(ledger.received(3, A, ms(4000)), Noted::Received);
-        let found = look(&mut ledger, 3, &[A, B], (4000, 10_750));
+        assert!(poll_dead(&mut ledger, 3, &[A, B], (1000, 4000)).is_empty());
+        assert_eq!(ledger.received(3, A, ms(4000)), Receipt::Received);
+        let found = poll_dead(&mut ledger, 3, &[A, B], (4000, 10_750));
         let expected = [(B, 1000 + 6500), (A, 4000 + 6500)];
         assert_eq!(found, expected.into_iter().collect());
-        assert_eq!(ledger.received(3, A, ms(10_800)), Noted::Condemned);
-        assert_eq!(look(&mut ledger, 3, &[B], (11_000, 11_000)).len(), 1);
+        assert_eq!(ledger.received(3, A, ms(10_800)), Receipt::Condemned);
+        assert_eq!(poll_dead(&mut ledger, 3, &[B], (11_000, 11_000)).len(), 1);
     }
 
     #[test]
-    fn each_term_is_a_beginning() {
+    fn each_term_restarts_the_timers() {
         let mut ledger = Ledger::default();
-        look(&mut ledger, 3, &[A], (0, 6250));
-        assert_eq!(look(&mut ledger, 4, &[A], (6500, 12_750)).len(), 0);
-        assert_eq!(ledger.received(3, A, ms(12_800)), Noted::Over);
+        poll_dead(&mut ledger, 3, &[A], (0, 6250));
+        assert_eq!(poll_dead(&mut ledger, 4, &[A], (6500, 12_750)).len(), 0);
+        assert_eq!(ledger.received(3, A, ms(12_800)), Receipt::TermEnded);
         assert!(ledger.dead(3, &BTreeSet::from([A]), ms(12_800)).is_empty());
-        assert_eq!(look(&mut ledger, 4, &[A], (13_000, 13_000)).len(), 1);
-        // Another leader's term lay between: who was condemned before may have been renewed by it.
-        assert_eq!(ledger.received(6, A, ms(13_100)), Noted::Received);
+        assert_eq!(poll_dead(&mut ledger, 4, &[A], (13_000, 13_000)).len(), 1);
+        // There was another leader in between, which may have renewed the condemned run's lease.
+        assert_eq!(ledger.received(6, A, ms(13_100)), Receipt::Received);
     }
 
     #[test]
-    fn who_is_to_end_ends_when_its_lease_is_over() {
+    fn a_condemned_run_dies_when_its_lease_expires() {
         let mut ledger = Ledger::default();
-        look(&mut ledger, 3, &[A], (0, 4000));
-        assert_eq!(ledger.received(3, A, ms(4000)), Noted::Received);
+        poll_dead(&mut ledger, 3, &[A], (0, 4000));
+        assert_eq!(ledger.received(3, A, ms(4000)), Receipt::Received);
         ledger.condemn(3, A, ms(4100));
-        assert_eq!(ledger.received(3, A, ms(5000)), Noted::Condemned);
-        let found = look(&mut ledger, 3, &[A], (5000, 11_000));
+        assert_eq!(ledger.received(3, A, ms(5000)), Receipt::Condemned);
+        let found = poll_dead(&mut ledger, 3, &[A], (5000, 11_000));
         assert_eq!(found.get(&A), Some(&10_500), "behind the last receipt");
         // Another leader knows nothing of it.
-        assert_eq!(ledger.received(4, A, ms(11_100)), Noted::Received);
+        assert_eq!(ledger.received(4, A, ms(11_100)), Receipt::Received);
         ledger.condemn(3, A, ms(11_200));
-        assert_eq!(ledger.received(4, A, ms(11_300)), Noted::Received);
+        assert_eq!(ledger.received(4, A, ms(11_300)), Receipt::Received);
     }
 
     #[test]
-    fn who_was_stopped_begins_again() {
+    fn a_paused_leader_restarts_the_timers() {
         let mut ledger = Ledger::default();
-        look(&mut ledger, 3, &[A], (0, 6000));
-        let found = look(&mut ledger, 3, &[A], (16_000, 25_000));
+        poll_dead(&mut ledger, 3, &[A], (0, 6000));
+        let found = poll_dead(&mut ledger, 3, &[A], (16_000, 25_000));
         assert_eq!(found.get(&A), Some(&22_500));
-        // It may be a renewal that sees it first.
+        // A renewal may be the first call after the pause.
         let mut ledger = Ledger::default();
-        look(&mut ledger, 3, &[A, B], (0, 6000));
-        assert_eq!(ledger.received(3, B, ms(16_000)), Noted::Received);
-        assert!(look(&mut ledger, 3, &[A, B], (16_000, 22_250)).is_empty());
+        poll_dead(&mut ledger, 3, &[A, B], (0, 6000));
+        assert_eq!(ledger.received(3, B, ms(16_000)), Receipt::Received);
+        assert!(poll_dead(&mut ledger, 3, &[A, B], (16_000, 22_250)).is_empty());
     }
 
     #[test]
     fn a_run_begins_when_it_is_first_seen() {
         let mut ledger = Ledger::default();
-        look(&mut ledger, 3, &[A], (0, 5000));
-        assert_eq!(ledger.received(3, A, ms(5000)), Noted::Received);
-        let found = look(&mut ledger, 3, &[A, B], (5250, 12_000));
+        poll_dead(&mut ledger, 3, &[A], (0, 5000));
+        assert_eq!(ledger.received(3, A, ms(5000)), Receipt::Received);
+        let found = poll_dead(&mut ledger, 3, &[A, B], (5250, 12_000));
         assert_eq!(found, [(A, 11_500), (B, 11_750)].into_iter().collect());
     }
 }

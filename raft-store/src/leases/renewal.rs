@@ -1,4 +1,4 @@
-//! Renews this run's lease with the leader, which may be this member.
+//! Renews the lease of this run (this process) with the leader, which may be this member.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,13 +11,13 @@ use crate::ids::{Incarnation, MemberId};
 use crate::limits::SUSPEND_EARLY;
 use crate::link::messages::{Renewed, Reply, Request};
 
-/// Between renewals while they are granted quickly.
+/// The renewal interval while grants arrive quickly.
 const INTERVAL: Duration = Duration::from_millis(1500);
 /// A run with a failure timeout instead renews this many times per timeout.
 const RENEWALS_PER_TIMEOUT: u32 = 6;
-/// A grant that takes longer is slow: what is left of the lease has to cover an election on the same network.
+/// Slower grants switch to `SHORT_INTERVAL`, because the rest of the lease must cover an election on the same slow network.
 const SLOW_GRANT: Duration = Duration::from_millis(500);
-/// Between renewals while they are slow, refused or unanswered. Earlier requests stay open.
+/// The renewal interval while requests are slow, refused or unanswered. Earlier requests stay in flight.
 const SHORT_INTERVAL: Duration = Duration::from_millis(200);
 /// A reply takes two round trips and a heartbeat interval.
 const TIMEOUT: Duration = Duration::from_millis(2500);
@@ -44,13 +44,13 @@ impl Leases {
         let interval = failure_timeout.map_or(INTERVAL, |time| time / RENEWALS_PER_TIMEOUT);
         // The send time of the newest granted renewal.
         let mut newest: Option<Duration> = None;
-        let mut open = FuturesUnordered::new();
-        let (mut due, mut known) = (clock.now(), core.leadership());
+        let mut in_flight = FuturesUnordered::new();
+        let (mut next_send, mut known) = (clock.now(), core.leadership());
         while self.state() != Lease::Lost {
             let changed = || Some(core.leadership()).filter(|now| *now != known);
             tokio::select! {
                 biased;
-                Some((to, sent, renewed)) = open.next() => match renewed {
+                Some((to, sent, renewed)) = in_flight.next() => match renewed {
                     Some(Renewed::Granted) => {
                         self.granted(sent);
                         if let Some(before) = newest.filter(|before| *before < sent) {
@@ -58,21 +58,21 @@ impl Leases {
                         }
                         newest = newest.max(Some(sent));
                         if clock.now().saturating_sub(sent) < SLOW_GRANT {
-                            due = sent + interval;
+                            next_send = sent + interval;
                         }
                     }
-                    // A deposed leader condemns the runs that renew with its successor.
+                    // Trust only the current leader: a deposed one considers runs dead because they renew with its successor.
                     Some(Renewed::Lost) if core.leader() == Some(to) => return,
                     Some(Renewed::Lost | Renewed::Not(_)) | None => {}
                 },
-                now = core.wait_leadership(changed) => (due, known) = (clock.now(), now),
-                () = sleep(clock.wait(due.saturating_sub(clock.now()))) => {
+                now = core.wait_leadership(changed) => (next_send, known) = (clock.now(), now),
+                () = sleep(clock.wait(next_send.saturating_sub(clock.now()))) => {
                     let sent = clock.now();
                     let is_overdue = newest.is_some_and(|newest| sent >= newest + interval + SLOW_GRANT);
                     for to in self.possible_leaders(is_overdue) {
-                        open.push(async move { (to, sent, self.ask(to, incarnation).await) });
+                        in_flight.push(async move { (to, sent, self.request_renewal(to, incarnation).await) });
                     }
-                    due = sent + SHORT_INTERVAL;
+                    next_send = sent + SHORT_INTERVAL;
                 }
             }
         }
@@ -87,8 +87,8 @@ impl Leases {
         }
     }
 
-    /// The leader, or all voters while none is heard: waiting for the news of an election would cost a round trip. Also
-    /// when a grant is overdue: a core that waits for its disk does not learn of a new leader.
+    /// The members to send a renewal to: normally just the leader. All voters are asked if the leader is silent, which saves a
+    /// round trip after an election, or if a grant is overdue, because a core blocked on its disk misses a leader change.
     fn possible_leaders(&self, is_overdue: bool) -> BTreeSet<MemberId> {
         let core = &self.0.core;
         let mut members = BTreeSet::from_iter(core.leader());
@@ -98,8 +98,8 @@ impl Leases {
         members
     }
 
-    /// `None`: there was no answer.
-    async fn ask(&self, to: MemberId, incarnation: Incarnation) -> Option<Renewed> {
+    /// Returns `None` if there was no reply.
+    async fn request_renewal(&self, to: MemberId, incarnation: Incarnation) -> Option<Renewed> {
         let core = &self.0.core;
         let limit = core.clock().wait(TIMEOUT);
         if to == core.member() {

@@ -1,11 +1,11 @@
-//! The leader's lease duties: granting renewals, declaring silent runs dead, and removing their keys.
+//! The leader's lease duties: granting renewals, declaring silent runs (member processes) dead, and removing their keys.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::Leases;
 use super::failure_timeout::announced;
-use super::ledger::{Noted, Timed};
+use super::ledger::{Receipt, RunTimeout};
 use crate::entry::Close;
 use crate::ids::{Incarnation, MemberId};
 use crate::link::messages::{NotServed, Renewed};
@@ -24,21 +24,21 @@ impl Leases {
     /// provided that this member still leads and the run is still live.
     pub(crate) async fn renewed(&self, from: MemberId, incarnation: Incarnation) -> Renewed {
         let core = &self.0.core;
-        let known = core.leadership();
+        let observed = core.leadership();
         let not_leader = || Renewed::Not(NotServed::NotLeader(core.leader()));
-        if !known.leading {
+        if !observed.leading {
             return not_leader();
         }
-        let (received, noted) = self.record_receipt(known.term, incarnation);
-        match noted {
-            Noted::Received => {}
-            Noted::Condemned => return Renewed::Lost,
-            Noted::Over => return not_leader(),
+        let (received, receipt) = self.record_receipt(observed.term, incarnation);
+        match receipt {
+            Receipt::Received => {}
+            Receipt::Condemned => return Renewed::Lost,
+            Receipt::TermEnded => return not_leader(),
         }
-        while core.leadership() == known {
-            let answered = self.answered(known);
+        while core.leadership() == observed {
+            let answered = self.answered(observed);
             if answered.is_some_and(|answered| answered >= received)
-                && let Some(renewed) = self.judge(known.term, from, incarnation)
+                && let Some(renewed) = self.check_live(observed.term, from, incarnation)
             {
                 return renewed;
             }
@@ -53,9 +53,9 @@ impl Leases {
     /// Records a sign of life from a run that repeats its registration because it is still catching up. This prevents
     /// its expiry, but grants no lease.
     pub(crate) fn heard(&self, incarnation: Incarnation) {
-        let known = self.0.core.leadership();
-        if known.leading {
-            self.record_receipt(known.term, incarnation);
+        let observed = self.0.core.leadership();
+        if observed.leading {
+            self.record_receipt(observed.term, incarnation);
         }
     }
 
@@ -65,33 +65,33 @@ impl Leases {
         ledger.condemn(term, incarnation, self.0.core.clock().now());
     }
 
-    fn record_receipt(&self, term: u64, incarnation: Incarnation) -> (Duration, Noted) {
+    fn record_receipt(&self, term: u64, incarnation: Incarnation) -> (Duration, Receipt) {
         let mut ledger = self.0.ledger.lock();
         let received = self.0.core.clock().now();
         (received, ledger.received(term, incarnation, received))
     }
 
-    /// The send time of the latest message that a quorum acknowledged, if the leadership is still `known`.
-    fn answered(&self, known: Leadership) -> Option<Duration> {
+    /// The send time of the latest message that a quorum acknowledged, if the leadership is still `observed`.
+    fn answered(&self, observed: Leadership) -> Option<Duration> {
         let core = &self.0.core;
         let answered = core.quorum_clock();
-        answered.filter(|_| core.leadership() == known)
+        answered.filter(|_| core.leadership() == observed)
     }
 
     /// The leader's own lease depends only on quorum responses. A sole voter therefore keeps its lease even after a
     /// long pause, which is safe because no other member can take over.
     pub(super) fn proven(&self) -> Option<Duration> {
         let core = &self.0.core;
-        let known = core.leadership();
-        let run = self.0.waiters.incarnation().filter(|_| known.leading)?;
-        let answered = self.answered(known)?;
-        let is_live = self.judge(known.term, core.member(), run) == Some(Renewed::Granted);
-        (is_live && !self.0.ledger.lock().condemns(known.term, run)).then_some(answered)
+        let observed = core.leadership();
+        let run = self.0.waiters.incarnation().filter(|_| observed.leading)?;
+        let answered = self.answered(observed)?;
+        let is_live = self.check_live(observed.term, core.member(), run) == Some(Renewed::Granted);
+        (is_live && !self.0.ledger.lock().condemns(observed.term, run)).then_some(answered)
     }
 
     /// Checks whether the run is live. Returns `None` until its registration and all entries of earlier terms, which
     /// may declare it dead, are applied here.
-    fn judge(&self, term: u64, from: MemberId, incarnation: Incarnation) -> Option<Renewed> {
+    fn check_live(&self, term: u64, from: MemberId, incarnation: Incarnation) -> Option<Renewed> {
         let machine = self.0.core.machine();
         let applied = machine.applied()?;
         if applied.term != term || applied.index < incarnation.0 {
@@ -107,7 +107,7 @@ impl Leases {
         })
     }
 
-    /// Runs until the store has closed.
+    /// Expires leases whenever this member is the leader. Runs until the store has closed.
     pub(crate) async fn rule(self) {
         let waiters = &self.0.waiters;
         tokio::select! {
@@ -119,21 +119,21 @@ impl Leases {
 
     async fn expiry_loop(&self) {
         let clock = self.0.core.clock();
-        let mut followed = None;
+        let mut previous_leader = None;
         loop {
-            let known = self.0.core.leadership();
-            let pause = if known.leading {
-                self.check_expiry(known.term, followed)
+            let observed = self.0.core.leadership();
+            let pause = if observed.leading {
+                self.check_expiry(observed.term, previous_leader)
             } else {
-                followed = known.leader.or(followed);
+                previous_leader = observed.leader.or(previous_leader);
                 EXPIRY_POLL_INTERVAL
             };
             tokio::time::sleep(clock.wait(pause)).await;
         }
     }
 
-    /// Expires leases as the leader of `term`. `followed` is the previous leader. Returns the delay until the next check.
-    fn check_expiry(&self, term: u64, followed: Option<MemberId>) -> Duration {
+    /// Expires leases as the leader of `term`. `previous_leader` is the previous leader. Returns the delay until the next check.
+    fn check_expiry(&self, term: u64, previous_leader: Option<MemberId>) -> Duration {
         let core = &self.0.core;
         let has_quorum = core.has_quorum();
         let Some(state) = core.machine().read() else {
@@ -141,10 +141,10 @@ impl Leases {
         };
         let (mut live, mut timed) = (BTreeSet::new(), Vec::new());
         for (member, row) in state.members().iter().filter(|(_, row)| row.live) {
-            let (run, led) = (row.incarnation, followed == Some(member));
+            let (run, led) = (row.incarnation, previous_leader == Some(member));
             live.insert(run);
             let timeout = announced(&state, member, run);
-            timed.extend(timeout.map(|timeout| Timed { run, timeout, led }));
+            timed.extend(timeout.map(|timeout| RunTimeout { run, timeout, led }));
         }
         let orphaned = state.orphaned_owners().next();
         drop(state);

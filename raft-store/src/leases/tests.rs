@@ -1,19 +1,18 @@
-//! Runs a holder against the leaders' ledgers over many schedules: a run must stop relying on its lease before it is
-//! declared dead. Consensus is modelled by its guarantees: who leads, when a quorum answered, and which entries
-//! survive.
+//! Runs a holder against the leaders' ledgers over many schedules: a run must stop relying on its lease before it is declared
+//! dead. Consensus is modelled by its guarantees: who leads, when a quorum answered, and which entries survive.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::holder::{Holder, Lease};
-use super::ledger::{Ledger, Noted, Timed};
+use super::ledger::{Ledger, Receipt, RunTimeout};
 use crate::ids::Incarnation;
 use crate::random::{Random, Seeded};
 
 const RUN: Incarnation = Incarnation(4);
 const MEMBERS: u64 = 3;
 
-/// A clock with a rate and a beginning of its own; real time in microseconds.
+/// A clock with its own drift and origin. Real time is in microseconds.
 #[derive(Clone, Copy)]
 struct Skewed {
     rate_ppm: i64,
@@ -26,14 +25,14 @@ impl Skewed {
         Duration::from_micros((self.start + real).saturating_add_signed(drift))
     }
 
-    /// When it shows `time`, rounded up.
+    /// The real time at which this clock shows `time`, rounded up.
     fn real(self, time: Duration) -> u64 {
         let passed = time.as_micros() as u64 - self.start;
         passed * 1_000_000 / (1_000_000 + self.rate_ppm) as u64 + 2
     }
 }
 
-/// Who leads when. It learns of it late, and of its end later still.
+/// A term that really lasts from `from` to `upto`. Its leader believes that it leads from `knows` until `forgets`.
 struct Term {
     leader: u64,
     from: u64,
@@ -42,14 +41,14 @@ struct Term {
     forgets: u64,
 }
 
-enum Happens {
-    /// The holder asks whom it takes for the leader.
+enum Event {
+    /// The holder sends a renewal to the member that it considers the leader.
     Send,
     Arrive {
         sent: u64,
         member: u64,
     },
-    /// What a quorum has answered by now, or not.
+    /// The leader's quorum check for a renewal finishes.
     Answer {
         sent: u64,
         term: usize,
@@ -57,7 +56,7 @@ enum Happens {
     Granted {
         sent: u64,
     },
-    Look {
+    CheckExpiry {
         term: usize,
     },
 }
@@ -65,7 +64,7 @@ enum Happens {
 struct World {
     random: Seeded,
     clocks: Vec<Skewed>,
-    of_holder: Skewed,
+    holder_clock: Skewed,
     terms: Vec<Term>,
     ledgers: Vec<Ledger>,
     holder: Holder,
@@ -75,7 +74,7 @@ struct World {
     /// The entry that ends the run, if one survives: its term, when it was proposed, when it is applied.
     dead: Option<(usize, u64, u64)>,
     stopped: Vec<(u64, u64)>,
-    events: BTreeMap<(u64, u64), Happens>,
+    events: BTreeMap<(u64, u64), Event>,
     number: u64,
 }
 
@@ -89,7 +88,7 @@ impl World {
             start: random.below(1000) * SECOND,
         };
         let clocks = (0..MEMBERS).map(|_| clock()).collect();
-        let of_holder = clock();
+        let holder_clock = clock();
         let mut from = 0;
         let terms = (0..1 + random.below(5)).map(|_| {
             let upto = from + 300_000 + random.below([2, 8, 30][random.below(3) as usize] * SECOND);
@@ -112,7 +111,7 @@ impl World {
         let stopped = stopped.collect();
         Self {
             clocks,
-            of_holder,
+            holder_clock,
             terms,
             ledgers: (0..MEMBERS).map(|_| Ledger::default()).collect(),
             holder: Holder::new(failure_timeout),
@@ -126,11 +125,11 @@ impl World {
         }
     }
 
-    fn plan(&mut self, at: u64, event: Happens) {
+    fn plan(&mut self, at: u64, event: Event) {
         self.number += 1;
-        // Leaders that are stopped do everything when they go on.
+        // Events at a paused leader are delayed until it resumes.
         let end = match event {
-            Happens::Send | Happens::Granted { .. } => None,
+            Event::Send | Event::Granted { .. } => None,
             _ => self
                 .stopped
                 .iter()
@@ -149,27 +148,27 @@ impl World {
     }
 
     fn run(mut self) -> Self {
-        self.plan(0, Happens::Send);
+        self.plan(0, Event::Send);
         for term in 0..self.terms.len() {
-            self.plan(self.terms[term].knows, Happens::Look { term });
+            self.plan(self.terms[term].knows, Event::CheckExpiry { term });
         }
         while let Some(((now, _), event)) = self.events.pop_first() {
             if now > 60 * SECOND {
                 break;
             }
             match event {
-                Happens::Send => self.send(now),
-                Happens::Arrive { sent, member } => self.arrive(now, sent, member),
-                Happens::Answer { sent, term } => self.answer(now, sent, term),
-                Happens::Granted { sent } => self.granted(now, sent),
-                Happens::Look { term } => self.look(now, term),
+                Event::Send => self.send(now),
+                Event::Arrive { sent, member } => self.arrive(now, sent, member),
+                Event::Answer { sent, term } => self.answer(now, sent, term),
+                Event::Granted { sent } => self.granted(now, sent),
+                Event::CheckExpiry { term } => self.check_expiry(now, term),
             }
         }
         self
     }
 
     fn send(&mut self, now: u64) {
-        if self.holder.at(self.of_holder.at(now)) == Lease::Lost {
+        if self.holder.at(self.holder_clock.at(now)) == Lease::Lost {
             return;
         }
         let led = self.terms.iter().rfind(|term| term.from <= now);
@@ -179,12 +178,12 @@ impl World {
             _ => leader,
         };
         let at = now + self.delay();
-        self.plan(at, Happens::Arrive { sent: now, member });
+        self.plan(at, Event::Arrive { sent: now, member });
         let pause = match self.random.below(30) {
             0 => 7 * SECOND,
             _ => SECOND / 2 + self.random.below(SECOND),
         };
-        self.plan(now + pause, Happens::Send);
+        self.plan(now + pause, Event::Send);
     }
 
     fn arrive(&mut self, now: u64, sent: u64, member: u64) {
@@ -195,32 +194,32 @@ impl World {
         };
         let clock = self.clocks[member as usize].at(now);
         let noted = self.ledgers[member as usize].received(term as u64 + 1, RUN, clock);
-        if noted == Noted::Received {
+        if noted == Receipt::Received {
             let at = now + self.random.below(SECOND);
-            self.plan(at, Happens::Answer { sent, term });
+            self.plan(at, Event::Answer { sent, term });
         }
     }
 
-    /// A quorum that has answered after the receipt has not elected anybody since.
+    /// Grants the renewal if the term is still current and the run is not known to be dead.
     fn answer(&mut self, now: u64, sent: u64, term: usize) {
         let seen = self
             .dead
-            .is_some_and(|(of, _, applied)| of < term || applied <= now);
+            .is_some_and(|(death_term, _, applied)| death_term < term || applied <= now);
         if now <= self.terms[term].upto && !seen {
             let at = now + self.delay();
-            self.plan(at, Happens::Granted { sent });
+            self.plan(at, Event::Granted { sent });
         }
     }
 
     fn granted(&mut self, now: u64, sent: u64) {
-        let clock = self.of_holder;
+        let clock = self.holder_clock;
         self.holder.granted(clock.at(sent), clock.at(now));
         if let Lease::Held { until } = self.holder.at(clock.at(now)) {
             self.held.push((now, clock.real(until)));
         }
     }
 
-    fn look(&mut self, now: u64, term: usize) {
+    fn check_expiry(&mut self, now: u64, term: usize) {
         let Term {
             leader,
             upto,
@@ -231,7 +230,9 @@ impl World {
             return;
         }
         let live = match self.dead {
-            Some((of, _, applied)) if of < term || applied <= now => BTreeSet::new(),
+            Some((death_term, _, applied)) if death_term < term || applied <= now => {
+                BTreeSet::new()
+            }
             _ => BTreeSet::from([RUN]),
         };
         let clock = self.clocks[leader as usize].at(now);
@@ -242,24 +243,24 @@ impl World {
             .failure_timeout
             .filter(|_| leader > 0 && !live.is_empty())
         {
-            let timed = [Timed {
+            let timed = [RunTimeout {
                 run: RUN,
                 timeout,
                 led: true,
             }];
             dead.extend(ledger.timed_out(term as u64 + 1, &timed, true, clock).0);
         }
-        // What is proposed by one who leads no more never is an entry; else it survives, or is lost with its leader.
+        // A deposed leader's proposal is never committed. A current leader's may be, or may be lost.
         if !dead.is_empty() && now <= upto && self.dead.is_none() && self.random.below(3) > 0 {
             let applied = (now + self.random.below(SECOND / 2)).max(now);
             self.dead = Some((term, now, applied));
         }
-        self.plan(now + 250_000, Happens::Look { term });
+        self.plan(now + 250_000, Event::CheckExpiry { term });
     }
 }
 
 #[test]
-fn what_a_run_believes_ends_before_it_is_called_dead() {
+fn a_lease_ends_before_its_run_is_declared_dead() {
     let (mut grants, mut died) = (0, 0);
     for seed in 0..6000 {
         let seconds = [None, None, Some(2), Some(3), Some(5)][seed as usize % 5];

@@ -10,23 +10,23 @@ use crate::ids::MemberId;
 use crate::limits::{ADDRESS_BYTES, MEMBER_ADDRESSES};
 
 /// Maximum number of hints. The oldest is dropped first.
-const HINTS: usize = 64;
+const MAX_HINTS: usize = 64;
 /// Maximum number of members whose hello addresses are kept.
-const HELLOS: usize = 256;
+const MAX_HELLOS: usize = 256;
 
-/// A handle: clones share the book. Rows of the state name the members that the link keeps connected by itself;
-/// hellos and hints only help to find them.
+/// The addresses of all members. Clones share the data. The link stays connected to the members that have a row in the replicated
+/// state. Addresses from hello messages and from discovery (hints) only help to find them.
 #[derive(Clone, Default)]
 pub(crate) struct AddressBook(Arc<Inner>);
 
 #[derive(Default)]
 struct Inner {
-    pages: Mutex<Pages>,
+    entries: Mutex<Entries>,
     changed: Bell,
 }
 
 #[derive(Default)]
-struct Pages {
+struct Entries {
     /// Addresses from the member rows of the replicated state.
     rows: BTreeMap<MemberId, Vec<String>>,
     /// Addresses from each member's hello.
@@ -39,17 +39,16 @@ struct Pages {
 impl AddressBook {
     /// Replaces all member rows. They may include this member's own.
     pub(crate) fn set_rows(&self, rows: BTreeMap<MemberId, Vec<String>>) {
-        self.change(|pages| {
-            let differs = pages.rows != rows;
-            pages.rows = rows;
+        self.change(|entries| {
+            let differs = entries.rows != rows;
+            entries.rows = rows;
             differs
         });
     }
 
-    /// One member's row.
     #[cfg(test)]
     pub(crate) fn set_row(&self, member: MemberId, addresses: Vec<String>) {
-        self.change(|pages| pages.rows.insert(member, addresses.clone()) != Some(addresses));
+        self.change(|entries| entries.rows.insert(member, addresses.clone()) != Some(addresses));
     }
 
     /// Adds an address from discovery or from an operator.
@@ -57,14 +56,14 @@ impl AddressBook {
         if address.len() > ADDRESS_BYTES {
             return;
         }
-        self.change(|pages| {
-            if pages.hints.iter().any(|known| known == address) {
+        self.change(|entries| {
+            if entries.hints.iter().any(|known| known == address) {
                 return false;
             }
-            if pages.hints.len() == HINTS {
-                pages.hints.remove(0);
+            if entries.hints.len() == MAX_HINTS {
+                entries.hints.remove(0);
             }
-            pages.hints.push(address.to_owned());
+            entries.hints.push(address.to_owned());
             true
         });
     }
@@ -72,25 +71,25 @@ impl AddressBook {
     /// All hints, oldest first.
     #[cfg(test)]
     pub(crate) fn hints(&self) -> Vec<String> {
-        self.0.pages.lock().hints.clone()
+        self.0.entries.lock().hints.clone()
     }
 
     /// Members that have a row.
     pub(crate) fn members(&self) -> BTreeSet<MemberId> {
-        self.0.pages.lock().rows.keys().copied().collect()
+        self.0.entries.lock().rows.keys().copied().collect()
     }
 
     pub(super) fn has_row(&self, member: MemberId) -> bool {
-        self.0.pages.lock().rows.contains_key(&member)
+        self.0.entries.lock().rows.contains_key(&member)
     }
 
     /// Addresses to try for a member, likeliest first: from its row, from its hello, then hints that belong to no member.
     pub(crate) fn of(&self, member: MemberId) -> Vec<String> {
-        let pages = self.0.pages.lock();
+        let entries = self.0.entries.lock();
         let mut found: Vec<String> = Vec::new();
-        let rows = pages.rows.get(&member).into_iter().flatten();
-        let hellos = pages.hellos.get(&member).into_iter().flatten();
-        let free = pages.hints.iter().filter(|hint| !pages.is_known(hint));
+        let rows = entries.rows.get(&member).into_iter().flatten();
+        let hellos = entries.hellos.get(&member).into_iter().flatten();
+        let free = entries.hints.iter().filter(|hint| !entries.is_known(hint));
         for address in rows.chain(hellos).chain(free) {
             if !found.contains(address) {
                 found.push(address.clone());
@@ -103,31 +102,31 @@ impl AddressBook {
     pub(super) fn note_hello(&self, member: MemberId, addresses: &[String]) {
         let usable = addresses.iter().filter(|one| one.len() <= ADDRESS_BYTES);
         let addresses: Vec<_> = usable.take(MEMBER_ADDRESSES).cloned().collect();
-        self.change(|pages| {
-            if pages.hellos.len() >= HELLOS && !pages.hellos.contains_key(&member) {
-                pages.hellos.pop_first();
+        self.change(|entries| {
+            if entries.hellos.len() >= MAX_HELLOS && !entries.hellos.contains_key(&member) {
+                entries.hellos.pop_first();
             }
-            pages.hellos.insert(member, addresses.clone()) != Some(addresses)
+            entries.hellos.insert(member, addresses.clone()) != Some(addresses)
         });
     }
 
-    /// Waits for a change after the one numbered `seen`; returns the newest number.
+    /// Waits until the version differs from `seen`, and returns the new version.
     pub(super) async fn changed(&self, seen: u64) -> u64 {
-        let newer = || Some(self.0.pages.lock().version).filter(|version| *version != seen);
+        let newer = || Some(self.0.entries.lock().version).filter(|version| *version != seen);
         self.0.changed.wait(newer).await
     }
 
-    fn change(&self, change: impl FnOnce(&mut Pages) -> bool) {
-        let mut pages = self.0.pages.lock();
-        if change(&mut pages) {
-            pages.version += 1;
-            drop(pages);
+    fn change(&self, change: impl FnOnce(&mut Entries) -> bool) {
+        let mut entries = self.0.entries.lock();
+        if change(&mut entries) {
+            entries.version += 1;
+            drop(entries);
             self.0.changed.ring();
         }
     }
 }
 
-impl Pages {
+impl Entries {
     fn is_known(&self, address: &str) -> bool {
         let known = self.rows.values().chain(self.hellos.values());
         known.flatten().any(|one| one == address)
@@ -139,7 +138,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn likeliest_first_and_hints_of_nobody_last() {
+    fn a_members_own_addresses_come_before_hints() {
         let book = AddressBook::default();
         let (one, other) = (MemberId(1), MemberId(2));
         book.set_row(one, vec!["row".into()]);
@@ -156,15 +155,15 @@ mod tests {
     }
 
     #[test]
-    fn what_anybody_can_add_is_bounded() {
+    fn hints_and_hello_addresses_are_limited() {
         let book = AddressBook::default();
         for number in 0..1000 {
             book.hint(&format!("hint-{number}"));
             book.note_hello(MemberId(number), &["somewhere".into()]);
         }
         book.hint(&"x".repeat(ADDRESS_BYTES + 1));
-        assert_eq!(book.hints().len(), HINTS);
-        assert_eq!(book.0.pages.lock().hellos.len(), HELLOS);
+        assert_eq!(book.hints().len(), MAX_HINTS);
+        assert_eq!(book.0.entries.lock().hellos.len(), MAX_HELLOS);
         assert_eq!(book.hints().last().expect("one"), "hint-999");
     }
 }

@@ -1,4 +1,4 @@
-//! Channels: frames of bytes to and from one run of a peer, in order, without replies.
+//! Channels carry frames of bytes, in order and without replies, to and from one run (one process) of a peer.
 //!
 //! A channel has a name and, in each direction, a byte credit that its reader returns as it reads, so a slow reader blocks only
 //! its own channel. Opening a channel grants the first credit, so nothing is sent without a reader. A channel closes with its
@@ -25,7 +25,7 @@ const CREDIT_STEP: usize = CHANNEL_BYTES / 4;
 /// Frames that were copied are passed on as one piece of about this size.
 const PIECE_BYTES: usize = 32 * 1024;
 
-/// The run of the peer at the other end is out of reach: its connection has ended, or another run has taken its place.
+/// The peer's process is no longer reachable: the connection has closed, or the peer has restarted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the peer's process has exited")]
 pub struct Gone {
@@ -33,7 +33,7 @@ pub struct Gone {
     pub incarnation: Option<Incarnation>,
 }
 
-/// Why there is no channel.
+/// Why a channel could not be opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ChannelError {
     #[error("timed out connecting to the peer")]
@@ -62,9 +62,7 @@ pub enum SendError {
 
 /// Both directions of a channel.
 pub struct Channel {
-    /// To the peer.
     pub sender: ChannelSender,
-    /// From the peer.
     pub receiver: ChannelReceiver,
 }
 
@@ -83,7 +81,7 @@ impl Channel {
                 self.is_opened_by_peer().then_some(true)
             }
         };
-        self.sender.outgoing.more.wait(known).await
+        self.sender.outgoing.changed.wait(known).await
     }
 }
 
@@ -100,7 +98,7 @@ pub struct ChannelReceiver {
     inbox: Arc<Inbox>,
     /// Whole frames, being read.
     current: Bytes,
-    /// Read, and not yet given back as credit.
+    /// Bytes that were read but not yet returned to the sender as credit.
     owed: usize,
 }
 
@@ -108,24 +106,24 @@ pub struct ChannelReceiver {
 struct Outgoing {
     number: u16,
     credit: Mutex<usize>,
-    more: Bell,
+    changed: Bell,
 }
 
 /// The receiving end.
 #[derive(Default)]
 pub(super) struct Inbox {
-    state: Mutex<Arrived>,
+    state: Mutex<InboxState>,
     /// Only the receiver waits on this.
     arrived: Notify,
 }
 
 #[derive(Default)]
-struct Arrived {
+struct InboxState {
     /// Buffers that each hold one or more complete frames.
-    runs: VecDeque<Bytes>,
-    /// Copied frames that follow those in `runs`.
+    buffers: VecDeque<Bytes>,
+    /// Copied frames that follow those in `buffers`.
     copied: BytesMut,
-    /// The peer's number, once it has opened the channel.
+    /// The peer's number for this channel, once the peer has opened it.
     number: Option<u16>,
     /// How many bytes the peer may still send: none before the channel is opened here.
     credit: usize,
@@ -136,17 +134,17 @@ struct Arrived {
 
 /// All channels of one connection.
 #[derive(Default)]
-pub(super) struct Channels(Mutex<Ends>);
+pub(super) struct Channels(Mutex<ChannelTable>);
 
 #[derive(Default)]
-struct Ends {
+struct ChannelTable {
     by_name: BTreeMap<String, Endpoint>,
     /// How many outgoing channel numbers have been assigned.
     sending: u16,
     /// Inboxes in the order of the peer's channel numbers.
     receiving: Vec<Arc<Inbox>>,
     ended: bool,
-    /// Which run the peer said it is.
+    /// The incarnation that the peer announced.
     token: Option<Incarnation>,
 }
 
@@ -162,37 +160,37 @@ struct Endpoint {
 pub(super) struct ProtocolViolation;
 
 impl Channels {
-    /// Opens the channel `name` on a connection, as the run `own`.
+    /// Opens the channel `name` on a connection. `own` is this process's incarnation.
     pub(super) fn open(
         connection: &Arc<Connection>,
         name: &str,
         own: Incarnation,
     ) -> Result<Channel, ChannelError> {
-        let mut ends = connection.channels.0.lock();
-        let ends = &mut *ends;
-        if ends.ended {
+        let mut table = connection.channels.0.lock();
+        let table = &mut *table;
+        if table.ended {
             return Err(ChannelError::Unreachable);
         }
-        let known = ends.by_name.get(name);
+        let known = table.by_name.get(name);
         let new = known.is_none_or(|endpoint| endpoint.outgoing.is_none());
-        let full = new && usize::from(ends.sending) >= CHANNELS;
+        let full = new && usize::from(table.sending) >= CHANNELS;
         if full || name.is_empty() || name.len() > frame::NAME_BYTES {
             return Err(ChannelError::TooMany);
         }
-        let endpoint = ends.by_name.entry(name.to_owned()).or_default();
+        let endpoint = table.by_name.entry(name.to_owned()).or_default();
         if std::mem::replace(&mut endpoint.taken, true) {
             return Err(ChannelError::Taken);
         }
         let outgoing = endpoint.outgoing.get_or_insert_with(|| {
-            let number = frame::FIRST_CHANNEL + ends.sending;
-            ends.sending += 1;
+            let number = frame::FIRST_CHANNEL + table.sending;
+            table.sending += 1;
             let mut arrived = endpoint.inbox.state.lock();
             arrived.credit = CHANNEL_BYTES;
             let credit = arrived.number.map_or(0, |_| CHANNEL_BYTES);
             drop(arrived);
             let name = name.to_owned();
             let token = own.0;
-            connection.say(&Control::Open {
+            connection.send_control(&Control::Open {
                 number,
                 token,
                 name,
@@ -200,7 +198,7 @@ impl Channels {
             Arc::new(Outgoing {
                 number,
                 credit: Mutex::new(credit),
-                more: Bell::default(),
+                changed: Bell::default(),
             })
         });
         let sender = ChannelSender {
@@ -216,7 +214,7 @@ impl Channels {
         Ok(Channel { sender, receiver })
     }
 
-    /// The peer has opened a channel: it may send on it once it is opened here, and reads what is sent to it.
+    /// Handles the peer opening a channel. `token` is the peer's incarnation, and `floor` its oldest one that may be alive.
     pub(super) fn opened(
         &self,
         number: u16,
@@ -224,50 +222,50 @@ impl Channels {
         name: String,
         floor: Incarnation,
     ) -> Result<(), ProtocolViolation> {
-        let mut ends = self.0.lock();
+        let mut table = self.0.lock();
         let expected = usize::from(number.wrapping_sub(frame::FIRST_CHANNEL));
-        if ends.token.is_some_and(|known| known != token) {
+        if table.token.is_some_and(|known| known != token) {
             return Err(ProtocolViolation);
         }
-        // Each side numbers in order.
-        if expected != ends.receiving.len() || expected >= CHANNELS {
+        // Channel numbers must be assigned consecutively.
+        if expected != table.receiving.len() || expected >= CHANNELS {
             return Err(ProtocolViolation);
         }
-        let ended = ends.ended;
-        let endpoint = ends.by_name.entry(name).or_default();
+        let ended = table.ended;
+        let endpoint = table.by_name.entry(name).or_default();
         let inbox = endpoint.inbox.clone();
         if inbox.state.lock().number.replace(number).is_some() {
             return Err(ProtocolViolation);
         }
         if let Some(outgoing) = endpoint.outgoing.as_ref().filter(|_| !ended) {
             *outgoing.credit.lock() = CHANNEL_BYTES;
-            outgoing.more.ring();
+            outgoing.changed.ring();
         }
         let stale = token < floor;
-        ends.receiving.push(inbox);
-        ends.token = Some(token);
-        drop(ends);
+        table.receiving.push(inbox);
+        table.token = Some(token);
+        drop(table);
         if stale {
-            self.raise(floor);
+            self.raise_floor(floor);
         }
         Ok(())
     }
 
-    /// The peer gives credit back.
+    /// Adds credit that the peer has returned.
     pub(super) fn credited(&self, number: u16, bytes: u64) -> Result<(), ProtocolViolation> {
-        let ends = self.0.lock();
-        let outgoing = ends
+        let table = self.0.lock();
+        let outgoing = table
             .by_name
             .values()
             .filter_map(|one| one.outgoing.as_ref());
         let outgoing = outgoing.clone().find(|one| one.number == number);
         let outgoing = outgoing.ok_or(ProtocolViolation)?.clone();
-        if ends.ended {
+        if table.ended {
             return Ok(());
         }
-        // Lock before releasing `ends`, so that no credit is added after `end` has cleared it.
+        // Lock before releasing `table`, so that no credit is added after `end` has cleared it.
         let mut credit = outgoing.credit.lock();
-        drop(ends);
+        drop(table);
         let sum = usize::try_from(bytes)
             .ok()
             .and_then(|bytes| credit.checked_add(bytes));
@@ -275,7 +273,7 @@ impl Channels {
             .filter(|sum| *sum <= CHANNEL_BYTES)
             .ok_or(ProtocolViolation)?;
         drop(credit);
-        outgoing.more.ring();
+        outgoing.changed.ring();
         Ok(())
     }
 
@@ -285,36 +283,36 @@ impl Channels {
         self.0.lock().receiving.get(at).cloned()
     }
 
-    /// The connection has ended.
+    /// Closes all channels and wakes their users.
     pub(super) fn end(&self) {
-        let mut ends = self.0.lock();
-        ends.ended = true;
-        for endpoint in ends.by_name.values() {
+        let mut table = self.0.lock();
+        table.ended = true;
+        for endpoint in table.by_name.values() {
             endpoint.inbox.state.lock().gone = true;
             endpoint.inbox.arrived.notify_one();
             if let Some(outgoing) = &endpoint.outgoing {
                 *outgoing.credit.lock() = 0;
-                outgoing.more.ring();
+                outgoing.changed.ring();
             }
         }
     }
 
     /// Closes the channels if the peer's run is older than `floor`. Returns the number of dropped frames.
-    pub(super) fn raise(&self, floor: Incarnation) -> u64 {
-        let ends = self.0.lock();
-        if ends.token.is_none_or(|token| token >= floor) {
+    pub(super) fn raise_floor(&self, floor: Incarnation) -> u64 {
+        let table = self.0.lock();
+        if table.token.is_none_or(|token| token >= floor) {
             return 0;
         }
         let drop_all = |inbox: &Arc<Inbox>| {
             let mut state = inbox.state.lock();
             state.stale = true;
             let copied = std::mem::take(&mut state.copied);
-            let runs = std::mem::take(&mut state.runs);
-            let runs = runs.iter().map(|run| frame::count(run));
-            runs.sum::<u64>() + frame::count(&copied)
+            let buffers = std::mem::take(&mut state.buffers);
+            let buffers = buffers.iter().map(|buffer| frame::count(buffer));
+            buffers.sum::<u64>() + frame::count(&copied)
         };
-        let dropped = ends.receiving.iter().map(drop_all).sum();
-        drop(ends);
+        let dropped = table.receiving.iter().map(drop_all).sum();
+        drop(table);
         self.end();
         dropped
     }
@@ -328,36 +326,39 @@ impl Channels {
         self.0.lock().ended
     }
 
-    fn give_back(&self, inbox: &Arc<Inbox>) {
-        let mut ends = self.0.lock();
-        let mut endpoints = ends.by_name.values_mut();
+    fn release(&self, inbox: &Arc<Inbox>) {
+        let mut table = self.0.lock();
+        let mut endpoints = table.by_name.values_mut();
         if let Some(endpoint) = endpoints.find(|one| Arc::ptr_eq(&one.inbox, inbox)) {
             endpoint.taken = false;
         }
     }
 }
 
-impl Arrived {
+impl InboxState {
     /// With `copy`, the frames are copied, so that they do not keep the whole read buffer allocated.
-    fn put(&mut self, run: &Bytes, copy: bool) {
+    fn put(&mut self, frames: &Bytes, copy: bool) {
         if copy {
-            self.copied.extend_from_slice(run);
+            self.copied.extend_from_slice(frames);
         }
         if !self.copied.is_empty() && (!copy || self.copied.len() >= PIECE_BYTES) {
-            self.runs.push_back(self.copied.split().freeze());
+            self.buffers.push_back(self.copied.split().freeze());
         }
         if !copy {
-            self.runs.push_back(run.clone());
+            self.buffers.push_back(frames.clone());
         }
     }
 
     fn take(&mut self) -> Option<Bytes> {
-        let behind = |copied: &mut BytesMut| (!copied.is_empty()).then(|| copied.split().freeze());
-        self.runs.pop_front().or_else(|| behind(&mut self.copied))
+        let take_copied =
+            |copied: &mut BytesMut| (!copied.is_empty()).then(|| copied.split().freeze());
+        self.buffers
+            .pop_front()
+            .or_else(|| take_copied(&mut self.copied))
     }
 
     fn is_empty(&self) -> bool {
-        self.runs.is_empty() && self.copied.is_empty()
+        self.buffers.is_empty() && self.copied.is_empty()
     }
 }
 
@@ -377,18 +378,18 @@ impl Inbox {
 
 impl Inbox {
     /// Queues complete frames of this channel. Returns `Ok(false)` if they are dropped because their run is over.
-    pub(super) fn put(&self, run: &Bytes, copy: bool) -> Result<bool, ProtocolViolation> {
+    pub(super) fn put(&self, frames: &Bytes, copy: bool) -> Result<bool, ProtocolViolation> {
         let mut state = self.state.lock();
         state.credit = state
             .credit
-            .checked_sub(run.len())
+            .checked_sub(frames.len())
             .ok_or(ProtocolViolation)?;
         if state.stale {
             // Dropped frames return no credit, so the sender stops.
             return Ok(false);
         }
         let first = state.is_empty();
-        state.put(run, copy);
+        state.put(frames, copy);
         drop(state);
         if first {
             self.arrived.notify_one();
@@ -398,19 +399,18 @@ impl Inbox {
 }
 
 impl ChannelSender {
-    /// The peer.
     pub fn peer(&self) -> MemberId {
         self.connection.peer
     }
 
-    /// Which run of the peer it is, once that has opened the channel too: it may be newer than the last one heard of.
+    /// Waits until the peer has opened the channel too, and returns its incarnation, which may be newer than the last known one.
     pub async fn run(&self) -> Result<Incarnation, Gone> {
         let channels = &self.connection.channels;
         let known = || match channels.gone().incarnation {
             _ if channels.has_ended() => Some(Err(channels.gone())),
             run => run.map(Ok),
         };
-        self.outgoing.more.wait(known).await
+        self.outgoing.changed.wait(known).await
     }
 
     /// Sends a frame of at most 1 MiB less six bytes; waits while the reader or the connection is behind.
@@ -434,7 +434,7 @@ impl ChannelSender {
         }
     }
 
-    /// Has the queued frames written.
+    /// Wakes the writer to send the queued frames.
     pub fn flush(&self) {
         self.connection.out.flush();
     }
@@ -474,13 +474,12 @@ impl ChannelSender {
             let enough = *self.outgoing.credit.lock() >= cost;
             (enough || self.connection.channels.has_ended()).then_some(())
         };
-        self.outgoing.more.wait(has_credit).await;
+        self.outgoing.changed.wait(has_credit).await;
         self.connection.out.channel_room().await;
     }
 }
 
 impl ChannelReceiver {
-    /// The peer.
     pub fn peer(&self) -> MemberId {
         self.connection.peer
     }
@@ -524,7 +523,8 @@ impl ChannelReceiver {
         let number = state.number.expect("frames came under it");
         drop(state);
         let bytes = self.owed as u64;
-        self.connection.say(&Control::Credit { number, bytes });
+        self.connection
+            .send_control(&Control::Credit { number, bytes });
         self.owed = 0;
     }
 }
@@ -533,13 +533,13 @@ impl Drop for ChannelReceiver {
     fn drop(&mut self) {
         if !self.current.is_empty() {
             let rest = std::mem::take(&mut self.current);
-            self.inbox.state.lock().runs.push_front(rest);
+            self.inbox.state.lock().buffers.push_front(rest);
             self.inbox.arrived.notify_one();
         }
         if self.owed > 0 {
             self.give_credit();
         }
-        self.connection.channels.give_back(&self.inbox);
+        self.connection.channels.release(&self.inbox);
     }
 }
 

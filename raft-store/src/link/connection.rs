@@ -40,7 +40,7 @@ const TRAFFIC_DEAD_AFTER: Duration = Duration::from_secs(15);
 /// Time allowed for writing queued frames after a close.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 /// A snapshot connection is closed after this long without requests.
-const IDLE: Duration = Duration::from_secs(10);
+const SNAPSHOT_IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The dependencies of a connection's reader.
 pub(super) struct ReaderContext {
@@ -52,13 +52,13 @@ pub(super) struct ReaderContext {
 
 /// Callbacks to the owner of the connections.
 pub(super) trait ConnectionEvents: Send + Sync {
-    /// The peer says hello again. `Err`: the reason byte with which the connection is refused now.
+    /// Handles a repeated hello. An error is the reason code with which to refuse the connection.
     fn hello_again(&self, connection: &Connection, hello: Hello) -> Result<(), u8>;
 
     fn ended(&self, connection: &Arc<Connection>);
 
-    /// Records the run that the peer announced. Returns its oldest run that is not known to be over.
-    fn floor(&self, peer: MemberId, says: Incarnation) -> Incarnation;
+    /// Records the incarnation that the peer announced. Returns the peer's oldest incarnation that may still be alive.
+    fn floor(&self, peer: MemberId, announced: Incarnation) -> Incarnation;
 
     /// Counts frames that were dropped because their run is over.
     fn dropped(&self, frames: u64);
@@ -114,13 +114,13 @@ impl Connection {
         })
     }
 
-    /// Sends a request when there is room for it. Dropping the receiver gives the reply up.
+    /// Sends a request, waiting for capacity if necessary. Dropping the receiver discards the reply.
     pub(super) async fn ask(&self, request: &Request) -> Result<oneshot::Receiver<Reply>, NotSent> {
         let mut body = wire::encode_request(request, frame::begin(REQUEST, Some(0)))
             .map_err(NotSent::TooLarge)?;
         frame::close(&mut body);
         self.out.room().await;
-        let (number, receiver) = self.freed.wait(|| self.place()).await?;
+        let (number, receiver) = self.freed.wait(|| self.reserve_call()).await?;
         body[frame::HEAD_BYTES..frame::HEAD_BYTES + 8].copy_from_slice(&number.to_le_bytes());
         if self.out.put(&body) {
             Ok(receiver)
@@ -129,7 +129,7 @@ impl Connection {
         }
     }
 
-    fn place(&self) -> Option<Result<(u64, oneshot::Receiver<Reply>), NotSent>> {
+    fn reserve_call(&self) -> Option<Result<(u64, oneshot::Receiver<Reply>), NotSent>> {
         let mut calls = self.calls.lock();
         if calls.ended {
             return Some(Err(NotSent::Ended));
@@ -144,11 +144,11 @@ impl Connection {
     }
 
     /// Queues a control frame without waiting for space. These are small, and limited by the frames that they answer.
-    pub(super) fn say(&self, control: &Control) {
+    pub(super) fn send_control(&self, control: &Control) {
         self.out.put(&control.frame());
     }
 
-    /// Whether the other end answers now, within `limit`.
+    /// Pings the peer, and returns whether it replies within `limit`.
     pub(super) async fn is_alive(&self, clock: &dyn Clock, limit: Duration) -> bool {
         let number = self.ping();
         let answered = || {
@@ -162,7 +162,7 @@ impl Connection {
 
     fn ping(&self) -> u64 {
         let number = self.pings.fetch_add(1, Ordering::AcqRel) + 1;
-        self.say(&Control::Ping(number));
+        self.send_control(&Control::Ping(number));
         number
     }
 
@@ -197,7 +197,7 @@ impl Connection {
 
     /// Sends the reason and closes the connection.
     pub(super) fn refuse(&self, reason: u8) {
-        self.say(&Control::Refused(reason));
+        self.send_control(&Control::Refused(reason));
         self.close();
     }
 
@@ -216,7 +216,7 @@ impl Connection {
             let written = tokio::select! {
                 biased;
                 written = writing => written,
-                () = self.cut_off(&*clock) => Err(io::ErrorKind::TimedOut.into()),
+                () = self.close_deadline(&*clock) => Err(io::ErrorKind::TimedOut.into()),
             };
             if written.is_err() {
                 break;
@@ -229,7 +229,7 @@ impl Connection {
     }
 
     /// Completes [`CLOSE_TIMEOUT`] after the connection closes.
-    async fn cut_off(&self, clock: &dyn Clock) {
+    async fn close_deadline(&self, clock: &dyn Clock) {
         self.ended().await;
         sleep(clock.wait(CLOSE_TIMEOUT)).await;
     }
@@ -247,12 +247,12 @@ impl Connection {
             context: &context,
             half,
             buffer,
-            whole: 0,
+            allocated_bytes: 0,
             serving: FuturesUnordered::new(),
             served_bytes: 0,
             inbox: None,
-            alive: now,
-            used: now,
+            last_received: now,
+            last_used: now,
         };
         if let Err(error) = reader.run().await {
             tracing::debug!(peer = %self.peer, lane = ?self.lane, %error, "a connection has ended");
@@ -264,7 +264,7 @@ impl Connection {
 
 /// Why a connection ends.
 #[derive(Debug, thiserror::Error)]
-enum End {
+enum CloseReason {
     #[error("{0}")]
     Io(#[from] io::Error),
     #[error("{0}")]
@@ -287,20 +287,20 @@ struct Reader<'a> {
     half: ReadHalf<Box<dyn Stream>>,
     buffer: BytesMut,
     /// Size of the buffer's allocation. Any remaining slice keeps all of it allocated.
-    whole: usize,
+    allocated_bytes: usize,
     serving: FuturesUnordered<BoxFuture<'static, (u64, usize, Reply)>>,
     /// Total size of the requests in `serving`.
     served_bytes: usize,
     /// Cached inbox of the channel that last received a frame.
     inbox: Option<(u16, Arc<Inbox>)>,
     /// When data was last received, or else when the connection opened.
-    alive: Duration,
+    last_received: Duration,
     /// When a request was last under way.
-    used: Duration,
+    last_used: Duration,
 }
 
 impl Reader<'_> {
-    async fn run(&mut self) -> Result<(), End> {
+    async fn run(&mut self) -> Result<(), CloseReason> {
         let clock = self.context.clock.clone();
         let tick = sleep(clock.wait(PING_INTERVAL));
         tokio::pin!(tick);
@@ -315,21 +315,21 @@ impl Reader<'_> {
                 }
             }
             if !self.connection.out.is_read() {
-                return Err(End::Unread);
+                return Err(CloseReason::Unread);
             }
             tokio::select! {
                 biased;
-                () = self.connection.end.notified() => return Err(End::Closed),
+                () = self.connection.end.notified() => return Err(CloseReason::Closed),
                 Some((number, bytes, reply)) = self.serving.next() => {
                     self.served_bytes -= bytes;
                     self.answer(number, &reply)?;
                 }
-                count = read(&mut self.half, &mut self.buffer, &mut self.whole), if self.has_room() => {
+                count = read(&mut self.half, &mut self.buffer, &mut self.allocated_bytes), if self.has_room() => {
                     if count? == 0 {
                         return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
                     }
                     // Any data counts, because a ping or pong may be queued behind other traffic.
-                    self.alive = clock.now();
+                    self.last_received = clock.now();
                 }
                 () = &mut tick => {
                     self.tick()?;
@@ -345,8 +345,8 @@ impl Reader<'_> {
     }
 
     /// Moves the next `bytes` bytes of frames to the channel's inbox.
-    fn deliver(&mut self, channel: u16, bytes: usize) -> Result<(), End> {
-        let run = self.buffer.split_to(bytes).freeze();
+    fn deliver(&mut self, channel: u16, bytes: usize) -> Result<(), CloseReason> {
+        let frames = self.buffer.split_to(bytes).freeze();
         let known = self.inbox.take().filter(|(number, _)| *number == channel);
         let inbox = match known {
             Some((_, inbox)) => inbox,
@@ -354,25 +354,25 @@ impl Reader<'_> {
                 .connection
                 .channels
                 .inbox(channel)
-                .ok_or(End::ProtocolViolation)?,
+                .ok_or(CloseReason::ProtocolViolation)?,
         };
         // Copy small batches: they may stay unread while other traffic fills buffer after buffer.
-        let few = bytes * MAX_RETAINED_RATIO < self.whole;
-        if !inbox.put(&run, few)? {
-            self.context.events.dropped(frame::count(&run));
+        let should_copy = bytes * MAX_RETAINED_RATIO < self.allocated_bytes;
+        if !inbox.put(&frames, should_copy)? {
+            self.context.events.dropped(frame::count(&frames));
         }
         self.inbox = Some((channel, inbox));
         Ok(())
     }
 
-    fn take(&mut self, channel: u16, body: &[u8]) -> Result<(), End> {
+    fn take(&mut self, channel: u16, body: &[u8]) -> Result<(), CloseReason> {
         match channel {
             CONTROL => self.control(Control::decode(body)?),
             REQUEST => {
                 let (number, body) = frame::numbered(body)?;
                 let request = wire::decode_request(&body)?;
                 if request.lane() != self.connection.lane {
-                    return Err(End::ProtocolViolation);
+                    return Err(CloseReason::ProtocolViolation);
                 }
                 let reply = self.context.serve.serve(self.connection.peer, request);
                 let bytes = body.len();
@@ -386,22 +386,22 @@ impl Reader<'_> {
                 let reply = wire::decode_reply(&body)?;
                 let waiting = self.connection.calls.lock().waiting.remove(&number);
                 // A reply without a request is a protocol violation.
-                let waiting = waiting.ok_or(End::ProtocolViolation)?;
+                let waiting = waiting.ok_or(CloseReason::ProtocolViolation)?;
                 // The caller may have timed out.
                 let _ = waiting.send(reply);
                 self.connection.freed.ring();
                 Ok(())
             }
-            _ => Err(End::ProtocolViolation),
+            _ => Err(CloseReason::ProtocolViolation),
         }
     }
 
-    fn control(&mut self, control: Control) -> Result<(), End> {
+    fn control(&mut self, control: Control) -> Result<(), CloseReason> {
         let connection = self.connection;
         match control {
-            Control::Ping(number) => connection.say(&Control::Pong(number)),
+            Control::Ping(number) => connection.send_control(&Control::Pong(number)),
             Control::Pong(number) if number > connection.pings.load(Ordering::Acquire) => {
-                return Err(End::ProtocolViolation);
+                return Err(CloseReason::ProtocolViolation);
             }
             Control::Pong(number) => {
                 connection.pongs.fetch_max(number, Ordering::AcqRel);
@@ -412,12 +412,12 @@ impl Reader<'_> {
                 if let Some(why) = wire::reason(reason) {
                     self.context.serve.refused(connection.peer, why);
                 }
-                return Err(End::Closed);
+                return Err(CloseReason::Closed);
             }
             Control::Open { .. } | Control::Credit { .. }
                 if !matches!(connection.lane, Lane::Calls | Lane::Traffic) =>
             {
-                return Err(End::ProtocolViolation);
+                return Err(CloseReason::ProtocolViolation);
             }
             Control::Open {
                 number,
@@ -425,7 +425,7 @@ impl Reader<'_> {
                 name,
             } => {
                 if token > Incarnation::CEILING {
-                    return Err(End::ProtocolViolation);
+                    return Err(CloseReason::ProtocolViolation);
                 }
                 let token = Incarnation(token);
                 let floor = self.context.events.floor(connection.peer, token);
@@ -436,39 +436,41 @@ impl Reader<'_> {
                 let same = (lane, hello.member, hello.nonce)
                     == (connection.lane, connection.peer, connection.nonce);
                 if !same {
-                    return Err(End::ProtocolViolation);
+                    return Err(CloseReason::ProtocolViolation);
                 }
                 if let Err(reason) = self.context.events.hello_again(connection, hello) {
                     connection.refuse(reason);
-                    return Err(End::Closed);
+                    return Err(CloseReason::Closed);
                 }
             }
         }
         Ok(())
     }
 
-    fn answer(&mut self, number: u64, reply: &Reply) -> Result<(), End> {
+    fn answer(&mut self, number: u64, reply: &Reply) -> Result<(), CloseReason> {
         let mut body = wire::encode_reply(reply, frame::begin(REPLY, Some(number)))?;
         frame::close(&mut body);
         self.connection.out.put(&body);
         Ok(())
     }
 
-    fn tick(&mut self) -> Result<(), End> {
+    fn tick(&mut self) -> Result<(), CloseReason> {
         let now = self.context.clock.now();
         let busy = !self.serving.is_empty() || !self.connection.calls.lock().waiting.is_empty();
         if busy {
-            self.used = now;
+            self.last_used = now;
         }
-        if self.connection.lane == Lane::Snapshot && now.saturating_sub(self.used) >= IDLE {
-            return Err(End::Idle);
+        if self.connection.lane == Lane::Snapshot
+            && now.saturating_sub(self.last_used) >= SNAPSHOT_IDLE_TIMEOUT
+        {
+            return Err(CloseReason::Idle);
         }
         let dead_after = match self.connection.lane {
             Lane::Traffic => TRAFFIC_DEAD_AFTER,
             _ => DEAD_AFTER,
         };
-        if now.saturating_sub(self.alive) >= dead_after {
-            return Err(End::Silent);
+        if now.saturating_sub(self.last_received) >= dead_after {
+            return Err(CloseReason::Silent);
         }
         self.connection.ping();
         Ok(())
@@ -478,19 +480,19 @@ impl Reader<'_> {
 async fn read(
     half: &mut ReadHalf<Box<dyn Stream>>,
     buffer: &mut BytesMut,
-    whole: &mut usize,
+    allocated_bytes: &mut usize,
 ) -> io::Result<usize> {
     // Small reads share a buffer.
     if buffer.capacity() - buffer.len() < MIN_READ_BYTES {
         buffer.reserve(READ_BYTES);
-        *whole = buffer.capacity();
+        *allocated_bytes = buffer.capacity();
     }
     half.read_buf(buffer).await
 }
 
-impl From<ProtocolViolation> for End {
+impl From<ProtocolViolation> for CloseReason {
     fn from(_: ProtocolViolation) -> Self {
-        End::ProtocolViolation
+        CloseReason::ProtocolViolation
     }
 }
 

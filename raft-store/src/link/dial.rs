@@ -1,4 +1,4 @@
-//! Dials one peer at its known addresses, one lane at a time, with backoff.
+//! Dials one peer at its known addresses, with backoff. Each [`Lane`] (kind of traffic) gets its own connection.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +25,7 @@ struct Backoff {
 }
 
 impl Shared {
-    /// Dials a peer as long as somebody needs it.
+    /// Dials a peer whenever a connection is needed, until the peer is forgotten.
     pub(super) async fn dial_for(self: Arc<Self>, peer: Arc<Peer>) {
         let mut backoff = Backoff {
             pause: MIN_INTERVAL,
@@ -33,25 +33,25 @@ impl Shared {
             next: 0,
         };
         loop {
-            let (lane, urgent) = match peer.to_dial(self.is_kept(peer.id)) {
+            let (lane, urgent) = match peer.to_dial(self.stays_connected(peer.id)) {
                 ToDial::Forget if self.forget(&peer) => return,
                 ToDial::Forget | ToDial::Nothing => {
                     backoff.pause = MIN_INTERVAL;
-                    peer.kick.notified().await;
+                    peer.wake_dialler.notified().await;
                     continue;
                 }
                 ToDial::Lane { lane, urgent } => (lane, urgent),
             };
-            let due = if urgent { MIN_INTERVAL } else { backoff.pause };
+            let delay = if urgent { MIN_INTERVAL } else { backoff.pause };
             let since = backoff
                 .last
-                .map_or(due, |last| self.clock().now().saturating_sub(last));
-            if since < due {
+                .map_or(delay, |last| self.clock().now().saturating_sub(last));
+            if since < delay {
                 tokio::select! {
                     biased;
-                    // Something has changed: perhaps there is no need, perhaps it is urgent now.
-                    () = peer.kick.notified() => {}
-                    () = sleep(self.clock().wait(due - since)) => {}
+                    // The connection may no longer be needed, or may have become urgent.
+                    () = peer.wake_dialler.notified() => {}
+                    () = sleep(self.clock().wait(delay - since)) => {}
                 }
                 continue;
             }
@@ -59,7 +59,7 @@ impl Shared {
         }
     }
 
-    /// One dial: the likeliest address, then another one.
+    /// Tries the most likely address, and then one other.
     async fn dial(self: &Arc<Self>, peer: &Arc<Peer>, lane: Lane, backoff: &mut Backoff) {
         peer.dial_begins();
         let known = self.book.of(peer.id);
@@ -97,7 +97,7 @@ impl Shared {
         peer.dial_ended(outcome.err());
     }
 
-    /// `Ok`: there is a connection, or will be without this dial.
+    /// Also succeeds if the peer dialled at the same time and its connection is kept instead.
     async fn dial_at(
         self: &Arc<Self>,
         peer: &Arc<Peer>,
@@ -107,13 +107,13 @@ impl Shared {
         let connecting = self.parts.transport.connect(address);
         let limit = self.clock().wait(self.parts.transport.connect_timeout());
         let connecting = timeout(limit, connecting).await;
-        let met = match connecting {
+        let result = match connecting {
             Err(_) => Err(Failed::Late),
             Ok(Err(error)) => Err(error.into()),
             Ok(Ok(connected)) if connected.member != peer.id => Err(Failed::Another),
             Ok(Ok(connected)) => self.introduce(peer, lane, connected.stream).await,
         };
-        match met {
+        match result {
             Ok(_) | Err(Failed::Crossed) => Ok(()),
             Err(failed) => {
                 tracing::debug!(peer = %peer.id, address, %failed, "a dial has failed");

@@ -28,7 +28,7 @@ pub(super) fn begin(channel: u16, number: Option<u64>) -> Vec<u8> {
     frame
 }
 
-/// Writes the length into the head of a frame that is whole.
+/// Writes the body's length into the head of a complete frame.
 pub(super) fn close(frame: &mut [u8]) {
     // No frame is longer than FRAME_BYTES.
     let length = (frame.len() - HEAD_BYTES) as u32;
@@ -120,14 +120,14 @@ pub(super) fn next(
 /// The link's own messages.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Control {
-    /// First on each connection, from both sides; again when something in it has changed.
+    /// The first message from each side. It is repeated when its contents change.
     Hello(Lane, Hello),
     /// Why the connection ends. The byte of a [`super::Refused`], or [`CROSSED`].
     Refused(u8),
     /// Answered with a [`Control::Pong`] of its number at once.
     Ping(u64),
     Pong(u64),
-    /// Frames of this number are of the channel `name`, sent by the run `token`.
+    /// Assigns `number` to the channel `name`. `token` is the sender's incarnation.
     Open {
         number: u16,
         token: u64,
@@ -140,7 +140,7 @@ pub(super) enum Control {
     },
 }
 
-/// Both dialled at once, and the other connection stays. No refusal.
+/// The reason code for closing the redundant connection after both sides dialled at once. It is not a real refusal.
 pub(super) const CROSSED: u8 = 255;
 
 impl Control {
@@ -180,7 +180,7 @@ impl Control {
                 to.u64(*bytes);
             }
         }
-        // Eight addresses of 255 bytes, and less than 200 besides.
+        // A hello has at most eight addresses of 255 bytes, and under 200 other bytes.
         let mut frame = to.finish("control").expect("a hello is below its limit");
         close(&mut frame);
         frame

@@ -23,12 +23,12 @@ use crate::transport::{Connected, Stream};
 
 /// Applies to both sides.
 pub(super) const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
-/// A run that does not answer a ping within this time is considered dead.
+/// If a second process claims a connected peer's id, the first is considered dead unless it answers a ping within this time.
 const RUN_PING_TIMEOUT: Duration = Duration::from_secs(1);
 /// Timeout for sending the reason for a refusal.
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Why there is no connection.
+/// Why a connection attempt failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Failed {
     #[error("{0}")]
@@ -51,7 +51,7 @@ pub(super) enum Failed {
 }
 
 impl Failed {
-    fn by(reason: u8) -> Self {
+    fn from_reason(reason: u8) -> Self {
         match (reason, wire::reason(reason)) {
             (CROSSED, _) => Self::Crossed,
             (_, Some(reason)) => Self::Refused(reason),
@@ -96,7 +96,7 @@ impl Shared {
     ) -> Result<Hello, Failed> {
         let mut buffer = BytesMut::new();
         let exchange = async {
-            peer.said(lane, self.clock().now());
+            peer.note_hello_sent(lane, self.clock().now());
             let hello = Control::Hello(lane, self.serve.hello());
             stream.write_all(&hello.frame()).await?;
             stream.flush().await?;
@@ -104,12 +104,12 @@ impl Shared {
         };
         let answer = timeout(self.clock().wait(HELLO_TIMEOUT), exchange).await;
         let hello = match answer.map_err(|_| Failed::Late)?? {
-            Control::Hello(said, hello) if said == lane => hello,
+            Control::Hello(their_lane, hello) if their_lane == lane => hello,
             Control::Refused(reason) => {
                 if let Some(why) = wire::reason(reason) {
                     self.serve.refused(peer.id, why);
                 }
-                return Err(Failed::by(reason));
+                return Err(Failed::from_reason(reason));
             }
             _ => return Err(Failed::NoHello),
         };
@@ -118,7 +118,7 @@ impl Shared {
         let installed = verdict.and_then(|()| peer.install(&connection, hello.clone(), None));
         if let Err(reason) = installed {
             self.send_refusal(peer, stream, reason).await;
-            return Err(Failed::by(reason));
+            return Err(Failed::from_reason(reason));
         }
         self.begin(peer, connection, &hello, (stream, buffer));
         Ok(hello)
@@ -138,13 +138,13 @@ impl Shared {
         let (peer, _held) = self.hold(member);
         let connection = Connection::new(member, hello.nonce, lane);
         // Queued now, so that it is the first frame sent.
-        connection.say(&Control::Hello(lane, self.serve.hello()));
+        connection.send_control(&Control::Hello(lane, self.serve.hello()));
         let verdict = self.judge(&peer, &hello).await;
         let accepted = Some((self.me, self.clock().now()));
         let installed = verdict.and_then(|()| peer.install(&connection, hello.clone(), accepted));
         if let Err(reason) = installed {
             self.send_refusal(&peer, stream, reason).await;
-            return Err(Failed::by(reason));
+            return Err(Failed::from_reason(reason));
         }
         self.begin(&peer, connection, &hello, (stream, buffer));
         Ok(())
@@ -161,7 +161,7 @@ impl Shared {
         }
         if hello.member == self.me {
             let own = self.serve.hello().nonce;
-            // This member at one of its own addresses, or a copy of its disk.
+            // This member has dialled itself, or another process runs from a copy of its disk.
             return if hello.nonce == own {
                 Err(CROSSED)
             } else {
@@ -169,7 +169,7 @@ impl Shared {
             };
         }
         loop {
-            let others = match peer.hears(hello.nonce, self.clock().now()) {
+            let others = match peer.check_runs(hello.nonce, self.clock().now()) {
                 Runs::One => return Ok(()),
                 Runs::Two => return refuse(Refused::TwoRuns),
                 Runs::Other(others) => others,
@@ -179,14 +179,14 @@ impl Shared {
                 .iter()
                 .map(|one| one.is_alive(clock, RUN_PING_TIMEOUT));
             let mut answers: FuturesUnordered<_> = asked.collect();
-            let mut lives = false;
+            let mut any_alive = false;
             while let Some(answer) = answers.next().await {
-                lives |= answer;
-                if lives {
+                any_alive |= answer;
+                if any_alive {
                     break;
                 }
             }
-            if lives {
+            if any_alive {
                 peer.two_runs(others[0].nonce, hello.nonce, self.clock().now());
                 return refuse(Refused::TwoRuns);
             }
@@ -196,11 +196,11 @@ impl Shared {
 
     /// Sends the reason for a refusal, and logs it at most once a minute.
     async fn send_refusal(&self, peer: &Peer, mut stream: Box<dyn Stream>, reason: u8) {
-        if reason != CROSSED && peer.said.may(self.clock().now()) {
+        if reason != CROSSED && peer.refusal_log.may(self.clock().now()) {
             let reason = wire::reason(reason);
             tracing::warn!(peer = %peer.id, ?reason, "refused a connection from a peer");
         }
-        let telling = async {
+        let sending = async {
             stream.write_all(&Control::Refused(reason).frame()).await?;
             stream.shutdown().await?;
             // Wait for the peer to close. Closing first could reset the stream and lose the reason.
@@ -209,7 +209,7 @@ impl Shared {
             Ok::<_, io::Error>(())
         };
         // The stream is dropped either way.
-        let _ = timeout(self.clock().wait(REFUSAL_TIMEOUT), telling).await;
+        let _ = timeout(self.clock().wait(REFUSAL_TIMEOUT), sending).await;
     }
 
     fn begin(

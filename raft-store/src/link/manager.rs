@@ -1,4 +1,4 @@
-//! The connections of one member: accepted, dialled, kept and ended.
+//! Accepts, dials and closes a member's connections. There is one per peer and [`Lane`] (kind of traffic).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -14,13 +14,13 @@ use super::channel::{Channel, ChannelError, Channels, Dropped};
 use super::connection::{Connection, ConnectionEvents, NotSent};
 use super::frame::Control;
 use super::messages::{Lane, Reply, Request};
-use super::peer::{Held, Peer, ToDial};
+use super::peer::{Peer, PeerGuard, ToDial};
 use super::{AddressBook, Hello, Link, LinkError, Refused, Serve, wire};
 use crate::bell::Bell;
 use crate::clock::Clock;
 use crate::config::Parts;
 use crate::ids::{Incarnation, MemberId};
-use crate::limits::{STRANGERS, STRANGERS_A_MEMBER};
+use crate::limits::{AWAITING_HELLO, AWAITING_HELLO_PER_MEMBER};
 use crate::transport::{BoxFuture, Connected};
 
 /// A member opens the channel with this name to say that it knows [`Lane::Traffic`]. Nothing is sent on it.
@@ -34,7 +34,7 @@ pub(super) fn start(parts: &Parts, serve: Arc<dyn Serve>, book: AddressBook) -> 
         serve,
         book,
         peers: Mutex::default(),
-        strangers: Mutex::default(),
+        pending_hellos: Mutex::default(),
         closed: AtomicBool::new(false),
         closing: Bell::default(),
         dropped: Dropped::default(),
@@ -49,7 +49,7 @@ pub(super) fn start(parts: &Parts, serve: Arc<dyn Serve>, book: AddressBook) -> 
     Arc::new(Manager(shared))
 }
 
-/// Closes when it is dropped.
+/// Closes all connections when dropped.
 struct Manager(Arc<Shared>);
 
 impl Drop for Manager {
@@ -65,7 +65,7 @@ pub(super) struct Shared {
     pub(super) book: AddressBook,
     peers: Mutex<BTreeMap<MemberId, Arc<Peer>>>,
     /// Number of connections awaiting a hello, per member.
-    strangers: Mutex<BTreeMap<MemberId, usize>>,
+    pending_hellos: Mutex<BTreeMap<MemberId, usize>>,
     closed: AtomicBool,
     closing: Bell,
     dropped: Dropped,
@@ -91,7 +91,7 @@ impl Shared {
     }
 
     /// Finds or creates a peer, which is kept while the guard lives.
-    pub(super) fn hold(self: &Arc<Self>, id: MemberId) -> (Arc<Peer>, Held) {
+    pub(super) fn hold(self: &Arc<Self>, id: MemberId) -> (Arc<Peer>, PeerGuard) {
         let mut peers = self.peers.lock();
         let peer = self.peer(&mut peers, id);
         let held = peer.hold();
@@ -118,15 +118,15 @@ impl Shared {
     /// Removes a peer if it is still unused.
     pub(super) fn forget(&self, peer: &Peer) -> bool {
         let mut peers = self.peers.lock();
-        let forget = peer.to_dial(self.is_kept(peer.id)) == ToDial::Forget;
+        let forget = peer.to_dial(self.stays_connected(peer.id)) == ToDial::Forget;
         if forget {
             peers.remove(&peer.id);
         }
         forget
     }
 
-    /// Whether connections to it are kept open.
-    pub(super) fn is_kept(&self, member: MemberId) -> bool {
+    /// Whether connections to `member` are kept open even while unused.
+    pub(super) fn stays_connected(&self, member: MemberId) -> bool {
         member != self.me && self.book.has_row(member)
     }
 
@@ -149,14 +149,14 @@ impl Shared {
             }
             self.all_peers()
                 .iter()
-                .for_each(|peer| peer.kick.notify_one());
+                .for_each(|peer| peer.wake_dialler.notify_one());
         }
     }
 
     async fn accept(self: Arc<Self>) {
         loop {
             match self.parts.transport.accept().await {
-                Ok(connected) => self.let_in(connected),
+                Ok(connected) => self.spawn_handshake(connected),
                 Err(error) => {
                     // Peers that are connected stay so, and this member still dials.
                     tracing::error!(%error, "the cluster port has stopped accepting connections");
@@ -166,8 +166,8 @@ impl Shared {
         }
     }
 
-    fn let_in(self: &Arc<Self>, connected: Connected) {
-        let Some(stranger) = Stranger::enter(self, connected.member) else {
+    fn spawn_handshake(self: &Arc<Self>, connected: Connected) {
+        let Some(pending) = PendingHello::enter(self, connected.member) else {
             return;
         };
         let shared = self.clone();
@@ -176,7 +176,7 @@ impl Shared {
             if let Err(error) = shared.receive(connected).await {
                 tracing::debug!(%peer, address, %error, "no connection");
             }
-            drop(stranger);
+            drop(pending);
         };
         self.parts.tasks.spawn(self.clone().until_closed(task));
     }
@@ -190,7 +190,7 @@ impl Shared {
         }
     }
 
-    /// A connection, dialled if need be.
+    /// Returns the connection on `lane`, dialling if there is none.
     async fn connection(
         self: &Arc<Self>,
         to: MemberId,
@@ -219,7 +219,7 @@ impl Shared {
         request: &Request,
         deadline: Instant,
     ) -> Result<Reply, LinkError> {
-        let mut again = true;
+        let mut may_retry = true;
         let (connection, reply) = loop {
             let sending = async {
                 let connection = self.connection(to, request.lane()).await?;
@@ -229,8 +229,8 @@ impl Shared {
             let sending = timeout_at(deadline, sending).await;
             match sending.map_err(|_| LinkError::Unreachable)?? {
                 (connection, Ok(reply)) => break (connection, reply),
-                // It ended in the meantime: once more, with a fresh one.
-                (_, Err(NotSent::Ended)) if again => again = false,
+                // The connection closed before the request was sent. Retry once with a new one.
+                (_, Err(NotSent::Ended)) if may_retry => may_retry = false,
                 (_, Err(why)) => return Err(why.into()),
             }
         };
@@ -244,20 +244,20 @@ impl Shared {
     }
 
     /// Dials an address without knowing which member is there.
-    async fn visit(self: &Arc<Self>, address: &str) -> Result<Hello, LinkError> {
+    async fn greet_address(self: &Arc<Self>, address: &str) -> Result<Hello, LinkError> {
         let connected = self.parts.transport.connect(address).await;
         let Connected { stream, member, .. } = connected.map_err(|error| {
             tracing::debug!(address, %error, "nobody answers");
-            not_let_in(&error).map_or(LinkError::Unreachable, LinkError::Refused)
+            refusal_of(&error).map_or(LinkError::Unreachable, LinkError::Refused)
         })?;
         if member == self.me {
             return Err(LinkError::Unreachable);
         }
         let (peer, _held) = self.hold(member);
         if peer.live(Lane::Raft).is_none() {
-            let met = self.introduce(&peer, Lane::Raft, stream).await;
-            peer.unsaid();
-            match met {
+            let result = self.introduce(&peer, Lane::Raft, stream).await;
+            peer.clear_hello_sent();
+            match result {
                 Ok(hello) => return Ok(hello),
                 Err(super::handshake::Failed::Crossed) => {}
                 Err(failed) => return Err(failed.into()),
@@ -268,7 +268,7 @@ impl Shared {
 }
 
 /// Maps an error of [`crate::transport::Transport::connect`] to a refusal by the peer, if it is one.
-fn not_let_in(error: &io::Error) -> Option<Refused> {
+fn refusal_of(error: &io::Error) -> Option<Refused> {
     match error.kind() {
         // An OS error is not a refusal by the peer.
         _ if error.raw_os_error().is_some() => None,
@@ -288,12 +288,12 @@ impl ConnectionEvents for Shared {
         Ok(())
     }
 
-    fn floor(&self, peer: MemberId, says: Incarnation) -> Incarnation {
+    fn floor(&self, peer: MemberId, announced: Incarnation) -> Incarnation {
         let peer = self.peers.lock().get(&peer).cloned();
-        let Some(peer) = peer else { return says };
-        let floor = peer.raise(says);
+        let Some(peer) = peer else { return announced };
+        let floor = peer.raise_floor(announced);
         for connection in peer.connections() {
-            self.dropped.add(connection.channels.raise(floor));
+            self.dropped.add(connection.channels.raise_floor(floor));
         }
         floor
     }
@@ -328,7 +328,7 @@ impl Shared {
         connection.ok_or(ChannelError::Unreachable)
     }
 
-    /// Opens a channel on the lane that both members know.
+    /// Opens a channel on [`Lane::Traffic`], or on [`Lane::Calls`] if the peer is too old to support that.
     async fn open_for_traffic(
         self: &Arc<Self>,
         name: &str,
@@ -345,7 +345,7 @@ impl Shared {
         if !offer.is_opened_by_peer() {
             return Ok(channel);
         }
-        // The peer starts again on a new connection if this one ends, and waits there for this member.
+        // If the `calls` connection closes, the peer restarts this negotiation on a new one, so this member must too.
         let traffic = tokio::select! {
             biased;
             () = calls.ended() => return Err(ChannelError::Unreachable),
@@ -388,8 +388,8 @@ impl Link for Manager {
         limit: Duration,
     ) -> BoxFuture<'a, Result<Hello, LinkError>> {
         Box::pin(async move {
-            let visit = timeout(self.0.clock().wait(limit), self.0.visit(address));
-            visit.await.unwrap_or(Err(LinkError::Unreachable))
+            let greet_address = timeout(self.0.clock().wait(limit), self.0.greet_address(address));
+            greet_address.await.unwrap_or(Err(LinkError::Unreachable))
         })
     }
 
@@ -400,7 +400,7 @@ impl Link for Manager {
             for connection in peer.connections() {
                 match verdict {
                     Some(Err(reason)) => connection.refuse(wire::reason_byte(reason)),
-                    _ => connection.say(&Control::Hello(connection.lane, hello.clone())),
+                    _ => connection.send_control(&Control::Hello(connection.lane, hello.clone())),
                 }
             }
         }
@@ -445,33 +445,35 @@ impl Link for Manager {
 }
 
 /// A connection awaiting its hello. The peer is authenticated, so a per-member limit keeps it from locking others out.
-struct Stranger {
+struct PendingHello {
     shared: Arc<Shared>,
     member: MemberId,
 }
 
-impl Stranger {
-    /// `None`: there are too many.
+impl PendingHello {
+    /// Returns `None` if too many connections are awaiting their hello.
     fn enter(shared: &Arc<Shared>, member: MemberId) -> Option<Self> {
-        let mut strangers = shared.strangers.lock();
-        let of_member = strangers.get(&member).copied().unwrap_or(0);
-        if of_member >= STRANGERS_A_MEMBER || strangers.values().sum::<usize>() >= STRANGERS {
+        let mut pending_hellos = shared.pending_hellos.lock();
+        let of_member = pending_hellos.get(&member).copied().unwrap_or(0);
+        if of_member >= AWAITING_HELLO_PER_MEMBER
+            || pending_hellos.values().sum::<usize>() >= AWAITING_HELLO
+        {
             return None;
         }
-        strangers.insert(member, of_member + 1);
-        drop(strangers);
+        pending_hellos.insert(member, of_member + 1);
+        drop(pending_hellos);
         let shared = shared.clone();
         Some(Self { shared, member })
     }
 }
 
-impl Drop for Stranger {
+impl Drop for PendingHello {
     fn drop(&mut self) {
-        let mut strangers = self.shared.strangers.lock();
-        if let Some(count) = strangers.get_mut(&self.member) {
+        let mut pending_hellos = self.shared.pending_hellos.lock();
+        if let Some(count) = pending_hellos.get_mut(&self.member) {
             *count -= 1;
             if *count == 0 {
-                strangers.remove(&self.member);
+                pending_hellos.remove(&self.member);
             }
         }
     }

@@ -6,12 +6,12 @@ use crate::entry::{Proposal, Registration};
 use crate::ids::{Incarnation, MemberId};
 use crate::log::{Entry, LogId, Vote};
 
-/// Requests of different lanes do not wait for each other.
+/// A kind of traffic. Each lane has its own connection, so that requests on different lanes do not delay each other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Lane {
     /// Consensus, in order.
     Raft,
-    /// Everything that a caller of the store waits for, leases.
+    /// Requests on behalf of the store's callers, and lease renewals.
     Calls,
     /// Snapshots, on a connection of their own.
     Snapshot,
@@ -30,14 +30,14 @@ pub(crate) enum Request {
     },
     /// RequestVote.
     Vote { vote: Vote, last: Option<LogId> },
-    /// Would you vote for me? Changes nothing.
+    /// Asks whether the receiver would vote for the sender. Changes no state.
     PreVote { term: u64, last: Option<LogId> },
     /// Sent in place of an append by a leader that has lost its quorum.
     Ping { vote: Vote },
-    /// Hand-over: if you still follow `leader`, store `vote`.
+    /// Leadership transfer: the receiver stores `vote` if it still follows `leader`.
     TakeVote { leader: Vote, vote: Vote },
-    /// Hand-over: you are the target, and the others have had the time to store `vote`. Elect
-    /// yourself if you still follow `leader`.
+    /// Leadership transfer, after the other voters had time to store `vote`: the target starts its election if it still follows
+    /// `leader`.
     Elect { leader: Vote, vote: Vote },
     /// Proposals of the sender, for the leader's queue; one request at a time.
     Forward(Vec<Proposal>),
@@ -54,7 +54,7 @@ pub(crate) enum Request {
         bytes: u64,
         meta: Bytes,
     },
-    /// ≤ 256 KiB of it at `offset`, with their CRC-32C.
+    /// Up to 256 KiB of the snapshot at `offset`, with a CRC-32C.
     SnapshotChunk {
         vote: Vote,
         id: [u8; 32],
@@ -62,7 +62,7 @@ pub(crate) enum Request {
         crc: u32,
         chunk: Bytes,
     },
-    /// All was sent: verify, publish, install.
+    /// Follows the last chunk. The receiver verifies, publishes and installs the snapshot.
     SnapshotInstall { vote: Vote, id: [u8; 32] },
     /// The hash of the sender's state after the entry at `index`.
     StateHash { index: u64, hash: u128 },
@@ -85,7 +85,7 @@ pub(crate) enum Reply {
         vote: Option<Vote>,
         full: bool,
     },
-    /// Whether the vote was stored, durably; whether the election was begun.
+    /// The reply to `TakeVote` (whether the vote was stored durably) or to `Elect` (whether the election started).
     Taken(bool),
     Forwarded(Forwarded),
     ReadIndex(Result<u64, NotServed>),
@@ -147,7 +147,7 @@ pub(crate) enum Forwarded {
 /// How far a removal has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Removing {
-    /// It has its tombstone.
+    /// The removal is complete.
     Removed,
     /// The leader has recorded the request, and keeps it for a limited time.
     Wanted,
@@ -159,7 +159,7 @@ pub(crate) enum Removing {
 /// The result of a lease renewal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Renewed {
-    /// A quorum round that began after its receipt has succeeded.
+    /// A quorum has confirmed the leader since it received the request.
     Granted,
     Not(NotServed),
     /// This run is dead.

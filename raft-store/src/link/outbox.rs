@@ -7,8 +7,8 @@ use super::frame::{self, HEAD_BYTES};
 use crate::bell::Bell;
 use crate::limits::{OUTBOX_BYTES, OUTBOX_CEILING_BYTES, OUTBOX_CHANNELS_BYTES};
 
-/// The buffer that a writer gives back is kept up to this size.
-const KEPT_BYTES: usize = 512 * 1024;
+/// A buffer with up to this capacity is reused.
+const MAX_REUSED_BYTES: usize = 512 * 1024;
 
 /// Buffers the outgoing frames of one connection, so that they are written together.
 #[derive(Default)]
@@ -23,8 +23,8 @@ pub(super) struct Outbox {
 struct Waiting {
     frames: Vec<u8>,
     closed: bool,
-    /// Somebody waits for room.
-    wanted: bool,
+    /// Whether a sender is waiting for space.
+    has_waiter: bool,
 }
 
 /// The result of queueing a frame.
@@ -35,7 +35,7 @@ pub(super) enum Put {
 }
 
 impl Outbox {
-    /// Appends a whole frame, whether there is room or not. `false`: the connection has ended.
+    /// Appends a frame, ignoring the size limit. Returns `false` if the connection has closed.
     pub(super) fn put(&self, frame: &[u8]) -> bool {
         let mut waiting = self.waiting.lock();
         if waiting.closed {
@@ -79,7 +79,7 @@ impl Outbox {
         self.below(OUTBOX_BYTES).await;
     }
 
-    /// The same for frames of channels.
+    /// Like [`Outbox::room`], but with the lower limit for channel frames.
     pub(super) async fn channel_room(&self) {
         self.below(OUTBOX_CHANNELS_BYTES).await;
     }
@@ -88,7 +88,7 @@ impl Outbox {
         let has_room = || {
             let mut waiting = self.waiting.lock();
             let room = waiting.closed || waiting.frames.len() < bytes;
-            waiting.wanted |= !room;
+            waiting.has_waiter |= !room;
             room.then_some(())
         };
         self.drained.wait(has_room).await;
@@ -96,7 +96,7 @@ impl Outbox {
 
     /// Waits for frames and swaps them into `written`, which must be empty. Returns `false` once closed and drained.
     pub(super) async fn take(&self, written: &mut Vec<u8>) -> bool {
-        if written.capacity() > KEPT_BYTES {
+        if written.capacity() > MAX_REUSED_BYTES {
             *written = Vec::new();
         }
         loop {
@@ -104,9 +104,9 @@ impl Outbox {
                 let mut waiting = self.waiting.lock();
                 if !waiting.frames.is_empty() {
                     std::mem::swap(&mut waiting.frames, written);
-                    let wanted = std::mem::take(&mut waiting.wanted);
+                    let has_waiter = std::mem::take(&mut waiting.has_waiter);
                     drop(waiting);
-                    if wanted {
+                    if has_waiter {
                         self.drained.ring();
                     }
                     return true;

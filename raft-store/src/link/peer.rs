@@ -1,4 +1,4 @@
-//! Per-peer connection state.
+//! Per-peer connection state. A run is one process of the peer, and a [`Lane`] is a kind of traffic with its own connection.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,9 +16,9 @@ use crate::ids::{BootNonce, Incarnation, MemberId};
 use crate::seldom::Seldom;
 
 /// A dial whose hello is unanswered for this long yields to the peer's dial.
-const CROSSING: Duration = Duration::from_secs(1);
+const CROSSED_DIAL_TIMEOUT: Duration = Duration::from_secs(1);
 /// A duplicate run that is silent for this long is considered dead, and the other run is admitted.
-const RUN_IS_GONE: Duration = Duration::from_secs(5);
+const DUPLICATE_RUN_TIMEOUT: Duration = Duration::from_secs(5);
 
 const LANES: [Lane; 4] = [Lane::Raft, Lane::Calls, Lane::Snapshot, Lane::Traffic];
 
@@ -29,36 +29,36 @@ pub(super) struct Peer {
     /// Rung when a connection, dial or hello changes.
     pub(super) changed: Bell,
     /// Wakes the dialler, which is the only waiter.
-    pub(super) kick: Notify,
+    pub(super) wake_dialler: Notify,
     /// Rate limit for logging refusals.
-    pub(super) said: Seldom,
+    pub(super) refusal_log: Seldom,
 }
 
 #[derive(Default)]
 struct State {
-    /// Of the run that is connected.
+    /// The hello of the connected run.
     hello: Option<Hello>,
     lanes: [Option<Arc<Connection>>; LANES.len()],
     wanted: [usize; LANES.len()],
-    /// Number of [`Held`] guards, which keep this entry from being removed and recreated.
+    /// Number of [`PeerGuard`] guards, which keep this entry from being removed and recreated.
     held: usize,
-    /// Somebody waits for a dial.
+    /// A caller is waiting, so the next dial skips the backoff.
     urgent: bool,
     /// Lane and send time of our unanswered hello.
-    said: Option<(Lane, Duration)>,
+    hello_sent: Option<(Lane, Duration)>,
     dials: Dials,
-    /// Two live runs of one id, and when each said hello last. Empty unless there were two.
+    /// After two live runs with this id were detected (a copied disk): when each last sent a hello. Otherwise empty.
     runs: BTreeMap<BootNonce, Duration>,
     /// The oldest run that is not known to be over.
     floor: Option<Incarnation>,
 }
 
-/// Dials by number.
+/// Connection attempts, numbered consecutively.
 #[derive(Default)]
 struct Dials {
     begun: u64,
     under_way: bool,
-    /// The newest that failed, and why.
+    /// The number of the latest failed attempt.
     failed: u64,
     why: Option<LinkError>,
 }
@@ -75,15 +75,15 @@ impl Drop for Wanted {
     }
 }
 
-/// The peer is not forgotten while this lives.
-pub(super) struct Held(Arc<Peer>);
+/// Keeps the peer's state from being removed.
+pub(super) struct PeerGuard(Arc<Peer>);
 
-impl Drop for Held {
+impl Drop for PeerGuard {
     fn drop(&mut self) {
         let mut state = self.0.state.lock();
         state.held -= 1;
         if state.lanes.iter().all(Option::is_none) {
-            self.0.kick.notify_one();
+            self.0.wake_dialler.notify_one();
         }
     }
 }
@@ -100,7 +100,7 @@ pub(super) enum ToDial {
     Forget,
 }
 
-/// What is known of runs when another one says hello.
+/// Whether the run that sent a hello is the only one with its member id.
 pub(super) enum Runs {
     One,
     /// Connections of another run, which may be gone.
@@ -114,8 +114,8 @@ impl Peer {
             id,
             state: Mutex::default(),
             changed: Bell::default(),
-            kick: Notify::new(),
-            said: Seldom::default(),
+            wake_dialler: Notify::new(),
+            refusal_log: Seldom::default(),
         })
     }
 
@@ -135,9 +135,9 @@ impl Peer {
         state.lanes.iter().flatten().cloned().collect()
     }
 
-    pub(super) fn hold(self: &Arc<Self>) -> Held {
+    pub(super) fn hold(self: &Arc<Self>) -> PeerGuard {
         self.state.lock().held += 1;
-        Held(self.clone())
+        PeerGuard(self.clone())
     }
 
     /// Requests a lane, without backoff if `urgent`. Also returns the dial number to pass to [`Peer::failed`].
@@ -150,7 +150,7 @@ impl Peer {
         let number = state.dials.begun + under_way;
         drop(state);
         if missing {
-            self.kick.notify_one();
+            self.wake_dialler.notify_one();
         }
         let peer = self.clone();
         (Wanted { peer, lane }, number)
@@ -163,17 +163,17 @@ impl Peer {
             .then(|| state.dials.why.clone().unwrap_or(LinkError::Unreachable))
     }
 
-    pub(super) fn to_dial(&self, kept: bool) -> ToDial {
+    pub(super) fn to_dial(&self, keep_connected: bool) -> ToDial {
         let state = self.state.lock();
         let wanted = |lane: &&Lane| {
-            let always = kept && matches!(lane, Lane::Raft | Lane::Calls);
+            let always = keep_connected && matches!(lane, Lane::Raft | Lane::Calls);
             (always || state.wanted[**lane as usize] > 0) && state.live(**lane).is_none()
         };
         if let Some(lane) = LANES.iter().find(wanted) {
             let (lane, urgent) = (*lane, state.urgent);
             return ToDial::Lane { lane, urgent };
         }
-        let needed = kept
+        let needed = keep_connected
             || state.held > 0
             || state.wanted.iter().any(|count| *count > 0)
             || state.lanes.iter().any(Option::is_some)
@@ -195,7 +195,7 @@ impl Peer {
     pub(super) fn dial_ended(&self, failed: Option<LinkError>) {
         let mut state = self.state.lock();
         state.dials.under_way = false;
-        state.said = None;
+        state.hello_sent = None;
         if failed.is_some() {
             state.dials.failed = state.dials.begun;
             state.dials.why = failed;
@@ -205,13 +205,13 @@ impl Peer {
     }
 
     /// Records that our hello is being sent to the peer.
-    pub(super) fn said(&self, lane: Lane, now: Duration) {
-        self.state.lock().said = Some((lane, now));
+    pub(super) fn note_hello_sent(&self, lane: Lane, now: Duration) {
+        self.state.lock().hello_sent = Some((lane, now));
     }
 
     /// Records that the handshake has succeeded or failed.
-    pub(super) fn unsaid(&self) {
-        self.state.lock().said = None;
+    pub(super) fn clear_hello_sent(&self) {
+        self.state.lock().hello_sent = None;
     }
 
     /// Installs a connection in its lane. If this member has the lower id, an accepted connection yields to our own pending
@@ -223,10 +223,10 @@ impl Peer {
         accepted_by: Option<(MemberId, Duration)>,
     ) -> Result<(), u8> {
         let mut state = self.state.lock();
-        if let (Some((me, now)), Some((lane, at))) = (accepted_by, state.said)
+        if let (Some((me, now)), Some((lane, at))) = (accepted_by, state.hello_sent)
             && me < self.id
             && lane == connection.lane
-            && now.saturating_sub(at) < CROSSING
+            && now.saturating_sub(at) < CROSSED_DIAL_TIMEOUT
         {
             return Err(CROSSED);
         }
@@ -253,8 +253,8 @@ impl Peer {
     /// Stores a repeated hello, unless `connection` has been replaced, for example by that of another run.
     pub(super) fn renew(&self, connection: &Connection, hello: Hello) {
         let mut state = self.state.lock();
-        let place = state.lanes[connection.lane as usize].as_ref();
-        if !place.is_some_and(|one| std::ptr::eq(&**one, connection)) {
+        let slot = state.lanes[connection.lane as usize].as_ref();
+        if !slot.is_some_and(|one| std::ptr::eq(&**one, connection)) {
             return;
         }
         state.hello = Some(hello);
@@ -264,12 +264,12 @@ impl Peer {
 
     pub(super) fn ended(&self, connection: &Arc<Connection>) {
         let mut state = self.state.lock();
-        let place = &mut state.lanes[connection.lane as usize];
-        if place
+        let slot = &mut state.lanes[connection.lane as usize];
+        if slot
             .as_ref()
             .is_some_and(|one| Arc::ptr_eq(one, connection))
         {
-            *place = None;
+            *slot = None;
         }
         if state.lanes.iter().all(Option::is_none) {
             state.hello = None;
@@ -281,15 +281,15 @@ impl Peer {
             traffic.close();
         }
         self.changed.ring();
-        self.kick.notify_one();
+        self.wake_dialler.notify_one();
     }
 
     /// Checks for other runs when the run `nonce` sends a hello.
-    pub(super) fn hears(&self, nonce: BootNonce, now: Duration) -> Runs {
+    pub(super) fn check_runs(&self, nonce: BootNonce, now: Duration) -> Runs {
         let mut state = self.state.lock();
         state
             .runs
-            .retain(|_, at| now.saturating_sub(*at) < RUN_IS_GONE);
+            .retain(|_, at| now.saturating_sub(*at) < DUPLICATE_RUN_TIMEOUT);
         if !state.runs.is_empty() {
             state.runs.insert(nonce, now);
             if state.runs.len() > 1 {
@@ -322,7 +322,7 @@ impl Peer {
     }
 
     /// Marks the runs before `floor` as over. Returns the resulting floor, which never decreases.
-    pub(super) fn raise(&self, floor: Incarnation) -> Incarnation {
+    pub(super) fn raise_floor(&self, floor: Incarnation) -> Incarnation {
         let mut state = self.state.lock();
         let known = state.floor.max(Some(floor));
         state.floor = known;

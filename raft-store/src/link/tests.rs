@@ -62,8 +62,8 @@ pub(super) struct Fake {
     pub(super) hello: Mutex<Hello>,
     pub(super) refuses: Mutex<BTreeMap<MemberId, Refused>>,
     pub(super) served: Mutex<Vec<(MemberId, Request)>>,
-    /// By whom this one is refused, and why.
-    pub(super) told: Mutex<BTreeSet<(MemberId, u8)>>,
+    /// The peers that have refused this member, with their reasons.
+    pub(super) refused_by: Mutex<BTreeSet<(MemberId, u8)>>,
 }
 
 impl Serve for Fake {
@@ -83,7 +83,7 @@ impl Serve for Fake {
     }
 
     fn refused(&self, by: MemberId, why: Refused) {
-        self.told.lock().insert((by, why as u8));
+        self.refused_by.lock().insert((by, why as u8));
     }
 
     fn serve(&self, from: MemberId, request: Request) -> BoxFuture<'static, Reply> {
@@ -145,7 +145,7 @@ impl Node {
             hello: Mutex::new(hello(member, nonce, address)),
             refuses: Mutex::default(),
             served: Mutex::default(),
-            told: Mutex::default(),
+            refused_by: Mutex::default(),
         });
         let random = Arc::new(Seeded::new(nonce, "member"));
         let gate = Gate::new(Box::new(Seeded::new(nonce, "gate")));
@@ -206,7 +206,7 @@ pub(super) fn two(seed: u64) -> (Network, Node, Node) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn two_connections_whoever_dials() {
+async fn two_connections_remain_when_both_sides_dial() {
     for seed in 0..100 {
         let (network, a, b) = two(seed);
         let (first, second) = tokio::join!(a.ask(B, SECOND), b.ask(A, SECOND));
@@ -266,7 +266,7 @@ async fn a_snapshot_has_a_connection_of_its_own_while_it_runs() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nobody_there_is_said_soon_and_dialled_at_a_pace() {
+async fn an_unreachable_peer_fails_fast_and_dials_are_rate_limited() {
     let (network, a, b) = two(1);
     assert_eq!(a.ask(B, SECOND).await, pong());
     b.kill(&network, B);

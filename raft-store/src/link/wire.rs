@@ -1,4 +1,4 @@
-//! Requests, replies and hellos as bytes. `[kind 1][fields]`, nothing may follow.
+//! The encoding of requests, replies and hellos: `[kind 1][fields]`. Trailing bytes are an error.
 
 mod reply;
 mod request;
@@ -44,7 +44,7 @@ fn option<'a, T>(
 }
 
 /// Reads a term or index, rejecting values that could overflow later.
-fn counted(from: &mut Reader<'_>, what: &'static str) -> Result<u64, Error> {
+fn term_or_index(from: &mut Reader<'_>, what: &'static str) -> Result<u64, Error> {
     let value = from.varint(what)?;
     if value <= MAX_TERM_OR_INDEX {
         Ok(value)
@@ -65,9 +65,9 @@ fn put_id(to: &mut Writer, id: LogId) {
 
 fn id(from: &mut Reader<'_>) -> Result<LogId, Error> {
     Ok(LogId {
-        term: counted(from, "term")?,
+        term: term_or_index(from, "term")?,
         node: from.u64("leader")?,
-        index: counted(from, "index")?,
+        index: term_or_index(from, "index")?,
     })
 }
 
@@ -79,7 +79,7 @@ fn put_vote(to: &mut Writer, vote: Vote) {
 
 fn vote(from: &mut Reader<'_>) -> Result<Vote, Error> {
     Ok(Vote {
-        term: counted(from, "term of a vote")?,
+        term: term_or_index(from, "term of a vote")?,
         node: from.u64("candidate")?,
         committed: from.bool("committed vote")?,
     })
@@ -98,7 +98,6 @@ fn part(
     Ok(whole.slice_ref(from.bytes(limit, what)?))
 }
 
-/// A hello for one lane.
 pub(super) fn put_hello(to: &mut Writer, lane: Lane, hello: &Hello) {
     to.u16(FORMAT);
     to.u8(match lane {

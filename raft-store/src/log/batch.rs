@@ -8,9 +8,9 @@ use crate::codec;
 /// The operations of one frame.
 pub struct Batch {
     pub queued: Vec<Queued>,
-    /// Newest commit index noted when it was taken.
+    /// The commit index at the time when the batch was formed.
     pub committed: Option<LogId>,
-    /// Encoded, without a `Begin`.
+    /// The encoded records, without the `Begin` record that starts a segment.
     pub body: Vec<u8>,
     pub has_entries: bool,
 }
@@ -24,12 +24,12 @@ impl Batch {
         let (mut bytes, mut has_entries) = (0, false);
         let mut state = shared.lock();
         while let Some(next) = state.queue.front() {
-            let voids = matches!(
+            let discards_entries = matches!(
                 next.operation,
                 Operation::Truncate { .. } | Operation::Reset { .. }
             );
             let full = bytes + next.bytes > limit_bytes;
-            if !queued.is_empty() && (full || (voids && has_entries)) {
+            if !queued.is_empty() && (full || (discards_entries && has_entries)) {
                 break;
             }
             bytes += next.bytes;

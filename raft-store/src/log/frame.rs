@@ -1,10 +1,10 @@
 //! Log frames and their records. Each frame is checksummed and chained to the previous one.
 //!
-//! Little-endian: length of the body 4, kind 1, format 1, check of the head 2, sequence 8, chain value before 16, body, chain
-//! value 16, CRC-32C 4, then zeros up to the next multiple of 8. The chain value is the first 16 bytes of BLAKE3 over the chain
-//! value before, the first 16 bytes of the frame, and the body. The CRC is taken over the segment's nonce and all bytes before
-//! it, so that no caller can place a valid frame inside the bytes of an entry; the check of the head, 16 bits of another such
-//! CRC, lets a search skip most full CRCs.
+//! Layout, little-endian, with sizes in bytes: `[body length 4][kind 1][format 1][head checksum 2][sequence 8]`, then
+//! `[previous chain value 16][body][chain value 16][CRC-32C 4]`, padded with zeros to a multiple of 8. The chain value is the
+//! first 16 bytes of BLAKE3 over the previous chain value, the first 16 bytes of the frame, and the body. The CRC covers the
+//! segment's nonce and all preceding bytes of the frame, so that a caller cannot embed a valid frame in an entry. The head
+//! checksum, 16 bits of a similar CRC, lets a search for frames skip most full CRCs.
 
 use super::{Entry, LogId, Vote};
 use crate::codec::{Error, Reader, Writer};
@@ -88,7 +88,7 @@ pub struct Frame<'a> {
     pub bytes: usize,
 }
 
-/// Bytes on disk that the frame beginning here claims to have, if its head is good.
+/// The size on disk that a frame's head declares, or `None` if the head is invalid.
 pub fn claimed_bytes(head: &[u8], nonce: &Nonce) -> Option<usize> {
     let known = head.len() >= HEAD_BYTES
         && (head[4] == Kind::Batch as u8 || head[4] == Kind::Seal as u8)
@@ -98,7 +98,7 @@ pub fn claimed_bytes(head: &[u8], nonce: &Nonce) -> Option<usize> {
     known.then(|| frame_bytes(length as usize))
 }
 
-/// The frame at the start of `bytes`, if it is whole and its CRC and chain value fit.
+/// Decodes the frame at the start of `bytes`, if it is complete and its CRC and chain value are correct.
 pub fn decode<'a>(bytes: &'a [u8], nonce: &Nonce) -> Option<Frame<'a>> {
     let claimed = claimed_bytes(bytes, nonce)?;
     let mut reader = Reader::new(bytes.get(..claimed)?);
@@ -114,9 +114,9 @@ pub fn decode<'a>(bytes: &'a [u8], nonce: &Nonce) -> Option<Frame<'a>> {
     let value: Chain = reader.array("chain value").ok()?;
     let covered = &bytes[..reader.position()];
     let crc = reader.u32("CRC").ok()?;
-    let fits = crc == crc32c::crc32c_append(crc32c::crc32c(nonce), covered)
+    let is_valid = crc == crc32c::crc32c_append(crc32c::crc32c(nonce), covered)
         && value == chain(&previous, bytes, body);
-    fits.then_some(Frame {
+    is_valid.then_some(Frame {
         kind,
         sequence,
         previous,

@@ -72,7 +72,7 @@ fn example() -> Vec<u8> {
 }
 
 /// A disk whose log is this one segment.
-fn holding(bytes: &[u8]) -> SimDisk {
+fn disk_with_segment(bytes: &[u8]) -> SimDisk {
     let disk = disk();
     let dir = Path::new(DIR);
     disk.create_dir(dir).expect("made");
@@ -103,9 +103,9 @@ fn contents(log: &Log) -> Contents {
     (state, log.vote(), log.committed(), all)
 }
 
-/// It opens or is refused; what is opened can be read, and is the same when it is opened again.
+/// Returns `None` if the log is refused. Otherwise checks that it is readable, and unchanged when reopened.
 fn open_twice(bytes: &[u8]) -> Option<Contents> {
-    let disk = holding(bytes);
+    let disk = disk_with_segment(bytes);
     let (log, jobs) = open(&disk).ok()?;
     let first = contents(&log);
     jobs.run();
@@ -122,7 +122,7 @@ fn fuzz_log_file() {
     let used = whole.iter().rposition(|byte| *byte != 0).expect("frames") + 8;
     let good = open_twice(&whole).expect("good");
     let examples = [whole[..used].to_vec()];
-    fuzz::run("log_file", &examples, fuzz::BRIEFLY / 4, |input| {
+    fuzz::run("log_file", &examples, fuzz::SHORT_RUN / 4, |input| {
         let mut bytes = input.to_vec();
         bytes.resize(SEGMENT_BYTES, 0);
         let Some((_, _, _, entries)) = open_twice(&bytes) else {
@@ -177,7 +177,7 @@ fn forged(header: &Header, bodies: &[u8]) -> Vec<u8> {
 #[test]
 fn fuzz_log_records() {
     let whole = example();
-    let disk = holding(&whole);
+    let disk = disk_with_segment(&whole);
     let header = Header::read(&disk, &settings(), FIRST_ID).expect("good");
     let bodies = bodies(&whole, &header.nonce);
     assert_eq!(
@@ -186,7 +186,7 @@ fn fuzz_log_records() {
         "as it was"
     );
     assert!(open_twice(&whole).is_some_and(|(.., entries)| entries.len() == 12));
-    fuzz::run("log_records", &[bodies], fuzz::BRIEFLY / 4, |input| {
+    fuzz::run("log_records", &[bodies], fuzz::SHORT_RUN / 4, |input| {
         open_twice(&forged(&header, input));
     });
 }

@@ -1,7 +1,7 @@
 //! The handle through which a log is used.
 
 use super::frame::entry_bytes;
-use super::keeper::Keeper;
+use super::keeper::SegmentKeeper;
 use super::read::{in_memory, read};
 use super::reader::{ReadRequest, Reader};
 use super::recover;
@@ -60,7 +60,7 @@ impl Log {
             }),
         };
         if let Some(published) = shared.settings.published {
-            log.meet(published)?;
+            log.align_with_snapshot(published)?;
         }
         writer
             .write_all_now()
@@ -68,7 +68,7 @@ impl Log {
         let io = |error| Error::io(&dir, error);
         let writer = spawner.spawn("log", Box::new(writer)).map_err(io)?;
         shared.writer.get_or_init(|| writer.waker.clone());
-        let keeper = Box::new(Keeper::new(shared.clone()));
+        let keeper = Box::new(SegmentKeeper::new(shared.clone()));
         let keeper = spawner.spawn("log-segments", keeper).map_err(io)?;
         shared.keeper.get_or_init(|| keeper.waker.clone());
         let reader = Box::new(Reader(shared.clone()));
@@ -79,7 +79,7 @@ impl Log {
     }
 
     /// Resets the log if it lacks the snapshot's last entry.
-    fn meet(&self, published: LogId) -> Result<(), Error> {
+    fn align_with_snapshot(&self, published: LogId) -> Result<(), Error> {
         let purged = self.log_state().purged;
         let behind = purged.is_none_or(|purged| purged.index < published.index);
         if behind && self.owner.shared.lock().id_at(published.index) != Some(published) {
@@ -132,7 +132,7 @@ impl Log {
         self.owner.shared.lock().durable_vote
     }
 
-    /// The newest index noted by `save_committed`; after a restart the newest that a frame has carried.
+    /// The last value passed to `save_committed`, or after a restart the last one written to disk.
     pub fn committed(&self) -> Option<LogId> {
         self.owner.shared.lock().committed
     }
@@ -146,7 +146,7 @@ impl Log {
         self.owner.shared.lock().tail.bytes()
     }
 
-    /// Whether new proposals should be refused: there is no space for another segment. What is under way still fits.
+    /// Whether to refuse new proposals because there is no space for another segment. Entries in flight still fit.
     pub fn is_full(&self) -> bool {
         matches!(self.owner.shared.lock().spare, Spare::Failed)
     }
@@ -310,9 +310,9 @@ impl Log {
         if let Some(entries) = in_memory(&state, &range, limit_bytes, voided) {
             // Cannot fail: the receiver is still in scope.
             let _ = sender.send(Ok(entries));
-        } else if let Some(asked) = &mut state.asked {
-            asked.retain(|asked| !asked.sender.is_closed());
-            asked.push_back(ReadRequest {
+        } else if let Some(pending_reads) = &mut state.pending_reads {
+            pending_reads.retain(|request| !request.sender.is_closed());
+            pending_reads.push_back(ReadRequest {
                 range,
                 limit_bytes,
                 voided,

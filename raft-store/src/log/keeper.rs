@@ -1,7 +1,6 @@
 //! The job that preallocates the next segment and deletes obsolete ones.
 //!
-//! A segment is filled with zeros before its first frame, so that a sync writes data and no
-//! extents.
+//! A segment (log file) is filled with zeros before use, so that later syncs need not update file system metadata.
 
 use super::frame::Nonce;
 use super::segment::{self, Header, Segment};
@@ -17,7 +16,7 @@ use std::time::Duration;
 /// Bytes of zeros written between syncs. This limits how much data a sync of the log can wait for.
 const FILL_BYTES: u64 = 1 << 20;
 /// Delay before retrying a failed segment creation or deletion.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// A segment that is being filled under a temporary name.
 pub struct UnfinishedSegment {
@@ -84,7 +83,7 @@ impl UnfinishedSegment {
     }
 }
 
-/// Makes a segment in one go.
+/// Creates a complete segment synchronously.
 pub fn make(
     settings: &Settings,
     disk: &dyn Disk,
@@ -92,40 +91,43 @@ pub fn make(
     id: u64,
 ) -> Result<Segment, Error> {
     let io = |error| Error::io(&segment::path(&settings.dir, id), error);
-    let mut making = UnfinishedSegment::begin(settings, disk, random, id).map_err(io)?;
-    while making.fill().map_err(io)?.is_some() {
-        making.file.wait_for_sync();
+    let mut in_progress = UnfinishedSegment::begin(settings, disk, random, id).map_err(io)?;
+    while in_progress.fill().map_err(io)?.is_some() {
+        in_progress.file.wait_for_sync();
     }
-    making.finish(settings, disk)
+    in_progress.finish(settings, disk)
 }
 
-pub struct Keeper {
+pub struct SegmentKeeper {
     shared: Arc<Shared>,
-    making: Option<UnfinishedSegment>,
+    in_progress: Option<UnfinishedSegment>,
 }
 
-impl Keeper {
+impl SegmentKeeper {
     pub fn new(shared: Arc<Shared>) -> Self {
-        let making = None;
-        Self { shared, making }
+        let in_progress = None;
+        Self {
+            shared,
+            in_progress,
+        }
     }
 
-    /// A step in making the spare; `None` when it is ready.
+    /// Performs one step of creating the spare segment. Returns `None` when it is ready.
     fn make(&mut self) -> Result<Option<Duration>, Error> {
         let (settings, disk) = (&self.shared.settings, &*self.shared.disk);
         let id = self.shared.lock().next_segment;
         let io = |error| Error::io(&segment::path(&settings.dir, id), error);
-        let mut making = match self.making.take() {
-            Some(making) => making,
+        let mut in_progress = match self.in_progress.take() {
+            Some(in_progress) => in_progress,
             None => {
                 UnfinishedSegment::begin(settings, disk, &*self.shared.random, id).map_err(io)?
             }
         };
-        if let Some(time) = making.fill().map_err(io)? {
-            self.making = Some(making);
+        if let Some(time) = in_progress.fill().map_err(io)? {
+            self.in_progress = Some(in_progress);
             return Ok(Some(time));
         }
-        let segment = making.finish(settings, disk)?;
+        let segment = in_progress.finish(settings, disk)?;
         let mut state = self.shared.lock();
         state.next_segment = id + 1;
         state.spare = Spare::Ready(segment);
@@ -135,14 +137,14 @@ impl Keeper {
     }
 
     fn give_up(&mut self) -> Next {
-        self.making = None;
+        self.in_progress = None;
         let unfinished = segment::unfinished_path(&self.shared.settings.dir);
         // The next attempt also removes it.
         let _ = self.shared.disk.remove(&unfinished);
         self.shared.lock().spare = Spare::Failed;
         // Wake the writer, so that it does not wait for the segment forever.
         self.shared.wake_writer();
-        Next::Wait(Some(RETRY))
+        Next::Wait(Some(RETRY_DELAY))
     }
 
     /// Deletes the oldest segment if it is obsolete. Each deletion is synced, so that a crash cannot leave a gap.
@@ -161,7 +163,7 @@ impl Keeper {
     }
 }
 
-impl Job for Keeper {
+impl Job for SegmentKeeper {
     fn step(&mut self) -> Next {
         let removal = self.remove_one();
         if removal.as_ref().is_ok_and(|removed| *removed) {
@@ -172,7 +174,7 @@ impl Job for Keeper {
             return Next::Done;
         }
         if matches!(state.spare, Spare::Ready(_)) {
-            return Next::Wait(removal.is_err().then_some(RETRY));
+            return Next::Wait(removal.is_err().then_some(RETRY_DELAY));
         }
         if let Some(segment) = state.more_spares.pop_front() {
             state.spare = Spare::Ready(segment);
@@ -189,7 +191,7 @@ impl Job for Keeper {
     }
 }
 
-impl Drop for Keeper {
+impl Drop for SegmentKeeper {
     /// Wakes a writer that waits for a segment, even after a panic.
     fn drop(&mut self) {
         let mut state = self.shared.lock();

@@ -1,7 +1,7 @@
-//! Reads entries from the tail cache, or from the frames that follow a mark.
+//! Reads log entries from the in-memory cache, or from disk, starting at the nearest position in the sparse index (a mark).
 
 use super::frame::{self, HEAD_BYTES, Record};
-use super::segment::Readable;
+use super::segment::ReadableSegment;
 use super::shared::{Shared, State};
 use super::{Entry, Error};
 use std::ops::Range;
@@ -11,26 +11,26 @@ use std::sync::Arc;
 const CHUNK_BYTES: usize = 64 << 10;
 
 /// The location of a range of entries.
-enum Place {
+enum Location {
     Nowhere,
     Cached(Vec<Entry>),
     OnDisk {
-        segment: Arc<Readable>,
+        segment: Arc<ReadableSegment>,
         offset: u64,
         /// Entries wanted from there.
         range: Range<u64>,
     },
 }
 
-/// Locates the entries from `range.start` on. With `goes_on`, the first must have exactly that index.
-fn place(state: &State, range: Range<u64>, goes_on: bool, limit_bytes: usize) -> Place {
-    if goes_on && range.start < state.first_index() {
-        return Place::Nowhere;
+/// Locates the entries from `range.start` on. With `is_continuation`, the first must have exactly that index.
+fn place(state: &State, range: Range<u64>, is_continuation: bool, limit_bytes: usize) -> Location {
+    if is_continuation && range.start < state.first_index() {
+        return Location::Nowhere;
     }
     let start = range.start.max(state.first_index());
     let end = range.end.min(state.next_index());
     if start >= end {
-        return Place::Nowhere;
+        return Location::Nowhere;
     }
     if start >= state.tail.first() {
         let mut out = Output::new(limit_bytes);
@@ -39,26 +39,26 @@ fn place(state: &State, range: Range<u64>, goes_on: bool, limit_bytes: usize) ->
             .cloned()
             .take_while(|entry| out.push(entry.clone()))
             .for_each(drop);
-        return Place::Cached(out.entries);
+        return Location::Cached(out.entries);
     }
     let Some((mark, next)) = state.marks.find(start) else {
-        return Place::Nowhere;
+        return Location::Nowhere;
     };
     let held = state
         .segments
         .iter()
         .find(|held| held.readable.header.id == mark.segment);
     let Some(held) = held else {
-        return Place::Nowhere;
+        return Location::Nowhere;
     };
-    Place::OnDisk {
+    Location::OnDisk {
         segment: held.readable.clone(),
         offset: mark.offset,
         range: start..end.min(next).min(state.tail.first()),
     }
 }
 
-/// Entries up to a limit of bytes, at least one.
+/// Collects entries up to a size limit. The first entry is always accepted.
 struct Output {
     entries: Vec<Entry>,
     left_bytes: usize,
@@ -84,7 +84,7 @@ impl Output {
     }
 }
 
-/// The same as [`read`] if that needs no disk.
+/// Like [`read`], but returns `None` if the entries are not cached.
 pub fn in_memory(
     state: &State,
     range: &Range<u64>,
@@ -95,9 +95,9 @@ pub fn in_memory(
         return Some(Vec::new());
     }
     match place(state, range.clone(), false, limit_bytes) {
-        Place::Nowhere => Some(Vec::new()),
-        Place::Cached(entries) => Some(entries),
-        Place::OnDisk { .. } => None,
+        Location::Nowhere => Some(Vec::new()),
+        Location::Cached(entries) => Some(entries),
+        Location::OnDisk { .. } => None,
     }
 }
 
@@ -111,18 +111,18 @@ pub fn read(
 ) -> Result<Vec<Entry>, Error> {
     let mut out = Output::new(limit_bytes);
     let mut start = range.start;
-    let mut of = voided;
+    let mut truncations = voided;
     loop {
         let state = shared.lock();
-        if *of.get_or_insert(state.voided) != state.voided {
+        if *truncations.get_or_insert(state.voided) != state.voided {
             return Ok(out.entries);
         }
-        let goes_on = !out.entries.is_empty();
-        let place = place(&state, start..range.end, goes_on, out.left_bytes);
+        let is_continuation = !out.entries.is_empty();
+        let place = place(&state, start..range.end, is_continuation, out.left_bytes);
         drop(state);
         let more = match place {
-            Place::Nowhere => false,
-            Place::Cached(entries) => {
+            Location::Nowhere => false,
+            Location::Cached(entries) => {
                 for entry in entries {
                     if !out.push(entry) {
                         break;
@@ -130,7 +130,7 @@ pub fn read(
                 }
                 false
             }
-            Place::OnDisk {
+            Location::OnDisk {
                 segment,
                 offset,
                 range,
@@ -145,7 +145,7 @@ pub fn read(
 
 /// Reads the entries of `range` from the frames starting at `offset`. Returns whether `out` accepts more.
 fn scan(
-    segment: &Readable,
+    segment: &ReadableSegment,
     mut offset: u64,
     range: Range<u64>,
     out: &mut Output,
@@ -190,7 +190,7 @@ fn scan(
     Ok(true)
 }
 
-fn fill(segment: &Readable, offset: u64, wanted: usize) -> Result<Vec<u8>, Error> {
+fn fill(segment: &ReadableSegment, offset: u64, wanted: usize) -> Result<Vec<u8>, Error> {
     let left = segment.header.length.saturating_sub(offset) as usize;
     let mut buffer = vec![0; wanted.max(CHUNK_BYTES).min(left)];
     let read = segment.file.read_at(&mut buffer, offset);

@@ -25,15 +25,18 @@ impl Job for Reader {
         if state.closing {
             return Next::Done;
         }
-        let asked = state.asked.as_mut().and_then(|asked| asked.pop_front());
+        let request = state
+            .pending_reads
+            .as_mut()
+            .and_then(|queue| queue.pop_front());
         drop(state);
-        let Some(asked) = asked else {
+        let Some(request) = request else {
             return Next::Wait(None);
         };
         // Skip cancelled reads. The caller may have queued a new one.
-        if !asked.sender.is_closed() {
-            let entries = read(&self.0, asked.range, asked.limit_bytes, asked.voided);
-            let _ = asked.sender.send(entries);
+        if !request.sender.is_closed() {
+            let entries = read(&self.0, request.range, request.limit_bytes, request.voided);
+            let _ = request.sender.send(entries);
         }
         Next::Again
     }
@@ -42,7 +45,7 @@ impl Job for Reader {
 impl Drop for Reader {
     /// Fails the pending reads, even if the job was dropped or has panicked.
     fn drop(&mut self) {
-        let asked = self.0.lock().asked.take();
-        drop(asked);
+        let pending_reads = self.0.lock().pending_reads.take();
+        drop(pending_reads);
     }
 }

@@ -11,7 +11,7 @@
 use super::frame::{self, ALIGN_BYTES, Chain, Frame, HEAD_BYTES, Kind, Record, frame_bytes};
 use super::keeper;
 use super::segment::{self, FIRST_ID, FRAMES_AT, Header, Segment};
-use super::shared::{Held, Spare, State};
+use super::shared::{Spare, State, UsedSegment};
 use super::tail::{Mark, Marks, Tail};
 use super::writer::Position;
 use super::{Error, LogId, Settings, Vote};
@@ -96,14 +96,14 @@ impl Scanned {
         // Unwritten pages are all zeros and cannot contain the start of a frame.
         let pages = (from..).step_by(PAGE_BYTES).zip(rest.chunks(PAGE_BYTES));
         let written = pages.filter(|(_, page)| **page != ZEROS[..page.len()]);
-        let places =
+        let offsets =
             written.flat_map(|(at, page)| (at..at + page.len() as u64).step_by(ALIGN_BYTES));
-        let mut found = places.filter_map(|at| self.frame(at));
+        let mut found = offsets.filter_map(|at| self.frame(at));
         found.any(|frame| frame.sequence >= sequence)
     }
 
     /// Whether the last valid frame is followed by zeros or a seal.
-    fn ends_well(&self) -> bool {
+    fn ends_cleanly(&self) -> bool {
         let sealed = self
             .frame(self.end)
             .is_some_and(|frame| frame.kind == Kind::Seal);
@@ -271,7 +271,7 @@ pub fn open(
     Ok((state, position))
 }
 
-type Segments = (VecDeque<Held>, Scanned, Vec<Segment>);
+type Segments = (VecDeque<UsedSegment>, Scanned, Vec<Segment>);
 
 /// Reads all segments. Returns those with frames, the current one, and the spares.
 fn scan(
@@ -297,7 +297,7 @@ fn scan(
             spares.push(next);
             break;
         }
-        held.push_back(hold(&current));
+        held.push_back(to_used_segment(&current));
         current = next;
     }
     for id in rest {
@@ -305,14 +305,14 @@ fn scan(
     }
     refuse_damage(&current, &spares, replay)?;
     if current.frames > 0 {
-        held.push_back(hold(&current));
+        held.push_back(to_used_segment(&current));
     }
     let spares = spares.into_iter().map(|spare| spare.segment).collect();
     Ok((held, current, spares))
 }
 
-fn hold(scanned: &Scanned) -> Held {
-    Held {
+fn to_used_segment(scanned: &Scanned) -> UsedSegment {
+    UsedSegment {
         readable: scanned.segment.readable.clone(),
         highest: scanned.highest,
     }
@@ -333,7 +333,7 @@ fn refuse_damage(current: &Scanned, spares: &[Scanned], replay: &Replay) -> Resu
     }
     let later = |spare: &Scanned| spare.has_later(FRAMES_AT, sequence);
     match spares.first() {
-        Some(first) if spares.iter().any(later) => Err(if current.ends_well() {
+        Some(first) if spares.iter().any(later) => Err(if current.ends_cleanly() {
             first.corrupt(FRAMES_AT, WHAT)
         } else {
             current.corrupt(current.end, WHAT)
@@ -355,7 +355,7 @@ fn check_gap(settings: &Settings, replay: &Replay) -> Result<(), Error> {
 
 fn state(
     replay: Replay,
-    segments: VecDeque<Held>,
+    segments: VecDeque<UsedSegment>,
     current: Segment,
     spares: Vec<Segment>,
 ) -> (State, Position) {
@@ -371,7 +371,7 @@ fn state(
         pending_reset: None,
         tail: replay.tail,
         voided: 0,
-        asked: Some(VecDeque::new()),
+        pending_reads: Some(VecDeque::new()),
         marks: replay.marks,
         segments,
         queue: VecDeque::new(),

@@ -1,7 +1,7 @@
 //! Segment files: their names, headers and layout.
 //!
-//! A segment is claimed, filled with zeros, given its header and synced under another name before it gets its own:
-//! a file with a segment's name and without a valid header is damaged, never half made.
+//! A segment is allocated, zero-filled, given its header and synced under a temporary name, and only then renamed. A segment file
+//! without a valid header is therefore corrupt, and never merely incomplete.
 
 use super::frame::Nonce;
 use super::{Error, Settings};
@@ -18,7 +18,7 @@ pub const FIRST_ID: u64 = 1;
 const MAGIC: [u8; 8] = *b"raft-log";
 const FORMAT: u32 = 1;
 const HEADER_BYTES: usize = 56;
-const ENDING: &str = ".segment";
+const SUFFIX: &str = ".segment";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Header {
@@ -32,7 +32,7 @@ pub struct Header {
 }
 
 pub fn path(dir: &Path, id: u64) -> PathBuf {
-    dir.join(format!("{id:016x}{ENDING}"))
+    dir.join(format!("{id:016x}{SUFFIX}"))
 }
 
 /// Name of a segment that is not ready yet.
@@ -44,7 +44,7 @@ pub fn unfinished_path(dir: &Path) -> PathBuf {
 pub fn list(disk: &dyn Disk, dir: &Path) -> Result<Vec<u64>, Error> {
     let files = disk.list(dir).map_err(|error| Error::io(dir, error))?;
     let names = files.iter().filter_map(|file| file.file_name()?.to_str());
-    let digits = names.filter_map(|name| name.strip_suffix(ENDING));
+    let digits = names.filter_map(|name| name.strip_suffix(SUFFIX));
     let mut ids: Vec<u64> = digits
         .filter_map(|digits| u64::from_str_radix(digits, 16).ok())
         .collect();
@@ -85,9 +85,9 @@ impl Header {
         let member = reader.u64("member").ok()?;
         let length = reader.u64("length").ok()?;
         let covered = &bytes[..reader.position()];
-        let fits = crc32c::crc32c(covered) == reader.u32("CRC").ok()?;
+        let crc_matches = crc32c::crc32c(covered) == reader.u32("CRC").ok()?;
         let known = magic == MAGIC && format == FORMAT && length > FRAMES_AT;
-        (fits && known).then_some(Self {
+        (crc_matches && known).then_some(Self {
             id,
             nonce,
             member,
@@ -129,7 +129,7 @@ impl Header {
 }
 
 /// A segment open for reading. It stays readable when its file is removed.
-pub struct Readable {
+pub struct ReadableSegment {
     pub header: Header,
     pub path: PathBuf,
     pub file: Box<dyn File>,
@@ -138,7 +138,7 @@ pub struct Readable {
 /// A segment that frames can be written to.
 pub struct Segment {
     pub file: Box<dyn File>,
-    pub readable: Arc<Readable>,
+    pub readable: Arc<ReadableSegment>,
 }
 
 impl Segment {
@@ -151,7 +151,7 @@ impl Segment {
         };
         Ok(Self {
             file: open(Open::Write)?,
-            readable: Arc::new(Readable {
+            readable: Arc::new(ReadableSegment {
                 header,
                 file: open(Open::Read)?,
                 path: path.clone(),

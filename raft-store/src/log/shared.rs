@@ -1,7 +1,7 @@
 //! State shared by callers and the log's jobs, behind one lock that is never held during I/O.
 
 use super::reader::ReadRequest;
-use super::segment::{Readable, Segment};
+use super::segment::{ReadableSegment, Segment};
 use super::tail::{Marks, Tail};
 use super::{Counters, Done, Entry, LogId, Settings, Vote};
 use crate::disk::Disk;
@@ -30,18 +30,18 @@ pub struct Queued {
     pub done: Option<Done>,
 }
 
-/// The segment to write in next.
+/// The state of the preallocated segment that will be written next.
 pub enum Spare {
     Building,
     Ready(Segment),
-    /// There is no space for it, or another error; tried again each second.
+    /// Creating it failed, usually for lack of space. It is retried every second.
     Failed,
 }
 
 /// A segment that holds frames; the last one is being written.
-pub struct Held {
-    pub readable: Arc<Readable>,
-    /// Highest index of any entry ever written in it, void ones included.
+pub struct UsedSegment {
+    pub readable: Arc<ReadableSegment>,
+    /// The highest index ever written to this segment, including truncated entries.
     pub highest: Option<u64>,
 }
 
@@ -59,10 +59,10 @@ pub struct State {
     /// Number of truncations and resets since startup.
     pub voided: u64,
     /// Queued reads, at most one per waiting caller. `None` once the reader has stopped.
-    pub asked: Option<VecDeque<ReadRequest>>,
+    pub pending_reads: Option<VecDeque<ReadRequest>>,
     /// Sparse index of the entries on disk.
     pub marks: Marks,
-    pub segments: VecDeque<Held>,
+    pub segments: VecDeque<UsedSegment>,
     pub queue: VecDeque<Queued>,
     /// Bytes of all operations that are not durable yet.
     pub pending_bytes: usize,
@@ -100,15 +100,15 @@ impl State {
         written.then(|| self.tail.id_at(index)).flatten()
     }
 
-    /// Whether a call of so many bytes fits: in the current segment, when there is no space for another.
+    /// Whether an append of `bytes` fits. If no spare segment could be created, it must fit in the current one.
     pub fn has_room(&self, bytes: usize) -> bool {
         // Each frame has its own head and tail, and there are at most as many frames as calls.
         let wanted = self.pending_bytes + bytes + 2 * RECORD_BYTES * (self.queue.len() + 2);
         !matches!(self.spare, Spare::Failed) || wanted as u64 <= self.left_bytes
     }
 
-    /// Takes the first segment off when nobody needs it: purged, and covered by a published snapshot.
-    pub fn take_removable(&mut self) -> Option<Held> {
+    /// Removes and returns the oldest segment if all its entries are purged and covered by a published snapshot.
+    pub fn take_removable(&mut self) -> Option<UsedSegment> {
         let covered = self.purged.min_by_index(self.published)?;
         let oldest = self.segments.front()?;
         let needed = oldest.highest.is_some_and(|highest| highest > covered);

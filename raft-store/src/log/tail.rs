@@ -3,11 +3,11 @@
 use super::{Entry, LogId};
 use std::collections::VecDeque;
 
-/// A run of consecutive entries that ends with the last one of the log. What is not on disk yet is never dropped.
+/// A cache of the last entries of the log. Entries that are not on disk yet are never evicted.
 pub struct Tail {
     entries: VecDeque<Entry>,
     /// The first entry of each leader, in order, cached or not. Every entry's id can be derived from these few.
-    firsts: VecDeque<LogId>,
+    leader_starts: VecDeque<LogId>,
     /// Index of the first entry held, or of the next one to come.
     first: u64,
     bytes: usize,
@@ -25,7 +25,7 @@ impl Tail {
     pub fn new(limit_bytes: usize) -> Self {
         Self {
             entries: VecDeque::new(),
-            firsts: VecDeque::new(),
+            leader_starts: VecDeque::new(),
             first: 0,
             bytes: 0,
             limit_bytes,
@@ -45,14 +45,13 @@ impl Tail {
         debug_assert_eq!(entry.id.index, self.first + self.entries.len() as u64);
         self.bytes += weight(&entry);
         let leader = |id: &LogId| (id.term, id.node);
-        if self.firsts.back().map(leader) != Some(leader(&entry.id)) {
-            self.firsts.push_back(entry.id);
+        if self.leader_starts.back().map(leader) != Some(leader(&entry.id)) {
+            self.leader_starts.push_back(entry.id);
         }
         self.entries.push_back(entry);
     }
 
-    /// Drops what is over the limit, from the oldest on. Entries from `unwritten_from` on are not on disk yet and
-    /// stay; `None`: all are there.
+    /// Evicts the oldest entries while over the size limit, but keeps those from `unwritten_from` on, which are not on disk yet.
     pub fn evict(&mut self, unwritten_from: Option<u64>) {
         while self.bytes > self.limit_bytes && unwritten_from.is_none_or(|at| self.first < at) {
             let Some(entry) = self.entries.pop_front() else {
@@ -72,8 +71,12 @@ impl Tail {
             self.bytes -= weight(&entry);
         }
         self.first = self.first.min(since);
-        while self.firsts.back().is_some_and(|id| id.index >= since) {
-            self.firsts.pop_back();
+        while self
+            .leader_starts
+            .back()
+            .is_some_and(|id| id.index >= since)
+        {
+            self.leader_starts.pop_back();
         }
     }
 
@@ -86,15 +89,19 @@ impl Tail {
             self.bytes -= weight(&entry);
             self.first += 1;
         }
-        while self.firsts.get(1).is_some_and(|id| id.index <= index) {
-            self.firsts.pop_front();
+        while self
+            .leader_starts
+            .get(1)
+            .is_some_and(|id| id.index <= index)
+        {
+            self.leader_starts.pop_front();
         }
     }
 
     /// Drops everything; the next entry has this index.
     pub fn restart(&mut self, next: u64) {
         self.entries.clear();
-        self.firsts.clear();
+        self.leader_starts.clear();
         self.bytes = 0;
         self.first = next;
     }
@@ -104,10 +111,12 @@ impl Tail {
         self.entries.get(at)
     }
 
-    /// Id of the entry at `index`, which must be in the log; held or not.
+    /// The id of the entry at `index`, which must be in the log but need not be cached.
     pub fn id_at(&self, index: u64) -> Option<LogId> {
-        let after = self.firsts.partition_point(|first| first.index <= index);
-        let first = self.firsts.get(after.checked_sub(1)?)?;
+        let after = self
+            .leader_starts
+            .partition_point(|first| first.index <= index);
+        let first = self.leader_starts.get(after.checked_sub(1)?)?;
         Some(LogId { index, ..*first })
     }
 }
@@ -126,33 +135,32 @@ pub struct Mark {
 pub struct Marks {
     marks: VecDeque<Mark>,
     /// Set by a truncation: the next entries need a new mark.
-    broken: bool,
+    needs_mark: bool,
 }
 
 /// A new mark follows after this many bytes.
 const MARK_EVERY_BYTES: u64 = 64 << 10;
 
 impl Marks {
-    /// Entries from `mark.index` on were written in the frame there.
+    /// Records a frame whose entries start at `mark.index`.
     pub fn written(&mut self, mark: Mark) {
         let near = self.marks.back().is_some_and(|last| {
             last.segment == mark.segment && mark.offset - last.offset < MARK_EVERY_BYTES
         });
-        if self.broken || !near {
+        if self.needs_mark || !near {
             self.marks.push_back(mark);
-            self.broken = false;
+            self.needs_mark = false;
         }
     }
 
-    /// Entries from `since` on are void.
+    /// Removes the marks of entries from `since` on.
     pub fn truncate(&mut self, since: u64) {
         while self.marks.back().is_some_and(|mark| mark.index >= since) {
             self.marks.pop_back();
         }
-        self.broken = true;
+        self.needs_mark = true;
     }
 
-    /// Segments below this one are gone.
     pub fn forget_segments_below(&mut self, segment: u64) {
         while self
             .marks
@@ -202,7 +210,7 @@ mod tests {
         push(&mut tail, 3, 10..20);
         push(&mut tail, 4, 20..21);
         assert_eq!((tail.first(), tail.bytes()), (21, 0));
-        assert_eq!(tail.firsts.len(), 3);
+        assert_eq!(tail.leader_starts.len(), 3);
         let ids = |tail: &Tail| [0, 9, 10, 19, 20].map(|index| tail.id_at(index));
         let known = [id(1, 0), id(1, 9), id(3, 10), id(3, 19), id(4, 20)].map(Some);
         assert_eq!(ids(&tail), known);
@@ -211,12 +219,15 @@ mod tests {
         assert_eq!(tail.id_at(14), Some(id(3, 14)));
         assert_eq!(tail.id_at(15), Some(id(5, 15)));
         tail.forget_below(10);
-        assert_eq!((tail.firsts.len(), tail.id_at(9)), (2, None));
+        assert_eq!((tail.leader_starts.len(), tail.id_at(9)), (2, None));
         tail.forget_below(14);
         assert_eq!(tail.id_at(14), Some(id(3, 14)));
         tail.truncate(10);
         push(&mut tail, 6, 10..11);
-        assert_eq!((tail.firsts.len(), tail.id_at(10)), (1, Some(id(6, 10))));
+        assert_eq!(
+            (tail.leader_starts.len(), tail.id_at(10)),
+            (1, Some(id(6, 10)))
+        );
         tail.restart(50);
         assert_eq!(tail.id_at(49), None);
     }

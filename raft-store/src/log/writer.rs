@@ -3,7 +3,7 @@
 use super::batch::{self, Batch};
 use super::frame::{self, Chain, Kind, Record, frame_bytes};
 use super::segment::{FRAMES_AT, Segment};
-use super::shared::{Held, Operation, Shared, Spare, State};
+use super::shared::{Operation, Shared, Spare, State, UsedSegment};
 use super::tail::Mark;
 use super::{Done, LogId, Vote};
 use crate::codec;
@@ -21,7 +21,7 @@ pub struct Position {
     pub last: Option<LogId>,
     pub vote: Option<Vote>,
     pub committed: Option<LogId>,
-    /// The current segment has its `Begin`.
+    /// Whether the current segment already has its `Begin` record.
     pub begun: bool,
 }
 
@@ -34,19 +34,19 @@ struct Written {
 
 #[derive(PartialEq, Eq)]
 enum Seal {
-    /// The last frame has one, or there is none to seal.
+    /// The last frame is sealed (followed by a marker that proves it durable), or there is no frame.
     Done,
     Due,
-    /// The time to wait for other work has begun.
+    /// The seal will be written unless more work arrives first.
     Waiting,
 }
 
 pub struct Writer {
     shared: Arc<Shared>,
     at: Position,
-    /// Waits for a spare segment.
+    /// A batch that is waiting for a spare segment.
     held: Option<Batch>,
-    /// Waits for the time that a simulated sync takes.
+    /// A batch that is waiting for its simulated sync to finish.
     in_flight: Option<Written>,
     buffer: Vec<u8>,
     seal: Seal,
@@ -137,7 +137,7 @@ impl Writer {
         Ok(Room::Here)
     }
 
-    /// Writes and syncs a frame: where it is, its bytes, and the time that a simulated sync takes.
+    /// Writes and syncs a frame. Returns its position, its size, and the simulated duration of the sync.
     fn write(&mut self, batch: &Batch) -> io::Result<(Mark, u64, Duration)> {
         let begin = if self.at.begun {
             Vec::new()
@@ -178,7 +178,7 @@ impl Writer {
     fn complete(&mut self, written: Written) {
         let mut done: Vec<Done> = Vec::new();
         let mut state = self.shared.lock();
-        self.hold_segment(&mut state);
+        self.register_segment(&mut state);
         for queued in written.batch.queued {
             state.pending_bytes -= queued.bytes;
             match queued.operation {
@@ -207,7 +207,7 @@ impl Writer {
         }
         if written.batch.has_entries {
             state.marks.written(written.mark);
-            raise(&mut state, self.at.last);
+            update_highest(&mut state, self.at.last);
         }
         state.counters.frames += 1;
         state.counters.bytes += written.bytes;
@@ -219,11 +219,11 @@ impl Writer {
     }
 
     /// Registers the current segment once it has a durable frame, which allows earlier segments to be deleted.
-    fn hold_segment(&self, state: &mut State) {
+    fn register_segment(&self, state: &mut State) {
         let readable = &self.at.segment.readable;
         let newest = state.segments.back().map(|held| held.readable.header.id);
         if newest != Some(readable.header.id) {
-            state.segments.push_back(Held {
+            state.segments.push_back(UsedSegment {
                 readable: readable.clone(),
                 highest: None,
             });
@@ -283,8 +283,8 @@ impl Writer {
     }
 }
 
-/// The current segment holds entries up to `last`.
-fn raise(state: &mut State, last: Option<LogId>) {
+/// Records that the current segment contains entries up to `last`.
+fn update_highest(state: &mut State, last: Option<LogId>) {
     if let (Some(held), Some(last)) = (state.segments.back_mut(), last) {
         held.highest = held.highest.max(Some(last.index));
     }

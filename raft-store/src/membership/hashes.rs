@@ -13,7 +13,7 @@ use crate::waiters::Waiters;
 /// The state is hashed after each entry whose index is a multiple of this.
 const EVERY_ENTRIES: u64 = 64;
 /// How many recent hashes are kept.
-const KEPT: usize = 64;
+const HISTORY_LENGTH: usize = 64;
 const COMPARE_INTERVAL: Duration = Duration::from_secs(10);
 /// The timeout for one reply.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -23,12 +23,12 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) struct Hashes(VecDeque<(u64, u128)>);
 
 impl Hashes {
-    /// The entry at `index` was applied.
+    /// Called after each applied entry. Records the state hash at every `EVERY_ENTRIES`th index.
     pub(crate) fn applied(&mut self, index: u64, hash: impl FnOnce() -> u128) {
         if !index.is_multiple_of(EVERY_ENTRIES) {
             return;
         }
-        if self.0.len() == KEPT {
+        if self.0.len() == HISTORY_LENGTH {
             self.0.pop_front();
         }
         self.0.push_back((index, hash()));
@@ -67,7 +67,7 @@ pub(crate) async fn run(core: Core, waiters: Waiters) {
     }
 }
 
-/// Why this member must stop, if it must.
+/// Compares hashes with the other voters. Returns an error message if a majority disagrees with this member.
 async fn compare(core: &Core) -> Option<String> {
     let (index, hash) = core.machine().newest_hash()?;
     let membership = core.membership();
@@ -97,7 +97,7 @@ mod tests {
     use crate::test_cluster::{Fabric, cluster, leader};
 
     #[tokio::test(start_paused = true)]
-    async fn whose_state_is_another_ends() {
+    async fn a_member_with_a_diverged_state_stops() {
         let members = cluster(&Fabric::default(), &[0; 3]).await;
         for member in &members {
             tokio::spawn(run(member.core.clone(), member.waiters.clone()));
@@ -129,6 +129,6 @@ mod tests {
         assert_eq!(hashes.at(6400), Some(6400));
         assert_eq!(hashes.at(6399), None);
         assert_eq!(hashes.at(64), None);
-        assert_eq!(hashes.0.len(), KEPT);
+        assert_eq!(hashes.0.len(), HISTORY_LENGTH);
     }
 }

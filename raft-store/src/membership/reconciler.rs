@@ -1,5 +1,5 @@
-//! The one task that changes the membership: on the leader, one change at a time, each computed
-//! from a membership read after a quorum round.
+//! The leader's task that changes the Raft membership. It makes one change at a time, and only after a quorum has confirmed that
+//! this member still leads.
 //!
 //! In openraft, a voter change is two entries within one call that has no deadline. If the leader fails in between, the
 //! joint configuration remains. Each change therefore runs in its own task, which later terms do not wait for. Every
@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::sight::{Look, Sight};
+use super::sight::{Observation, ViewBuilder};
 use super::step::{Next, Step, may_vote, next_step};
 use super::view::{Rules, View};
 use crate::entry::Close;
@@ -52,15 +52,15 @@ struct Shared {
 
 #[derive(Default)]
 struct State {
-    sight: Sight,
+    sight: ViewBuilder,
     /// The latest view, with its term.
     seen: Option<(u64, View)>,
     next: String,
     /// When the removal of each member was last requested.
     leaving: BTreeMap<MemberId, Duration>,
-    /// The last change has failed: the next one waits until then.
-    pause: Duration,
-    /// This member is passing its vote on, and must not take it back meanwhile.
+    /// After a failed change, the time before which no other is started.
+    paused_until: Duration,
+    /// This member was the only voter and is handing that role to another. No other change may start meanwhile.
     is_passing_vote: bool,
     /// A change that is under way, and the term it was begun in.
     running: Option<(u64, oneshot::Receiver<()>)>,
@@ -126,10 +126,10 @@ impl Reconciler {
     }
 
     /// Whether a member is being removed and has already left the Raft membership. It may not register a new run.
-    pub(crate) fn sees_off(&self, member: MemberId) -> bool {
+    pub(crate) fn is_removing(&self, member: MemberId) -> bool {
         let rules = &self.0.rules;
         let seen = self.seen();
-        seen.is_some_and(|seen| !seen.is_in_membership(member) && seen.is_going(member, rules))
+        seen.is_some_and(|seen| !seen.is_in_membership(member) && seen.is_departing(member, rules))
     }
 
     /// If this member is the only voter: one of `candidates` that is a learner and has caught up.
@@ -142,7 +142,7 @@ impl Reconciler {
         candidates.iter().copied().filter(|_| is_alone).find(is_fit)
     }
 
-    /// Makes `to` a second voter and then the leader. Its reconciler takes this member's vote away.
+    /// Makes `to` a second voter and then the leader. The new leader then demotes this member to a learner.
     pub(crate) async fn pass_vote(&self, to: MemberId, deadline: Instant) {
         let core = &self.0.core;
         self.0.state.lock().is_passing_vote = true;
@@ -186,7 +186,7 @@ impl Reconciler {
 
     /// Runs one reconciliation pass, which starts at most one step.
     async fn round(&self) {
-        let Some((term, next)) = self.look() else {
+        let Some((term, next)) = self.plan() else {
             return;
         };
         let Next::Do(step, reason) = next else {
@@ -203,7 +203,7 @@ impl Reconciler {
         if !core.machine().wait_applied(index).await {
             return;
         }
-        if self.look() != Some((term, Next::Do(step.clone(), reason))) || self.is_busy(term) {
+        if self.plan() != Some((term, Next::Do(step.clone(), reason))) || self.is_busy(term) {
             return;
         }
         tracing::info!(%step, reason, "changing the membership");
@@ -212,31 +212,31 @@ impl Reconciler {
         let this = self.clone();
         // Not cancelled on loss of leadership, because a change consists of two entries.
         core.tasks().spawn(async move {
-            this.take(&step, term).await;
+            this.execute(&step, term).await;
             // The receiver may have been dropped.
             let _ = done.send(());
         });
     }
 
-    /// A change of this term has not ended, or has just failed, or leadership is on its way to another.
+    /// Whether a change in this term is still running or has just failed, or a leadership transfer is in progress.
     fn is_busy(&self, term: u64) -> bool {
         let mut state = self.0.state.lock();
-        let runs = match &mut state.running {
-            Some((of, end)) if *of == term => {
+        let is_running = match &mut state.running {
+            Some((started_in, end)) if *started_in == term => {
                 matches!(end.try_recv(), Err(oneshot::error::TryRecvError::Empty))
             }
             _ => false,
         };
-        if !runs {
+        if !is_running {
             state.running = None;
         }
-        let pauses = self.0.core.clock().now() < state.pause;
-        runs || pauses || state.is_passing_vote || self.0.hand_over.is_under_way()
+        let is_paused = self.0.core.clock().now() < state.paused_until;
+        is_running || is_paused || state.is_passing_vote || self.0.hand_over.is_under_way()
     }
 
-    async fn take(&self, step: &Step, term: u64) {
+    async fn execute(&self, step: &Step, term: u64) {
         let core = &self.0.core;
-        let taken = match step {
+        let result = match step {
             Step::Finish(voters) | Step::Voters(voters) => {
                 core.replace_voters(voters.clone()).await.map_err(text)
             }
@@ -250,11 +250,11 @@ impl Reconciler {
             Step::Remove(id) => self.command(term, Close::Remove(*id)),
             Step::Format(to) => self.command(term, Close::Format(*to)),
         };
-        match taken {
+        match result {
             Ok(()) => tracing::info!(%step, "the membership has changed"),
             Err(error) => {
                 tracing::warn!(%step, error, "the membership change failed");
-                self.0.state.lock().pause = core.clock().now() + RETRY_DELAY;
+                self.0.state.lock().paused_until = core.clock().now() + RETRY_DELAY;
             }
         }
     }
@@ -263,8 +263,8 @@ impl Reconciler {
         self.0.queue.command_of(term, close).map_err(text)
     }
 
-    /// What there is to do now, with the term that it belongs to; `None` if this member does not lead.
-    fn look(&self) -> Option<(u64, Next)> {
+    /// Updates the view, and returns the current term and the next step. Returns `None` if this member is not the leader.
+    fn plan(&self) -> Option<(u64, Next)> {
         let core = &self.0.core;
         let leadership = core.leadership();
         let term = leadership.leading.then_some(leadership.term)?;
@@ -276,11 +276,11 @@ impl Reconciler {
         let asked = |at: &Duration| now.saturating_sub(*at) <= REMOVAL_REQUEST_TTL;
         state.leaving.retain(|id, at| asked(at) || is_out(id));
         let leaving = state.leaving.keys().copied().collect();
-        let look = self.observe(term, now, leaving);
-        let view = state.sight.view(&look, &self.0.rules);
+        let sample = self.observe(term, now, leaving);
+        let view = state.sight.view(&sample, &self.0.rules);
         let next = next_step(&view, &self.0.rules);
         for ending in view.ending(&self.0.rules) {
-            if let Some(row) = look.rows.get(ending) {
+            if let Some(row) = sample.rows.get(ending) {
                 self.0.leases.condemn(term, row.incarnation);
             }
         }
@@ -289,7 +289,7 @@ impl Reconciler {
         Some((term, next))
     }
 
-    fn observe(&self, term: u64, now: Duration, leaving: BTreeSet<MemberId>) -> Look {
+    fn observe(&self, term: u64, now: Duration, leaving: BTreeSet<MemberId>) -> Observation {
         let core = &self.0.core;
         let membership = core.membership();
         let machine = core.machine();
@@ -297,7 +297,7 @@ impl Reconciler {
         let answered = members
             .iter()
             .filter_map(|id| Some((*id, core.last_answer(*id)?)));
-        Look {
+        Observation {
             now,
             term,
             leader: core.member(),

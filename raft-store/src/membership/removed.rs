@@ -1,5 +1,5 @@
-//! Notifies removed members of their tombstones, and stops this member if it has one. A refused hello carries no vote,
-//! so a removed member cannot change the term.
+//! Disconnects members that were permanently removed (they have a tombstone), and stops this member if it is one of them. A
+//! removed member is refused before it can request votes, so it cannot change the term.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,7 +16,7 @@ impl Removed {
     }
 
     /// Stops the store, because the local state or a peer reports that this member was removed.
-    pub(crate) async fn told(&self, core: &Core) {
+    pub(crate) async fn stop_store(&self, core: &Core) {
         if !self.0.swap(true, Ordering::AcqRel) {
             let member = core.member();
             core.fail(format!(
@@ -32,7 +32,7 @@ impl Removed {
         let mut known = members.tombstones().count();
         loop {
             if members.is_removed(core.member()) {
-                self.told(&core).await;
+                self.stop_store(&core).await;
                 return;
             }
             match core.machine().wait_members(&members).await {
@@ -41,7 +41,7 @@ impl Removed {
             }
             let now = members.tombstones().count();
             if now != known {
-                // The one that was removed is refused from now on, and hears why.
+                // This refuses the removed member's connections, and sends it the reason.
                 core.link().renew();
                 known = now;
             }

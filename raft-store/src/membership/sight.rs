@@ -12,10 +12,10 @@ use crate::state::Members;
 /// A member that has not responded within this time counts as unresponsive.
 const ANSWERS_WITHIN: Duration = Duration::from_millis(1500);
 /// How many samples of the log's length are kept. Each observation adds at most one.
-const LENGTHS: usize = 64;
+const MAX_LENGTH_SAMPLES: usize = 64;
 
 /// One observation of the cluster. Times are on the leader's clock.
-pub(crate) struct Look {
+pub(crate) struct Observation {
     pub(crate) now: Duration,
     pub(crate) term: u64,
     pub(crate) leader: MemberId,
@@ -38,107 +38,110 @@ pub(crate) struct Look {
 
 /// The history kept between observations within one term.
 #[derive(Default)]
-pub(crate) struct Sight {
+pub(crate) struct ViewBuilder {
     term: u64,
     began: Duration,
     steady_since: BTreeMap<MemberId, Duration>,
     /// When there were last at least six members.
-    many: Duration,
+    last_had_six: Duration,
     /// How many bytes were written when the log ended at an index, oldest first.
     lengths: VecDeque<(u64, u64)>,
 }
 
-impl Sight {
+impl ViewBuilder {
     /// Records an observation and returns the resulting view.
-    pub(crate) fn view(&mut self, look: &Look, rules: &Rules) -> View {
-        if look.term != self.term {
+    pub(crate) fn view(&mut self, sample: &Observation, rules: &Rules) -> View {
+        if sample.term != self.term {
             *self = Self {
-                term: look.term,
-                began: look.now,
-                many: look.now,
+                term: sample.term,
+                began: sample.now,
+                last_had_six: sample.now,
                 ..Self::default()
             };
         }
         if self
             .lengths
             .back()
-            .is_none_or(|(last, _)| *last < look.last)
+            .is_none_or(|(last, _)| *last < sample.last)
         {
-            self.lengths.push_back((look.last, look.written_bytes));
+            self.lengths.push_back((sample.last, sample.written_bytes));
         }
-        if self.lengths.len() > LENGTHS {
+        if self.lengths.len() > MAX_LENGTH_SAMPLES {
             self.lengths.pop_front();
         }
-        let rows = look.rows.iter().map(|(id, _)| id);
-        let all: BTreeSet<MemberId> = rows.chain(look.membership.members()).collect();
-        let members = all.into_iter().map(|id| (id, self.seen(id, look, rules)));
+        let rows = sample.rows.iter().map(|(id, _)| id);
+        let all: BTreeSet<MemberId> = rows.chain(sample.membership.members()).collect();
+        let members = all.into_iter().map(|id| (id, self.seen(id, sample, rules)));
         let members: BTreeMap<_, _> = members.collect();
         self.steady_since.retain(|id, _| members.contains_key(id));
-        let common = look.rows.iter().map(|(_, row)| row.info.formats.1).min();
-        let common = common.unwrap_or(look.format).min(look.format_known);
+        let common = sample.rows.iter().map(|(_, row)| row.info.formats.1).min();
+        let common = common.unwrap_or(sample.format).min(sample.format_known);
         let mut view = View {
-            leader: look.leader,
-            voters: look.membership.voters.clone(),
-            learners: look.membership.learners.clone(),
-            committed: look.committed,
+            leader: sample.leader,
+            voters: sample.membership.voters.clone(),
+            learners: sample.membership.learners.clone(),
+            committed: sample.committed,
             members,
             few: Duration::ZERO,
-            formats: (look.format, common),
+            formats: (sample.format, common),
         };
         if view.present(Duration::ZERO, rules) >= THREE_BELOW {
-            self.many = look.now;
+            self.last_had_six = sample.now;
         }
-        view.few = look.now.saturating_sub(self.many);
+        view.few = sample.now.saturating_sub(self.last_had_six);
         view
     }
 
-    fn seen(&mut self, id: MemberId, look: &Look, rules: &Rules) -> Seen {
-        let row = look.rows.get(id);
-        let leads = id == look.leader;
-        let answered = look.answered.get(&id).copied();
-        let in_membership = look.membership.is_voter(id) || look.membership.learners.contains(&id);
+    fn seen(&mut self, id: MemberId, sample: &Observation, rules: &Rules) -> Seen {
+        let row = sample.rows.get(id);
+        let leads = id == sample.leader;
+        let answered = sample.answered.get(&id).copied();
+        let in_membership =
+            sample.membership.is_voter(id) || sample.membership.learners.contains(&id);
         let answering = if leads {
             true
         } else if in_membership {
-            answered.is_some_and(|at| look.now.saturating_sub(at) <= ANSWERS_WITHIN)
+            answered.is_some_and(|at| sample.now.saturating_sub(at) <= ANSWERS_WITHIN)
         } else {
-            look.connected.contains(&id)
+            sample.connected.contains(&id)
         };
         let heard = if answering {
-            look.now
+            sample.now
         } else {
             answered.unwrap_or(self.began).max(self.began)
         };
         let (lowest, highest) = row.map_or((0, 0), |row| row.info.formats);
-        let steady = if answering && (leads || self.is_close(id, look, rules)) {
-            *self.steady_since.entry(id).or_insert(look.now)
+        let steady = if answering && (leads || self.is_caught_up(id, sample, rules)) {
+            *self.steady_since.entry(id).or_insert(sample.now)
         } else {
             self.steady_since.remove(&id);
-            look.now
+            sample.now
         };
         Seen {
             live: row.map(|row| row.live),
             zone: row.map_or_else(String::new, |row| row.info.zone.clone()),
-            reads_format: (lowest..=highest).contains(&look.format),
+            reads_format: (lowest..=highest).contains(&sample.format),
             answering,
-            steady: look.now.saturating_sub(steady),
-            silent: look.now.saturating_sub(heard),
-            barred: look.barred.contains(&id),
-            leaving: look.leaving.contains(&id),
-            removed: look.rows.is_removed(id),
+            steady: sample.now.saturating_sub(steady),
+            silent: sample.now.saturating_sub(heard),
+            barred: sample.barred.contains(&id),
+            leaving: sample.leaving.contains(&id),
+            removed: sample.rows.is_removed(id),
         }
     }
 
-    fn is_close(&self, id: MemberId, look: &Look, rules: &Rules) -> bool {
-        let Some(matched) = look.matched.get(&id).copied().flatten() else {
+    fn is_caught_up(&self, id: MemberId, sample: &Observation, rules: &Rules) -> bool {
+        let Some(matched) = sample.matched.get(&id).copied().flatten() else {
             return false;
         };
-        if look.last.saturating_sub(matched) <= rules.close_entries {
+        if sample.last.saturating_sub(matched) <= rules.close_entries {
             return true;
         }
         // The member lacks at most the bytes written since the newest sample that it has reached.
         let had = self.lengths.iter().rev().find(|(last, _)| *last <= matched);
-        had.is_some_and(|(_, bytes)| look.written_bytes.saturating_sub(*bytes) <= rules.close_bytes)
+        had.is_some_and(|(_, bytes)| {
+            sample.written_bytes.saturating_sub(*bytes) <= rules.close_bytes
+        })
     }
 }
 
@@ -172,10 +175,10 @@ mod tests {
         state.shared_members().clone()
     }
 
-    fn look(seconds: u64, formats: &[u16]) -> Look {
+    fn sample(seconds: u64, formats: &[u16]) -> Observation {
         let ids = |ids: &[u64]| ids.iter().copied().map(MemberId).collect::<BTreeSet<_>>();
         let now = Duration::from_secs(seconds);
-        Look {
+        Observation {
             now,
             term: 4,
             leader: MemberId(1),
@@ -198,44 +201,44 @@ mod tests {
         }
     }
 
-    fn second(sight: &mut Sight, look: &Look) -> Seen {
-        let view = sight.view(look, &Rules::default());
+    fn second(sight: &mut ViewBuilder, sample: &Observation) -> Seen {
+        let view = sight.view(sample, &Rules::default());
         view.members[&MemberId(2)].clone()
     }
 
     #[test]
-    fn it_is_steady_while_it_answers_and_is_close() {
-        let mut sight = Sight::default();
+    fn a_member_is_steady_while_it_responds_and_is_caught_up() {
+        let mut sight = ViewBuilder::default();
         assert_eq!(
-            second(&mut sight, &look(100, &[1, 1])).steady,
+            second(&mut sight, &sample(100, &[1, 1])).steady,
             Duration::ZERO
         );
-        let seen = second(&mut sight, &look(110, &[1, 1]));
+        let seen = second(&mut sight, &sample(110, &[1, 1]));
         assert_eq!(seen.steady, Duration::from_secs(10));
         // 250 entries behind is close, one more is not, unless they are small.
-        let mut behind = look(111, &[1, 1]);
+        let mut behind = sample(111, &[1, 1]);
         behind.last = 1250;
         assert_eq!(second(&mut sight, &behind).steady, Duration::from_secs(11));
-        behind = look(112, &[1, 1]);
+        behind = sample(112, &[1, 1]);
         (behind.last, behind.written_bytes) = (1251, Rules::default().close_bytes);
         assert_eq!(second(&mut sight, &behind).steady, Duration::from_secs(12));
         behind.written_bytes += 1;
         assert_eq!(second(&mut sight, &behind).steady, Duration::ZERO);
         assert_eq!(
-            second(&mut sight, &look(113, &[1, 1])).steady,
+            second(&mut sight, &sample(113, &[1, 1])).steady,
             Duration::ZERO
         );
         // A missed response or a new term also resets the steady time.
-        let mut silent = look(120, &[1, 1]);
+        let mut silent = sample(120, &[1, 1]);
         silent.answered = BTreeMap::from([(MemberId(2), Duration::from_secs(118))]);
         let seen = second(&mut sight, &silent);
         assert!(!seen.answering && seen.steady.is_zero());
         assert_eq!(seen.silent, Duration::from_secs(2));
-        second(&mut sight, &look(121, &[1, 1]));
-        let mut later = look(140, &[1, 1]);
+        second(&mut sight, &sample(121, &[1, 1]));
+        let mut later = sample(140, &[1, 1]);
         later.term = 5;
         assert_eq!(second(&mut sight, &later).steady, Duration::ZERO);
-        // Nobody is silent for longer than this leader leads.
+        // Silence is counted only from the start of this leader's term.
         later.now = Duration::from_secs(141);
         later.answered.clear();
         assert_eq!(second(&mut sight, &later).silent, Duration::from_secs(1));
@@ -244,7 +247,7 @@ mod tests {
     #[test]
     fn the_format_is_what_all_rows_and_this_build_read() {
         let formats = |formats: &[u16]| {
-            let view = Sight::default().view(&look(1, formats), &Rules::default());
+            let view = ViewBuilder::default().view(&sample(1, formats), &Rules::default());
             view.formats
         };
         assert_eq!(formats(&[2, 2]), (1, 2));
@@ -255,13 +258,13 @@ mod tests {
 
     #[test]
     fn joiners_are_those_connected() {
-        let mut look = look(1, &[1, 1, 1]);
-        let third = |look: &Look| {
-            let view = Sight::default().view(look, &Rules::default());
+        let mut sample = sample(1, &[1, 1, 1]);
+        let third = |sample: &Observation| {
+            let view = ViewBuilder::default().view(sample, &Rules::default());
             view.members[&MemberId(3)].answering
         };
-        assert!(!third(&look));
-        look.connected.insert(MemberId(3));
-        assert!(third(&look));
+        assert!(!third(&sample));
+        sample.connected.insert(MemberId(3));
+        assert!(third(&sample));
     }
 }

@@ -1,14 +1,14 @@
 //! Computes the next membership change as a pure function of the leader's view. The rules, in order:
 //!
-//! 1. A joint configuration is finished before anything else; an uncommitted membership is waited for. A barred member gets its
-//!    tombstone before that.
-//! 2. Voters: 1, 3 or 5, in one change. Three when there are three fit members, five from eight members, back to three
-//!    below six. Lost and leaving ones give their place to learners that are caught up; zones are spread.
-//!    Never fewer voters that answer than a majority of the last resting number. The leader hands over before it leaves.
-//!    Two voters exist only while a lone voter passes its vote on; whoever leads then keeps it alone.
-//! 3. Learners that go leave the membership, then their run ends, then they get their tombstone; registered members come
-//!    in as learners.
-//! 4. The cluster's format rises when everybody reads the next one.
+//! 1. Complete a joint configuration, or wait for an uncommitted membership. Then permanently remove any barred member (one whose
+//!    disk lost acknowledged data).
+//! 2. Keep 1, 3 or 5 voters, spread over zones: three once three members are eligible, five from eight members, and three again
+//!    below six. Caught-up learners replace unresponsive and leaving voters. The responding new voters must number at least a
+//!    majority of the old ones. A leader transfers leadership before it leaves. Two voters exist only while a sole voter hands
+//!    over its role; the leader then becomes the sole voter.
+//! 3. Remove departing learners from the membership, wait until their process is declared dead, and then remove them permanently
+//!    (a tombstone). Add newly registered members as learners.
+//! 4. Raise the cluster format once all members support the next one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -23,7 +23,6 @@ mod tests;
 const FIVE_FROM: usize = 8;
 pub(super) const THREE_BELOW: usize = 6;
 
-/// One change.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Step {
     /// Ends a joint configuration: these are the voters.
@@ -40,13 +39,13 @@ pub(crate) enum Step {
     Format(u16),
 }
 
-/// What there is to do.
+/// The outcome of [`next_step`], with a reason for operators.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Next {
     Do(Step, &'static str),
     /// A change is needed but not possible yet.
     Waits(&'static str),
-    Rests,
+    Idle,
 }
 
 impl fmt::Display for Step {
@@ -77,7 +76,7 @@ impl fmt::Display for Next {
         match self {
             Self::Do(step, reason) => write!(f, "{step}: {reason}"),
             Self::Waits(reason) => write!(f, "waiting: {reason}"),
-            Self::Rests => f.write_str("nothing to do"),
+            Self::Idle => f.write_str("nothing to do"),
         }
     }
 }
@@ -114,37 +113,37 @@ pub(crate) fn next_step(view: &View, rules: &Rules) -> Next {
         return Next::Do(step, reason);
     }
     match (voters, view.ending(rules).next()) {
-        (Next::Rests, Some(_)) => Next::Waits("the process of a removed member must stop first"),
+        (Next::Idle, Some(_)) => Next::Waits("the process of a removed member must stop first"),
         (voters, _) => voters,
     }
 }
 
 /// A member's suitability as a voter, best first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Worth {
-    /// A voter that answers or was heard a moment ago, or a learner that is ready.
+enum Fitness {
+    /// A voter that has responded recently, or a learner that is ready to vote.
     Fit,
     /// Answers, but is to be removed.
     Leaves,
     Lost,
-    /// It never comes back.
+    /// Permanently removed or barred.
     Removed,
 }
 
-fn worth(view: &View, rules: &Rules, id: MemberId) -> Option<Worth> {
+fn fitness(view: &View, rules: &Rules, id: MemberId) -> Option<Fitness> {
     let seen = view.members.get(&id)?;
     if !view.is_voter(id) {
-        return is_ready(view, rules, id).then_some(Worth::Fit);
+        return is_ready(view, rules, id).then_some(Fitness::Fit);
     }
     Some(match () {
-        () if seen.removed || seen.barred => Worth::Removed,
-        () if id != view.leader && seen.silent >= rules.lost => Worth::Lost,
-        () if view.is_going(id, rules) => Worth::Leaves,
-        () => Worth::Fit,
+        () if seen.removed || seen.barred => Fitness::Removed,
+        () if id != view.leader && seen.silent >= rules.lost => Fitness::Lost,
+        () if view.is_departing(id, rules) => Fitness::Leaves,
+        () => Fitness::Fit,
     })
 }
 
-/// A learner that may become a voter when it has been steady for long enough.
+/// Whether a learner may become a voter once it has been steady (responding and caught up) for long enough.
 pub(super) fn may_vote(view: &View, rules: &Rules, id: MemberId) -> bool {
     let Some(seen) = view.members.get(&id) else {
         return false;
@@ -153,7 +152,7 @@ pub(super) fn may_vote(view: &View, rules: &Rules, id: MemberId) -> bool {
         && seen.live == Some(true)
         && seen.reads_format
         && seen.answering
-        && !view.is_going(id, rules)
+        && !view.is_departing(id, rules)
 }
 
 /// A learner that may vote and has been steady for long enough.
@@ -163,16 +162,16 @@ fn is_ready(view: &View, rules: &Rules, id: MemberId) -> bool {
 }
 
 /// How many voters there should be.
-fn wanted(view: &View, rules: &Rules) -> (usize, &'static str) {
-    let voters = view.resting();
-    let is_fit = |id: &&MemberId| worth(view, rules, **id) == Some(Worth::Fit);
+fn target_voter_count(view: &View, rules: &Rules) -> (usize, &'static str) {
+    let voters = view.current();
+    let is_fit = |id: &&MemberId| fitness(view, rules, **id) == Some(Fitness::Fit);
     let fit = view.members.keys().filter(is_fit).count();
     let answering = |id: &&MemberId| is_fit(id) && view.is_alive(**id);
     let answering = view.members.keys().filter(answering).count();
     // Learners that will be ready soon, including those that a new leader has not observed for long enough.
     let is_soon = |id: &&MemberId| may_vote(view, rules, **id) && !is_ready(view, rules, **id);
     let soon = view.learners.iter().filter(is_soon).count();
-    let goes = voters.iter().any(|id| view.is_going(*id, rules));
+    let is_leaving = voters.iter().any(|id| view.is_departing(*id, rules));
     match voters.len() {
         0..=2 if answering >= 3 => (3, "three members are eligible to vote"),
         2 => (1, "the vote is being transferred"),
@@ -181,26 +180,35 @@ fn wanted(view: &View, rules: &Rules) -> (usize, &'static str) {
             (5, "there are eight or more members")
         }
         5.. if view.few >= rules.few => (3, "there are fewer than six members"),
-        5.. if goes && fit + soon < 5 => (3, "a voter is leaving and no member can replace it"),
-        now if now <= 5 => (now, "a voter is replaced"),
+        5.. if is_leaving && fit + soon < 5 => {
+            (3, "a voter is leaving and no member can replace it")
+        }
+        current if current <= 5 => (current, "a voter is replaced"),
         _ => (5, "at most five voters are needed"),
     }
 }
 
-/// Picks the best `size` of the voters and ready learners, always including `kept`. Ranks by [`Worth`], then prefers
+/// Picks the best `size` of the voters and ready learners, always including `required`. Ranks by [`Fitness`], then prefers
 /// the leader, the least represented zone, and existing voters.
-fn pick(view: &View, rules: &Rules, size: usize, kept: Option<MemberId>) -> BTreeSet<MemberId> {
-    let rated = |id: &MemberId| worth(view, rules, *id).map(|worth| (*id, worth));
+fn pick(view: &View, rules: &Rules, size: usize, required: Option<MemberId>) -> BTreeSet<MemberId> {
+    let rated = |id: &MemberId| fitness(view, rules, *id).map(|fitness| (*id, fitness));
     let mut rated: Vec<_> = view.members.keys().filter_map(rated).collect();
     let mut zones: BTreeMap<&str, usize> = BTreeMap::new();
     let mut picked = BTreeSet::new();
     while picked.len() < size {
-        let rank = |(id, worth): &(MemberId, Worth)| {
+        let rank = |(id, fitness): &(MemberId, Fitness)| {
             let zone = zones.get(view.members[id].zone.as_str());
             let leads = *id == view.leader;
-            let crowd = zone.copied().unwrap_or(0);
-            let is_kept = Some(*id) == kept;
-            (!is_kept, *worth, !leads, crowd, !view.is_voter(*id), *id)
+            let voters_in_zone = zone.copied().unwrap_or(0);
+            let is_required = Some(*id) == required;
+            (
+                !is_required,
+                *fitness,
+                !leads,
+                voters_in_zone,
+                !view.is_voter(*id),
+                *id,
+            )
         };
         let best = (0..rated.len()).min_by_key(|at| rank(&rated[*at]));
         let Some(best) = best else {
@@ -214,63 +222,63 @@ fn pick(view: &View, rules: &Rules, size: usize, kept: Option<MemberId>) -> BTre
 }
 
 fn voter_step(view: &View, rules: &Rules) -> Next {
-    let now = view.resting();
-    let (size, mut reason) = wanted(view, rules);
+    let current = view.current();
+    let (size, mut reason) = target_voter_count(view, rules);
     let mut next = pick(view, rules, size, None);
-    let is_unfit = |id: &&MemberId| worth(view, rules, **id) != Some(Worth::Fit);
-    let heir = |id: &&MemberId| view.is_alive(**id) && !view.is_going(**id, rules);
+    let is_unfit = |id: &&MemberId| fitness(view, rules, **id) != Some(Fitness::Fit);
+    let successor = |id: &&MemberId| view.is_alive(**id) && !view.is_departing(**id, rules);
     // Prefer the voter that has been steady longest, because it will catch up soonest.
     let steady = |id: &&MemberId| view.members.get(id).map(|seen| seen.steady);
-    let heirs = now.intersection(&next).filter(heir);
-    let heir = heirs.max_by_key(steady).copied();
-    if heir.is_none() {
+    let successors = current.intersection(&next).filter(successor);
+    let successor = successors.max_by_key(steady).copied();
+    if successor.is_none() {
         // No remaining voter can take over as leader, so the change takes two steps.
         next = pick(view, rules, size, Some(view.leader));
     }
-    if next == *now {
-        return match now.iter().find(is_unfit) {
+    if next == *current {
+        return match current.iter().find(is_unfit) {
             Some(_) => Next::Waits("no member can replace a lost or leaving voter"),
-            None => Next::Rests,
+            None => Next::Idle,
         };
     }
-    if next.len() == now.len() && !now.iter().any(|id| is_unfit(&id)) {
+    if next.len() == current.len() && !current.iter().any(|id| is_unfit(&id)) {
         reason = "voters are spread over more zones";
     }
     let alive = view.alive(&next);
-    let keeps_majority = match now.len() {
-        2 => view.alive(now) == 2,
+    let keeps_majority = match current.len() {
+        2 => view.alive(current) == 2,
         voters => alive >= majority(voters),
     };
     if next.len().is_multiple_of(2) || !keeps_majority || alive < majority(next.len()) {
         return Next::Waits("changing the voters would leave too few that respond");
     }
-    match heir {
-        Some(heir) if !next.contains(&view.leader) => {
-            Next::Do(Step::HandOver(heir), "the leader is leaving")
+    match successor {
+        Some(successor) if !next.contains(&view.leader) => {
+            Next::Do(Step::HandOver(successor), "the leader is leaving")
         }
         _ => Next::Do(Step::Voters(next), reason),
     }
 }
 
-/// A bar exists only in the memory of the member that imposed it. A tombstone makes it permanent and cluster-wide, even
-/// without a replacement. The member's run must be dead first, because others then take over what it owns.
+/// Permanently removes a barred member, even without a replacement, because only the member that barred it knows of the bar. Its
+/// process must be declared dead first, because others then take over what it owns.
 fn barred_step(view: &View) -> Option<(Step, &'static str)> {
     let barred =
         |(_, seen): &(&MemberId, &Seen)| seen.barred && !seen.removed && seen.live != Some(true);
     let (id, _) = view.members.iter().find(barred)?;
-    Some((Step::Remove(*id), LOST))
+    Some((Step::Remove(*id), LOST_DATA_REASON))
 }
 
-const LOST: &str = "its disk lost acknowledged data";
+const LOST_DATA_REASON: &str = "its disk lost acknowledged data";
 
 fn removal_step(view: &View, rules: &Rules) -> Option<(Step, &'static str)> {
-    let goes = |id: &&MemberId| !view.is_voter(**id) && view.is_going(**id, rules);
-    for id in view.members.keys().filter(goes) {
+    let is_leaving = |id: &&MemberId| !view.is_voter(**id) && view.is_departing(**id, rules);
+    for id in view.members.keys().filter(is_leaving) {
         let seen = &view.members[id];
         let reason = match () {
             () if seen.removed => "it was removed",
             () if seen.leaving => "its removal was requested",
-            () if seen.barred => LOST,
+            () if seen.barred => LOST_DATA_REASON,
             () => "it has been dead for too long",
         };
         if view.learners.contains(id) {
@@ -287,14 +295,14 @@ fn join_step(view: &View, rules: &Rules) -> Option<(Step, &'static str)> {
     let joins = |id: &&MemberId| {
         let seen = &view.members[*id];
         let can = seen.live == Some(true) && seen.answering && seen.reads_format;
-        can && !view.is_in_membership(**id) && !view.is_going(**id, rules)
+        can && !view.is_in_membership(**id) && !view.is_departing(**id, rules)
     };
     let id = view.members.keys().find(joins)?;
     Some((Step::AddLearner(*id), "it has registered"))
 }
 
 fn format_step(view: &View) -> Option<(Step, &'static str)> {
-    let (now, common) = view.formats;
+    let (current, common) = view.formats;
     let raise = (Step::Format(common), "every member supports it");
-    (common > now).then_some(raise)
+    (common > current).then_some(raise)
 }

@@ -44,7 +44,7 @@ impl Default for Rules {
 /// One member as the leader sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Seen {
-    /// Whether its run is live according to the state. `None` if it is not registered.
+    /// Whether its process is live according to the replicated state. `None` if it is not registered.
     pub(crate) live: Option<bool>,
     pub(crate) zone: String,
     /// It reads the format of the cluster.
@@ -59,7 +59,7 @@ pub(crate) struct Seen {
     pub(crate) barred: bool,
     /// Somebody asked for its removal.
     pub(crate) leaving: bool,
-    /// It has a tombstone.
+    /// It was permanently removed.
     pub(crate) removed: bool,
 }
 
@@ -73,17 +73,17 @@ pub(crate) struct View {
     pub(crate) learners: BTreeSet<MemberId>,
     /// The last membership is committed.
     pub(crate) committed: bool,
-    /// All that have a row, are in the membership or connected.
+    /// All members that are registered or in the Raft membership.
     pub(crate) members: BTreeMap<MemberId, Seen>,
     /// How long there have been fewer than six members that answer.
     pub(crate) few: Duration,
-    /// The cluster's format, and the highest that every row and this build read.
+    /// The current cluster format, and the highest that all registered members and this build support.
     pub(crate) formats: (u16, u16),
 }
 
 impl View {
     /// The voters of the last membership that is not joint.
-    pub(crate) fn resting(&self) -> &BTreeSet<MemberId> {
+    pub(crate) fn current(&self) -> &BTreeSet<MemberId> {
         static NOBODY: BTreeSet<MemberId> = BTreeSet::new();
         self.voters.first().unwrap_or(&NOBODY)
     }
@@ -106,18 +106,17 @@ impl View {
         among.iter().filter(|id| self.is_alive(**id)).count()
     }
 
-    /// Members that answer, have done so for `steady`, and stay: how many voters there should be depends on them.
+    /// Counts the members that have been responding and caught up for `steady` and are not being removed.
     pub(crate) fn present(&self, steady: Duration, rules: &Rules) -> usize {
         let here = |(id, seen): &(&MemberId, &Seen)| {
             let id = **id;
             let here = self.is_in_membership(id) && self.is_alive(id) && seen.steady >= steady;
-            here && !self.is_going(id, rules)
+            here && !self.is_departing(id, rules)
         };
         self.members.iter().filter(here).count()
     }
 
-    /// To be removed, by whatever reason.
-    pub(crate) fn is_going(&self, id: MemberId, rules: &Rules) -> bool {
+    pub(crate) fn is_departing(&self, id: MemberId, rules: &Rules) -> bool {
         let Some(seen) = self.members.get(&id) else {
             return false;
         };
@@ -128,7 +127,9 @@ impl View {
     /// would still rely on its lease while others take over what it owns.
     pub(crate) fn ending(&self, rules: &Rules) -> impl Iterator<Item = MemberId> {
         let ends = |(id, seen): &(&MemberId, &Seen)| {
-            seen.live == Some(true) && !self.is_in_membership(**id) && self.is_going(**id, rules)
+            seen.live == Some(true)
+                && !self.is_in_membership(**id)
+                && self.is_departing(**id, rules)
         };
         self.members.iter().filter(ends).map(|(id, _)| *id)
     }

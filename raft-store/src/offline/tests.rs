@@ -1,4 +1,4 @@
-//! What a new cluster forgets of the state it begins with.
+//! Tests which parts of the old state a recovered cluster discards.
 
 use super::*;
 use crate::limits::Limits;
@@ -36,16 +36,16 @@ fn put(state: &mut State, incarnation: Incarnation, sequence: u64, key: Vec<u8>)
 }
 
 #[test]
-fn members_incarnations_and_the_stores_own_keys_go() {
+fn recovery_drops_members_incarnations_and_reserved_keys() {
     let mut state = State::new(Limits::format_1());
     for member in 1..=5 {
-        let asked = Registration {
+        let registration = Registration {
             member: MemberId(member),
             nonce: BootNonce(member),
             latest: None,
             info: info(),
         };
-        close(&mut state, Close::Register(asked)).expect("in order");
+        close(&mut state, Close::Register(registration)).expect("in order");
         let incarnation = Incarnation(state.applied());
         for sequence in 1..=100 {
             let own = [RESERVED_PREFIX, format!("{member}/{sequence}").as_bytes()].concat();

@@ -1,5 +1,5 @@
-//! The proposal queue. This run's proposals stay until they are answered. On the leader it also holds forwarded
-//! proposals and internal commands, which their senders retry.
+//! The queue of proposals (writes) for the log. Those of this process stay until they are answered. On the leader it also holds
+//! proposals forwarded by other members and internal commands, which their senders retry.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -29,23 +29,23 @@ struct Shared {
 
 #[derive(Default)]
 struct Inner {
-    /// Calls of this run by sequence.
-    own: BTreeMap<u64, Own>,
+    /// This process's proposals, by sequence number.
+    own: BTreeMap<u64, Local>,
     waiting: VecDeque<Waiting>,
     /// The number of forwarded proposals in `waiting`.
-    foreign: usize,
+    forwarded: usize,
     /// A command with a term is proposed only in that term.
     commands: VecDeque<(Option<u64>, Close)>,
     /// The number of the next [`Place`].
-    places: u64,
-    held: bool,
+    next_place: u64,
+    paused: bool,
 }
 
-struct Own {
+struct Local {
     place: u64,
     proposal: Proposal,
     bytes: usize,
-    /// It is in `waiting`.
+    /// Whether its sequence number is in `Inner::waiting`.
     waits: bool,
     /// Whether a leader may have received the proposal before the latest attempt. `sent` includes that attempt.
     sent_before: bool,
@@ -53,8 +53,8 @@ struct Own {
 }
 
 enum Waiting {
-    Own(u64),
-    Foreign(Proposal, usize),
+    Local(u64),
+    Forwarded(Proposal, usize),
 }
 
 /// What one entry is made of.
@@ -78,7 +78,7 @@ impl Place {
     pub(crate) fn leave(&self) -> bool {
         let mut inner = self.queue.0.inner.lock();
         let own = inner.own.get(&self.sequence);
-        // Left before, or another call has taken the place.
+        // The proposal was already removed, or replaced by another with the same id.
         let Some(own) = own.filter(|own| own.place == self.number) else {
             return true;
         };
@@ -87,7 +87,7 @@ impl Place {
         if waits {
             let sequence = self.sequence;
             inner.waiting.retain(
-                |waiting| !matches!(waiting, Waiting::Own(waiting) if *waiting == sequence),
+                |waiting| !matches!(waiting, Waiting::Local(waiting) if *waiting == sequence),
             );
         }
         sent
@@ -100,7 +100,7 @@ impl Drop for Place {
     }
 }
 
-/// `TooLarge` if it does not fit into an entry.
+/// The encoded size of a proposal. Fails with `TooLarge` if it does not fit in an entry.
 fn size(proposal: &Proposal) -> Result<usize, Error> {
     let bytes = proposal.encoded_bytes() + NUMBERS_BYTES;
     if bytes > ENTRY_BYTES {
@@ -111,8 +111,8 @@ fn size(proposal: &Proposal) -> Result<usize, Error> {
 }
 
 impl Queue {
-    /// Adds a call of this run, in place of one with the same id. `TooLarge` if it does not fit into an entry, `Busy`
-    /// if too many wait.
+    /// Queues a proposal of this process, replacing any with the same id. Fails with `TooLarge` if it does not fit in an entry,
+    /// or with `Busy` if the queue is full.
     pub(crate) fn push(&self, id: ProposalId, op: Op) -> Result<Place, Error> {
         let proposal = Proposal {
             id,
@@ -127,9 +127,9 @@ impl Queue {
         if before.is_none() && inner.own.len() >= PROPOSALS_IN_FLIGHT {
             return Err(Error::Busy);
         }
-        let number = inner.places;
-        inner.places += 1;
-        let own = Own {
+        let number = inner.next_place;
+        inner.next_place += 1;
+        let own = Local {
             place: number,
             proposal,
             bytes,
@@ -139,7 +139,7 @@ impl Queue {
         };
         inner.own.insert(sequence, own);
         if !waits {
-            inner.waiting.push_back(Waiting::Own(sequence));
+            inner.waiting.push_back(Waiting::Local(sequence));
         }
         drop(inner);
         self.0.added.notify_one();
@@ -151,17 +151,17 @@ impl Queue {
         })
     }
 
-    /// Adds what another member forwards. `Busy` if too many wait.
-    pub(crate) fn push_foreign(&self, proposals: Vec<Proposal>) -> Result<(), Error> {
+    /// Queues proposals that another member has forwarded. Fails with `Busy` if the queue is full or paused.
+    pub(crate) fn push_forwarded(&self, proposals: Vec<Proposal>) -> Result<(), Error> {
         let sizes: Result<Vec<_>, _> = proposals.iter().map(size).collect();
         let sizes = sizes?;
         let mut inner = self.0.inner.lock();
-        if inner.foreign + proposals.len() > PROPOSALS_IN_FLIGHT || inner.held {
+        if inner.forwarded + proposals.len() > PROPOSALS_IN_FLIGHT || inner.paused {
             return Err(Error::Busy);
         }
-        inner.foreign += proposals.len();
+        inner.forwarded += proposals.len();
         let both = proposals.into_iter().zip(sizes);
-        let both = both.map(|(proposal, bytes)| Waiting::Foreign(proposal, bytes));
+        let both = both.map(|(proposal, bytes)| Waiting::Forwarded(proposal, bytes));
         inner.waiting.extend(both);
         drop(inner);
         self.0.added.notify_one();
@@ -194,25 +194,27 @@ impl Queue {
     }
 
     /// Pauses or resumes the queue for a leadership transfer. A paused queue yields no batches and rejects forwards.
-    pub(crate) fn hold(&self, held: bool) {
-        self.0.inner.lock().held = held;
+    pub(crate) fn hold(&self, paused: bool) {
+        self.0.inner.lock().paused = paused;
         self.0.added.notify_one();
     }
 
-    /// As much as fits into one entry, with a command if this member leads `term`; `None` if nothing waits.
+    /// Takes as many proposals as fit in one entry. A leader passes its `term` and also gets a command, if any is queued.
     pub(super) fn take(&self, waiters: &Waiters, term: Option<u64>) -> Option<Batch> {
-        // Before the lock of the queue: a place and a ticket are taken together, in that order.
+        // Read this before locking the queue, so that the two locks are not held together here.
         let lowest = waiters.lowest_unanswered();
         let mut guard = self.0.inner.lock();
         let inner = &mut *guard;
-        if inner.held {
+        if inner.paused {
             return None;
         }
         let (mut batch, mut bytes) = (Batch::default(), 0);
         while batch.proposals.len() < ENTRY_PROPOSALS {
             let more = match inner.waiting.front() {
-                Some(Waiting::Own(sequence)) => inner.own.get(sequence).map_or(0, |own| own.bytes),
-                Some(Waiting::Foreign(_, bytes)) => *bytes,
+                Some(Waiting::Local(sequence)) => {
+                    inner.own.get(sequence).map_or(0, |own| own.bytes)
+                }
+                Some(Waiting::Forwarded(_, bytes)) => *bytes,
                 None => break,
             };
             if bytes + more > ENTRY_BYTES {
@@ -220,11 +222,11 @@ impl Queue {
             }
             bytes += more;
             match inner.waiting.pop_front() {
-                Some(Waiting::Foreign(proposal, _)) => {
-                    inner.foreign -= 1;
+                Some(Waiting::Forwarded(proposal, _)) => {
+                    inner.forwarded -= 1;
                     batch.proposals.push(proposal);
                 }
-                Some(Waiting::Own(sequence)) => {
+                Some(Waiting::Local(sequence)) => {
                     let Some(own) = inner.own.get_mut(&sequence) else {
                         continue;
                     };
@@ -238,8 +240,10 @@ impl Queue {
             }
         }
         if term.is_some() {
-            // Decisions of other terms are void.
-            let waits = |(of, _): &(Option<u64>, Close)| of.is_none() || *of == term;
+            // Drop the commands that were decided in another term.
+            let waits = |(command_term, _): &(Option<u64>, Close)| {
+                command_term.is_none() || *command_term == term
+            };
             inner.commands.retain(waits);
             batch.command = inner.commands.pop_front().map(|(_, command)| command);
         }
@@ -270,12 +274,12 @@ impl Queue {
                 own.sent = own.sent_before;
             }
         }
-        inner.wait_again(&batch.own);
+        inner.requeue(&batch.own);
     }
 
     /// Requeues a batch that the leader may have received.
     pub(super) fn unknown(&self, batch: &Batch) {
-        self.0.inner.lock().wait_again(&batch.own);
+        self.0.inner.lock().requeue(&batch.own);
     }
 
     /// The proposals of a refused batch that no leader has ever accepted.
@@ -286,37 +290,37 @@ impl Queue {
     }
 
     /// Requeues all of this run's unanswered proposals after a change of leader or term.
-    pub(super) fn all_again(&self) {
+    pub(super) fn requeue_all(&self) {
         let mut inner = self.0.inner.lock();
         let all: Vec<_> = inner.own.keys().copied().collect();
-        inner.wait_again(&all);
+        inner.requeue(&all);
     }
 
     /// Drops forwards and commands after losing leadership. Their senders retry.
-    pub(super) fn forget_foreign(&self) {
+    pub(super) fn drop_forwarded(&self) {
         let mut inner = self.0.inner.lock();
         inner.commands.clear();
-        inner.foreign = 0;
+        inner.forwarded = 0;
         inner
             .waiting
-            .retain(|waiting| matches!(waiting, Waiting::Own(_)));
+            .retain(|waiting| matches!(waiting, Waiting::Local(_)));
     }
 
-    /// Calls without an answer, forwards and commands that wait.
+    /// The numbers of this process's unanswered proposals, of forwarded proposals, and of commands.
     pub(crate) fn lengths(&self) -> (usize, usize, usize) {
         let inner = self.0.inner.lock();
-        (inner.own.len(), inner.foreign, inner.commands.len())
+        (inner.own.len(), inner.forwarded, inner.commands.len())
     }
 }
 
 impl Inner {
-    fn wait_again(&mut self, sequences: &[u64]) {
+    fn requeue(&mut self, sequences: &[u64]) {
         for sequence in sequences.iter().rev() {
             match self.own.get_mut(sequence) {
                 Some(own) if !own.waits => own.waits = true,
                 _ => continue,
             }
-            self.waiting.push_front(Waiting::Own(*sequence));
+            self.waiting.push_front(Waiting::Local(*sequence));
         }
     }
 }

@@ -31,7 +31,7 @@ fn sequences(batch: &Batch) -> Vec<u64> {
 }
 
 #[test]
-fn a_call_is_sent_again_until_its_place_is_left() {
+fn a_proposal_is_resent_until_its_caller_removes_it() {
     let (queue, waiters) = (Queue::default(), waiters());
     let places: Vec<_> = (1..=3)
         .map(|n| queue.push(id(n), Op::Nop).expect("a place"))
@@ -59,7 +59,7 @@ fn a_call_is_sent_again_until_its_place_is_left() {
 }
 
 #[test]
-fn who_asks_again_takes_the_place() {
+fn a_proposal_replaces_one_with_the_same_id() {
     let (queue, waiters) = (Queue::default(), waiters());
     let write = Op::Write(Write {
         key: "key".into(),
@@ -73,16 +73,16 @@ fn who_asks_again_takes_the_place() {
     assert_eq!(sequences(&batch), [1]);
     assert_eq!(batch.proposals[0].op, Op::Nop);
     drop(second);
-    queue.all_again();
+    queue.requeue_all();
     assert!(queue.take(&waiters, None).is_none());
 }
 
 #[test]
-fn what_others_sent_goes_with_the_leadership() {
+fn forwarded_proposals_are_dropped_with_the_leadership() {
     let (queue, waiters) = (Queue::default(), waiters());
     let _own = queue.push(id(1), Op::Nop).expect("a place");
     queue
-        .push_foreign(vec![foreign(7), foreign(8)])
+        .push_forwarded(vec![foreign(7), foreign(8)])
         .expect("room");
     let dead = Close::Dead(Incarnation(3));
     queue.command(dead.clone()).expect("room");
@@ -91,19 +91,19 @@ fn what_others_sent_goes_with_the_leadership() {
     let batch = queue.take(&waiters, Some(1)).expect("all");
     assert_eq!(sequences(&batch), [1, 7, 8]);
     assert_eq!(batch.command, Some(dead));
-    queue.push_foreign(vec![foreign(9)]).expect("room");
-    queue.forget_foreign();
-    queue.all_again();
+    queue.push_forwarded(vec![foreign(9)]).expect("room");
+    queue.drop_forwarded();
+    queue.requeue_all();
     let batch = queue.take(&waiters, Some(1)).expect("its own");
     assert_eq!(sequences(&batch), [1]);
 }
 
 #[test]
-fn what_waits_is_bounded() {
+fn the_queue_is_limited() {
     let (queue, waiters) = (Queue::default(), waiters());
     let many: Vec<_> = (0..PROPOSALS_IN_FLIGHT as u64).map(foreign).collect();
-    queue.push_foreign(many).expect("room");
-    let more = queue.push_foreign(vec![foreign(1)]);
+    queue.push_forwarded(many).expect("room");
+    let more = queue.push_forwarded(vec![foreign(1)]);
     assert!(matches!(more, Err(Error::Busy)));
     for number in 0..COMMANDS_WAITING as u64 {
         queue
@@ -116,7 +116,7 @@ fn what_waits_is_bounded() {
     assert_eq!(batch.proposals.len(), ENTRY_PROPOSALS);
     queue.hold(true);
     assert!(queue.take(&waiters, Some(1)).is_none());
-    assert!(queue.push_foreign(vec![foreign(1)]).is_err());
+    assert!(queue.push_forwarded(vec![foreign(1)]).is_err());
     queue.hold(false);
     assert!(queue.take(&waiters, Some(1)).is_some());
 }

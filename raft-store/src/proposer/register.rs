@@ -1,5 +1,5 @@
-//! Asks for the incarnation of this run: through its own queue when it leads, else through the
-//! leader.
+//! Registers this run (this process) in the log, directly if it leads and otherwise through the leader. The index of that entry
+//! becomes the run's id, its incarnation.
 //!
 //! The request contains the run's nonce and the latest incarnation that it knows, read after a barrier. A repeated
 //! request therefore gets the same answer, and a delayed one cannot end a later run.
@@ -31,7 +31,7 @@ const FIRST_ROUND_TIMEOUT: Duration = Duration::from_secs(4);
 /// The retry delay while the cluster has too many members.
 const FULL_PAUSE: Duration = Duration::from_secs(5);
 /// Members asked in one attempt.
-const ASKED_AT_ONCE: usize = 16;
+const MAX_MEMBERS_TRIED: usize = 16;
 /// How long to wait for the registration to be applied locally before retrying.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -49,14 +49,16 @@ pub(crate) struct Registrar {
 impl Registrar {
     /// Runs until this run is registered, or never will be.
     pub(crate) async fn run(self) {
-        let mut overtaken = 0;
-        while overtaken < MAX_ATTEMPTS {
+        let mut times_superseded = 0;
+        while times_superseded < MAX_ATTEMPTS {
             self.waiters.register_again();
             match self.register().await {
-                Some(Registered::Superseded(_)) => overtaken += 1,
+                Some(Registered::Superseded(_)) => times_superseded += 1,
                 Some(Registered::As(_)) | None => return,
                 Some(Registered::Full) => self.wait_for_room().await,
-                Some(Registered::Format(found)) => return self.unfit(found).await,
+                Some(Registered::Format(found)) => {
+                    return self.fail_unsupported_format(found).await;
+                }
                 Some(Registered::Removed) => {
                     tracing::error!("this member was removed");
                     return;
@@ -74,15 +76,15 @@ impl Registrar {
         tokio::time::sleep(FULL_PAUSE).await;
     }
 
-    /// This build cannot be a member.
-    async fn unfit(&self, found: u16) {
+    /// Stops the member because this build does not support the cluster format `found`.
+    async fn fail_unsupported_format(&self, found: u16) {
         let (lowest, highest) = self.info.formats;
         let reason =
             format!("the cluster format is {found}; this build reads {lowest} to {highest}");
         self.core.fail(reason).await;
     }
 
-    /// `None`: the store has closed.
+    /// Retries until the registration has an outcome. Returns `None` if the store has closed.
     async fn register(&self) -> Option<Registered> {
         let mut known = None;
         loop {
@@ -93,7 +95,7 @@ impl Registrar {
             let limit = known.map_or(FIRST_ROUND_TIMEOUT, |_| REQUEST_TIMEOUT);
             known = self.latest(limit).await.or(known);
             if let Some(latest) = known
-                && self.ask(latest).await
+                && self.send_registration(latest).await
                 && let Ok(outcome) = timeout(APPLY_TIMEOUT, self.waiters.registered()).await
             {
                 return outcome;
@@ -115,34 +117,34 @@ impl Registrar {
     }
 
     /// Sends the registration. Returns whether a leader has queued it.
-    async fn ask(&self, latest: Option<Incarnation>) -> bool {
-        let asked = Registration {
+    async fn send_registration(&self, latest: Option<Incarnation>) -> bool {
+        let registration = Registration {
             member: self.member,
             nonce: self.waiters.nonce(),
             latest,
             info: self.info.clone(),
         };
         if self.core.is_leading() {
-            return self.queue.command(Close::Register(asked)).is_ok();
+            return self.queue.command(Close::Register(registration)).is_ok();
         }
         let mut hint = self.core.leader();
         let mut others = self.link.peers().into_iter();
-        // Each peer once, and the leader that it names; members may name each other.
-        for _ in 0..ASKED_AT_ONCE {
+        // Try each peer and the leader that it names. The limit prevents a loop between members that name each other.
+        for _ in 0..MAX_MEMBERS_TRIED {
             let to = hint
                 .take()
                 .or_else(|| others.next().map(|hello| hello.member));
             let Some(to) = to.filter(|to| *to != self.member) else {
                 return false;
             };
-            let request = Request::Register(asked.clone());
+            let request = Request::Register(registration.clone());
             match self.link.call(to, request, REQUEST_TIMEOUT).await {
                 Ok(Reply::Forwarded(Forwarded::Queued)) => return true,
                 Ok(Reply::Forwarded(Forwarded::Not(NotServed::NotLeader(Some(leader))))) => {
                     hint = Some(leader).filter(|leader| *leader != to);
                 }
                 Ok(Reply::Forwarded(Forwarded::Format(found))) => {
-                    self.unfit(found).await;
+                    self.fail_unsupported_format(found).await;
                     return false;
                 }
                 Ok(Reply::Forwarded(Forwarded::Full)) => {

@@ -1,4 +1,4 @@
-//! How many entries are under way, and what is in them.
+//! Tests how proposals are batched into entries and forwards.
 
 use tokio::time::{Duration, sleep};
 
@@ -6,7 +6,7 @@ use super::ENTRIES_IN_FLIGHT;
 use crate::entry::Op;
 use crate::state::{Fate, Outcome};
 use crate::test_cluster::{Fabric, Member, cluster};
-use crate::waiters::Told;
+use crate::waiters::Notice;
 
 fn ms(time: u64) -> Duration {
     Duration::from_millis(time)
@@ -17,7 +17,7 @@ fn last(member: &Member) -> u64 {
 }
 
 #[tokio::test(start_paused = true)]
-async fn two_entries_are_under_way_and_what_waits_is_the_third() {
+async fn proposals_are_batched_while_two_entries_are_in_flight() {
     let fabric = Fabric::default();
     let members = cluster(&fabric, &[0]).await;
     let member = &members[0];
@@ -29,13 +29,13 @@ async fn two_entries_are_under_way_and_what_waits_is_the_third() {
         let key = format!("key/{number}");
         member.put(&key, false, ms(5_000)).await
     });
-    let looks = async {
+    let checks = async {
         sleep(ms(300)).await;
         assert_eq!(member.queue.lengths().0, 40, "none is answered");
         let most = before + ENTRIES_IN_FLIGHT as u64;
         assert!(last(member) <= most, "{} after {before}", last(member));
     };
-    let (puts, ()) = tokio::join!(futures_util::future::join_all(puts), looks);
+    let (puts, ()) = tokio::join!(futures_util::future::join_all(puts), checks);
     for put in puts {
         put.expect("written");
     }
@@ -43,15 +43,15 @@ async fn two_entries_are_under_way_and_what_waits_is_the_third() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_waits_while_a_forward_is_under_way_is_the_next_forward() {
+async fn proposals_are_batched_while_a_forward_is_in_flight() {
     let fabric = Fabric::default();
     let members = cluster(&fabric, &[0, 0, 0]).await;
     sleep(ms(2_000)).await;
     let (before, last_before) = (fabric.forwards(), last(&members[1]));
     let puts = (0..40).map(|number| {
         let key = format!("key/{number}");
-        let follows = &members[1];
-        async move { follows.put(&key, false, ms(5_000)).await }
+        let follower = &members[1];
+        async move { follower.put(&key, false, ms(5_000)).await }
     });
     for put in futures_util::future::join_all(puts).await {
         put.expect("written");
@@ -62,18 +62,18 @@ async fn what_waits_while_a_forward_is_under_way_is_the_next_forward() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_was_sent_before_a_refusal_may_have_been_taken() {
+async fn a_forward_on_a_refused_connection_may_have_been_applied() {
     let fabric = Fabric::default();
     let members = cluster(&fabric, &[0, 0, 0]).await;
     sleep(ms(2_000)).await;
-    let follows = &members[1];
-    assert!(!follows.core.is_leading());
+    let follower = &members[1];
+    assert!(!follower.core.is_leading());
     fabric.refuse_forwards();
-    let mut ticket = follows.waiters.begin(1).expect("a place");
-    let place = follows.queue.push(ticket.id, Op::Nop).expect("a place");
-    // Tried again and again meanwhile.
+    let mut ticket = follower.waiters.begin(1).expect("a place");
+    let place = follower.queue.push(ticket.id, Op::Nop).expect("a place");
+    // The forward is retried meanwhile.
     sleep(ms(1_000)).await;
     assert!(place.leave(), "the leader had it");
-    let told = ticket.fate().await;
-    assert_eq!(told, Some(Told::Fate(Fate::Known(Outcome::Nop))));
+    let notice = ticket.fate().await;
+    assert_eq!(notice, Some(Notice::Fate(Fate::Known(Outcome::Nop))));
 }

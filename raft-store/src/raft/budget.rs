@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// Most bytes of entries in one AppendEntries.
 pub(super) const APPEND_BYTES: usize = 512 << 10;
-const LEAST_BYTES: usize = 16 << 10;
+const MIN_BYTES: usize = 16 << 10;
 /// A slower reply halves the budget. A reply in under half this time doubles it.
 const SLOW: Duration = Duration::from_millis(150);
 
@@ -23,17 +23,17 @@ impl Budget {
         self.0
     }
 
-    /// An append with entries was answered after this time.
+    /// Adjusts the budget after an append with entries was answered in `time`.
     pub(super) fn took(&mut self, time: Duration) {
         if time > SLOW {
-            self.0 = (self.0 / 2).max(LEAST_BYTES);
+            self.0 = (self.0 / 2).max(MIN_BYTES);
         } else if time < SLOW / 2 {
             self.0 = (self.0 * 2).min(APPEND_BYTES);
         }
     }
 }
 
-/// How many of entries with these sizes fit; one at least, if there is one.
+/// How many entries of these sizes fit in `budget`. The first always fits.
 pub(super) fn fitting(sizes: impl Iterator<Item = usize>, budget: usize) -> usize {
     let mut bytes = 0;
     let mut count = 0;
@@ -57,9 +57,9 @@ mod tests {
         for _ in 0..20 {
             budget.took(Duration::from_millis(151));
         }
-        assert_eq!(budget.bytes(), LEAST_BYTES);
+        assert_eq!(budget.bytes(), MIN_BYTES);
         budget.took(Duration::from_millis(100));
-        assert_eq!(budget.bytes(), LEAST_BYTES);
+        assert_eq!(budget.bytes(), MIN_BYTES);
         for _ in 0..20 {
             budget.took(Duration::from_millis(10));
         }

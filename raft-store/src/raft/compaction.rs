@@ -1,8 +1,7 @@
 //! Schedules snapshots, reports them to the log and the core once published, and purges the log.
 //!
-//! Snapshots are built outside openraft, where a full disk only delays one; inside, an error is
-//! fatal. The log is purged up to the published snapshot. A leader keeps what a member still needs
-//! that has answered lately, within a bound; followers keep nothing for others.
+//! Snapshots are built outside openraft, which would treat a full disk as fatal. The log is purged up to the newest published
+//! (durable) snapshot. Up to a size limit, the leader retains the entries that responsive members still need.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -21,26 +20,26 @@ pub(crate) struct Compaction {
     core: Core,
     settings: Settings,
     spawner: Arc<dyn Spawner>,
-    /// At the last snapshot.
+    /// The state machine's progress at the last snapshot.
     before: Progress,
     at: Instant,
     /// Earliest retry after a failed snapshot.
-    rests_until: Instant,
-    kept: Kept,
+    retry_at: Instant,
+    retention: Retention,
 }
 
 /// Estimates which entries make up the last `bytes` bytes of the log.
-struct Kept {
+struct Retention {
     bytes: u64,
     samples: VecDeque<Progress>,
 }
 
 /// Checks skipped after a failed snapshot, because on a full disk each attempt uses up the remaining space.
-const REST_CHECKS: u32 = 30;
+const CHECKS_SKIPPED_AFTER_FAILURE: u32 = 30;
 /// Number of samples across the retained bytes.
 const SAMPLES: u64 = 64;
 
-impl Kept {
+impl Retention {
     fn new(bytes: u64) -> Self {
         let samples = VecDeque::new();
         Self { bytes, samples }
@@ -69,15 +68,15 @@ impl Compaction {
     pub(crate) fn new(core: Core, settings: Settings, spawner: Arc<dyn Spawner>) -> Self {
         let at = Instant::now();
         let before = Progress::default();
-        let kept = Kept::new(settings.log_keep_bytes);
+        let retention = Retention::new(settings.log_keep_bytes);
         Self {
             core,
             settings,
             spawner,
             before,
             at,
-            rests_until: at,
-            kept,
+            retry_at: at,
+            retention,
         }
     }
 
@@ -86,17 +85,17 @@ impl Compaction {
         while !ended() {
             tokio::time::sleep(self.settings.snapshot_check).await;
             let progress = self.core.machine().progress();
-            if Instant::now() >= self.rests_until && self.is_due(progress) {
+            if Instant::now() >= self.retry_at && self.is_due(progress) {
                 match self.build().await {
                     Ok(()) => (self.before, self.at) = (progress, Instant::now()),
                     Err(error) => {
                         tracing::error!(%error, "cannot build a snapshot");
-                        self.rests_until =
-                            Instant::now() + REST_CHECKS * self.settings.snapshot_check;
+                        self.retry_at = Instant::now()
+                            + CHECKS_SKIPPED_AFTER_FAILURE * self.settings.snapshot_check;
                     }
                 }
             }
-            let first = self.kept.first(progress);
+            let first = self.retention.first(progress);
             let needed = self
                 .core
                 .needed()
@@ -148,7 +147,7 @@ mod tests {
 
     #[test]
     fn the_last_bytes_are_kept() {
-        let mut kept = Kept::new(6_400);
+        let mut retention = Retention::new(6_400);
         let at = |index| Progress {
             next: index,
             entries: index,
@@ -156,15 +155,15 @@ mod tests {
             keys: 0,
         };
         for index in 0..=640 {
-            assert_eq!(kept.first(at(index)), 0, "{index}");
+            assert_eq!(retention.first(at(index)), 0, "{index}");
         }
         for index in 641..5_000 {
-            let first = kept.first(at(index));
+            let first = retention.first(at(index));
             assert!(
                 first < index - 640 && first + 660 >= index,
                 "{index}: {first}"
             );
         }
-        assert!(kept.samples.len() <= SAMPLES as usize + 2);
+        assert!(retention.samples.len() <= SAMPLES as usize + 2);
     }
 }

@@ -1,4 +1,4 @@
-//! Starts openraft from the recovered state, wraps its API, and detects when it stops.
+//! Starts openraft from the recovered state, wraps its API, and detects when its main task (the core) stops.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,8 +11,8 @@ use openraft::{Config, EmptyNode, ServerState, SnapshotPolicy};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use super::log_store::{LogStore, Opening};
-use super::machine::{Around, Machine};
+use super::log_store::{LogStore, ReadGate};
+use super::machine::{Machine, MachineDeps};
 use super::members;
 use super::network::Network;
 use super::pacing::Pacing;
@@ -44,9 +44,9 @@ struct Shared {
     log: Log,
     machine: Machine,
     snapshots: Snapshots,
-    around: Surroundings,
+    deps: Dependencies,
     /// The vote found at the start.
-    found_vote: log::Vote,
+    startup_vote: log::Vote,
     leading: AtomicBool,
     leader: Mutex<Leadership>,
     leadership: Bell,
@@ -59,7 +59,7 @@ struct Shared {
 }
 
 /// The core's dependencies other than storage.
-struct Surroundings {
+struct Dependencies {
     link: Arc<dyn Link>,
     peers: Arc<Peers>,
     tasks: Tasks,
@@ -71,7 +71,7 @@ struct Surroundings {
 /// Who leads, as far as this member knows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Leadership {
-    /// Of the vote that this member holds.
+    /// The term of this member's current vote.
     pub(crate) term: u64,
     pub(crate) leader: Option<MemberId>,
     /// Whether this member is the leader.
@@ -82,7 +82,7 @@ pub(crate) struct Leadership {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Receipt {
     Applied,
-    /// Not appended, or taken back by a later leader: never committed.
+    /// The entry will never be committed: it was not appended, or a later leader truncated it.
     NotLeader,
     /// The core has ended.
     Ended,
@@ -114,16 +114,16 @@ pub(crate) enum NoIndex {
 fn config() -> Config {
     Config {
         cluster_name: "raft-store".into(),
-        // The time limit of each append and each read round. Below what a slow follower's sync
-        // takes, every payload would be sent twice; below a round trip, nothing would be committed.
-        // openraft requires it to be less than the next two.
+        // Also the timeout for each append and each leadership check. If it were shorter than a slow follower's sync, every
+        // payload would be sent twice, and below a round trip nothing would be committed. openraft requires it to be less than
+        // the next two values.
         heartbeat_interval: 870,
         // The time limit of a request for a vote.
         election_timeout_min: 880,
         // The lease: a voter that has heard its leader within this time refuses votes.
         election_timeout_max: 900,
-        // Its election timeout is drawn once a process, and its heartbeats leave with its tick,
-        // each 900 ms: `elections` does both.
+        // `elections` does both instead, because openraft randomises its election timeout only once per process, and sends
+        // heartbeats only on its slow tick.
         enable_elect: false,
         enable_heartbeat: false,
         // Without the tick a leader that was removed would not step down.
@@ -141,7 +141,7 @@ pub(super) fn raft_error(error: impl std::fmt::Display) -> OpenError {
     OpenError::Raft(error.to_string())
 }
 
-/// Starts the core. Peers are asked over `link`; what they ask goes to an [`super::inbox::Inbox`].
+/// Starts the core. Outgoing requests use `link`. The caller passes incoming ones to an [`super::inbox::Inbox`].
 pub(crate) async fn start(
     settings: &Settings,
     parts: &Parts,
@@ -158,18 +158,18 @@ pub(crate) async fn start(
         meta,
     } = recovered;
     let pacing = Arc::new(Pacing::default());
-    let opening = Arc::new(Opening::at(log.log_state().last));
-    let around = Around {
+    let read_gate = Arc::new(ReadGate::at(log.log_state().last));
+    let deps = MachineDeps {
         hub: Hub::new(state.revision(), settings.watches),
         waiters,
         snapshots: snapshots.clone(),
         pacing: pacing.clone(),
-        opening: opening.clone(),
+        read_gate: read_gate.clone(),
         observer: settings.observer.clone(),
         spawner: parts.spawner.clone(),
     };
-    let machine = Machine::new(state, meta.as_deref(), around).map_err(raft_error)?;
-    let store = LogStore::new(log.clone(), pacing, opening, settings.observer.clone());
+    let machine = Machine::new(state, meta.as_deref(), deps).map_err(raft_error)?;
+    let store = LogStore::new(log.clone(), pacing, read_gate, settings.observer.clone());
     let config = Arc::new(config().validate().map_err(raft_error)?);
     let peers = Arc::new(Peers::new(member, parts.clock.clone()));
     let network = Network {
@@ -178,12 +178,12 @@ pub(crate) async fn start(
         snapshots: snapshots.clone(),
         spawner: parts.spawner.clone(),
     };
-    let found_vote = log.vote().unwrap_or_default();
+    let startup_vote = log.vote().unwrap_or_default();
     // openraft's own tasks belong to the gate of the task that starts it.
-    let of_core = machine.clone();
+    let core_machine = machine.clone();
     let starting = parts
         .tasks
-        .spawn(async move { Raft::new(member.0, config, network, store, of_core).await });
+        .spawn(async move { Raft::new(member.0, config, network, store, core_machine).await });
     let raft = starting.await.map_err(raft_error)?.map_err(raft_error)?;
     let core = Core(Arc::new(Shared {
         member,
@@ -191,7 +191,7 @@ pub(crate) async fn start(
         log,
         machine,
         snapshots,
-        around: Surroundings {
+        deps: Dependencies {
             link,
             peers,
             tasks: parts.tasks.clone(),
@@ -199,7 +199,7 @@ pub(crate) async fn start(
             clock: parts.clock.clone(),
             random: parts.random.clone(),
         },
-        found_vote,
+        startup_vote,
         leading: AtomicBool::new(false),
         leader: Mutex::default(),
         leadership: Bell::default(),
@@ -207,15 +207,15 @@ pub(crate) async fn start(
         stopping: AtomicBool::new(false),
         failure: Mutex::new(None),
     }));
-    let receiver = core.watched();
-    core.begin().await.map_err(raft_error)?;
+    let receiver = core.spawn_monitor();
+    core.elect_if_sole_voter().await.map_err(raft_error)?;
     parts.tasks.spawn(elections::run(core.clone()));
     Ok((core, receiver))
 }
 
 impl Core {
     /// Spawns a task that monitors the core and reports a fatal error.
-    fn watched(&self) -> oneshot::Receiver<Fatal> {
+    fn spawn_monitor(&self) -> oneshot::Receiver<Fatal> {
         let (sender, receiver) = oneshot::channel();
         let watching = self.clone();
         self.tasks().spawn(async move {
@@ -233,13 +233,13 @@ impl Core {
         if raft.is_initialized().await.map_err(|e| e.to_string())? {
             return Ok(());
         }
-        self.0.around.peers.electing();
+        self.0.deps.peers.electing();
         let alone = BTreeSet::from([self.0.member.0]);
         raft.initialize(alone).await.map_err(|e| e.to_string())
     }
 
-    /// The only voter elects itself at once: there is nobody whose lease it could break.
-    async fn begin(&self) -> Result<(), String> {
+    /// Starts an election at once if this member is the only voter, because no other leader can exist.
+    async fn elect_if_sole_voter(&self) -> Result<(), String> {
         let (raft, member) = (&self.0.raft, self.0.member);
         let text = |error: CoreFatal<u64>| error.to_string();
         let voters = |state: &openraft::RaftState<_, _, _>| {
@@ -248,7 +248,7 @@ impl Core {
         };
         let voters = raft.with_raft_state(voters).await.map_err(text)?;
         if voters == BTreeSet::from([member.0]) {
-            self.0.around.peers.electing();
+            self.0.deps.peers.electing();
             raft.trigger().elect().await.map_err(text)?;
         }
         Ok(())
@@ -260,10 +260,10 @@ impl Core {
         loop {
             let membership = {
                 let metrics = metrics.borrow_and_update();
-                self.note(&metrics);
+                self.update_leadership(&metrics);
                 metrics.membership_config.clone()
             };
-            let peers = &self.0.around.peers;
+            let peers = &self.0.deps.peers;
             peers.set_voters(members::configurations(membership.membership()));
             self.0.leadership.ring();
             if metrics.changed().await.is_err() {
@@ -288,7 +288,7 @@ impl Core {
         Some(Fatal { reason })
     }
 
-    fn note(&self, metrics: &RaftServerMetrics<u64, EmptyNode>) {
+    fn update_leadership(&self, metrics: &RaftServerMetrics<u64, EmptyNode>) {
         let leading = metrics.state == ServerState::Leader;
         *self.0.leader.lock() = Leadership {
             term: metrics.vote.leader_id.term,
@@ -297,7 +297,7 @@ impl Core {
         };
         if self.0.leading.swap(leading, Ordering::AcqRel) {
             // Having been the leader counts as contact with a leader.
-            self.0.around.peers.heard();
+            self.0.deps.peers.heard();
         }
     }
 
@@ -306,7 +306,7 @@ impl Core {
     }
 
     pub(super) fn peers(&self) -> &Peers {
-        &self.0.around.peers
+        &self.0.deps.peers
     }
 
     /// Locks out other tasks from granting a vote or starting an election.
@@ -314,8 +314,8 @@ impl Core {
         self.0.voting.lock().await
     }
 
-    pub(super) fn found_vote(&self) -> log::Vote {
-        self.0.found_vote
+    pub(super) fn startup_vote(&self) -> log::Vote {
+        self.0.startup_vote
     }
 
     pub(crate) fn member(&self) -> MemberId {
@@ -323,23 +323,23 @@ impl Core {
     }
 
     pub(crate) fn link(&self) -> &dyn Link {
-        &*self.0.around.link
+        &*self.0.deps.link
     }
 
     pub(crate) fn tasks(&self) -> &Tasks {
-        &self.0.around.tasks
+        &self.0.deps.tasks
     }
 
     pub(super) fn spawner(&self) -> &dyn Spawner {
-        &*self.0.around.spawner
+        &*self.0.deps.spawner
     }
 
     pub(crate) fn clock(&self) -> &dyn Clock {
-        &*self.0.around.clock
+        &*self.0.deps.clock
     }
 
     pub(crate) fn random(&self) -> &dyn Random {
-        &*self.0.around.random
+        &*self.0.deps.random
     }
 
     pub(crate) fn machine(&self) -> &Machine {
@@ -390,7 +390,7 @@ impl Core {
             .map(Receiver)
     }
 
-    /// The index that a linearizable read begun before this call must see, once a quorum has said who leads.
+    /// Confirms leadership with a quorum, and returns the index that a linearizable read started before this call must see.
     pub(crate) async fn read_index(&self) -> Result<u64, NoIndex> {
         match self.0.raft.get_read_log_id().await {
             Ok((index, _)) => index.map(|id| id.index).ok_or(NoIndex::NotLeader),
@@ -419,8 +419,8 @@ impl Core {
         if purged.is_some_and(|purged| purged >= upto) || upto == 0 {
             return;
         }
-        // Errors: the core has ended, which `watch` tells. The core purges nothing that it has not seen in a snapshot,
-        // so this is called until the log has been purged.
+        // An error means that the core has stopped, which `watch` reports. The core purges only entries that it has seen in a
+        // snapshot, so this is repeated until the log is purged.
         let trigger = self.0.raft.trigger();
         let _ = trigger.snapshot().await;
         let _ = trigger.purge_log(upto).await;

@@ -34,34 +34,34 @@ pub(crate) struct Inbox(Arc<Shared>);
 struct Shared {
     core: Core,
     /// Keyed by sender and by whether the append has entries.
-    places: Mutex<BTreeMap<(MemberId, bool), Place>>,
+    slots: Mutex<BTreeMap<(MemberId, bool), AppendSlot>>,
     receiving: Receiving,
 }
 
 /// Holds a sender's next append while the core processes the current one.
 #[derive(Default)]
-struct Place {
+struct AppendSlot {
     next: Option<oneshot::Sender<()>>,
 }
 
 /// Permission to pass an append to the core. Dropping it admits the next append.
 struct Turn {
     inbox: Inbox,
-    of: (MemberId, bool),
+    key: (MemberId, bool),
 }
 
 impl Drop for Turn {
     fn drop(&mut self) {
-        let mut places = self.inbox.0.places.lock();
-        let next = places.get_mut(&self.of).and_then(|place| place.next.take());
+        let mut slots = self.inbox.0.slots.lock();
+        let next = slots.get_mut(&self.key).and_then(|slot| slot.next.take());
         // The waiter creates its own `Turn`.
         if next.is_none_or(|next| next.send(()).is_err()) {
-            places.remove(&self.of);
+            slots.remove(&self.key);
         }
     }
 }
 
-/// AppendEntries as it came.
+/// A received AppendEntries request.
 struct Append {
     vote: Vote,
     previous: Option<LogId>,
@@ -101,7 +101,7 @@ impl Inbox {
     pub(crate) fn new(core: Core) -> Self {
         Self(Arc::new(Shared {
             core,
-            places: Mutex::default(),
+            slots: Mutex::default(),
             receiving: Receiving::default(),
         }))
     }
@@ -112,7 +112,7 @@ impl Inbox {
         let task = self.0.core.tasks().clone();
         Box::pin(async move {
             let reply = task.spawn(async move { inbox.reply(from, request).await });
-            // It panics with the core, or is dropped with the member.
+            // The task fails only if the core panics or the member stops.
             reply.await.unwrap_or(Reply::Unfit)
         })
     }
@@ -151,18 +151,18 @@ impl Inbox {
         }
     }
 
-    /// Waits for a turn; `None`: a newer append has taken its place.
-    async fn turn(&self, of: (MemberId, bool)) -> Option<Turn> {
+    /// Waits until the append may be passed to the core. Returns `None` if a newer append replaces it meanwhile.
+    async fn turn(&self, key: (MemberId, bool)) -> Option<Turn> {
         let wait = {
-            let mut places = self.0.places.lock();
-            match places.get_mut(&of) {
+            let mut slots = self.0.slots.lock();
+            match slots.get_mut(&key) {
                 None => {
-                    places.insert(of, Place::default());
+                    slots.insert(key, AppendSlot::default());
                     None
                 }
-                Some(place) => {
+                Some(slot) => {
                     let (sender, receiver) = oneshot::channel();
-                    place.next = Some(sender);
+                    slot.next = Some(sender);
                     Some(receiver)
                 }
             }
@@ -171,14 +171,14 @@ impl Inbox {
             wait.await.ok()?;
         }
         let inbox = self.clone();
-        Some(Turn { inbox, of })
+        Some(Turn { inbox, key })
     }
 
     async fn append(&self, from: MemberId, mut append: Append) -> Reply {
         let core = &self.0.core;
         if append.vote >= core.vote() {
             core.heard();
-            core.peers().promises.shown(from, append.vote);
+            core.peers().promises.record_vote(from, append.vote);
         }
         let Some(turn) = self.turn((from, !append.entries.is_empty())).await else {
             return Reply::Append(Appended::Superseded);
@@ -219,7 +219,7 @@ impl Inbox {
             vote: exact_vote(vote),
             last_log_id: last.map(from_log_id),
         };
-        let _alone = self.0.core.voting().await;
+        let _voting = self.0.core.voting().await;
         match self.0.core.raft().vote(request).await {
             Ok(answer) => Reply::Vote {
                 vote: to_vote(&answer.vote),

@@ -1,19 +1,15 @@
-//! openraft's log over [`Log`].
+//! Implements openraft's log storage on top of [`Log`].
 //!
 //! - A stored vote is read back uncommitted: see `types::from_vote`.
-//! - A commit index is only noted, and travels in the next frame. So after a start it may lie
-//!   behind what was read here before. Local reads open when apply has reached the last entry that
-//!   was found in the log; all that was read was among those.
-//! - A purge is only noted: see `crate::log`.
-//! - Entries in memory are given at once. Others are read by a job, so that a slow disk holds up
-//!   only the reader that needs them. The core reads what it applies, and that is in memory unless
-//!   more is uncommitted than the cache holds. A stream to a peer waits 200 ms, gets nothing, sends
-//!   a heartbeat for it, and asks again.
-//! - Where a range was purged, a stream gets nothing and no error: an error there would end the
-//!   core (`replication/mod.rs:397`).
-//! - A stream reads only in its own reign. Otherwise a deposed leader could send, in its own name,
-//!   what the next leader has written in the same places, and its follower would keep other entries
-//!   before them.
+//! - The commit index is not synced by itself, but written with the next frame. After a restart it may therefore be older than
+//!   data that was already read here, so local reads wait until every entry found in the log has been applied.
+//! - A purge does no I/O: see `crate::log`.
+//! - Cached entries are returned at once. A background job reads the others, so that a slow disk delays only the reader that
+//!   needs them. Entries to be applied are cached, unless the uncommitted entries exceed the cache. A replication stream waits
+//!   200 ms for the disk, then sends a heartbeat and retries.
+//! - For a purged range, a replication stream gets an empty result. An error would stop the core (`replication/mod.rs:397`).
+//! - A replication stream reads nothing once the log has been truncated. Otherwise a deposed leader could send the next leader's
+//!   entries under its own vote, and a follower would append them to entries that do not match.
 
 use std::fmt::Debug;
 use std::io;
@@ -46,18 +42,18 @@ const MAX_READ_TIMEOUTS: u32 = 5;
 
 /// Blocks local reads until all entries found at startup are applied. They include everything read before the restart.
 #[derive(Default)]
-pub(super) struct Opening {
+pub(super) struct ReadGate {
     /// The index after the last of those entries.
     next: AtomicU64,
 }
 
-impl Opening {
+impl ReadGate {
     pub(super) fn at(last: Option<log::LogId>) -> Self {
         let next = AtomicU64::new(last.map_or(0, |id| id.index + 1));
         Self { next }
     }
 
-    /// `index` and what follows was never committed.
+    /// Entries from `index` on were truncated, so reads need not wait for them.
     fn truncated(&self, index: u64) {
         self.next.fetch_min(index, Ordering::AcqRel);
     }
@@ -73,40 +69,40 @@ impl Opening {
 pub(super) struct LogStore {
     log: Log,
     pacing: Arc<Pacing>,
-    opening: Arc<Opening>,
+    read_gate: Arc<ReadGate>,
     observer: Observer,
     /// For a replication stream: the log's truncation count when its leadership began. openraft does not wait for a deposed
     /// leader's streams to stop (`core/raft_core.rs:860`), so they could send a later leader's entries under the old vote.
     voided: Option<u64>,
     /// Reads in a row that took longer than [`READ_TIMEOUT`].
-    waited: u32,
+    read_timeouts: u32,
 }
 
 impl LogStore {
     pub(super) fn new(
         log: Log,
         pacing: Arc<Pacing>,
-        opening: Arc<Opening>,
+        read_gate: Arc<ReadGate>,
         observer: Observer,
     ) -> Self {
         Self {
             log,
             pacing,
-            opening,
+            read_gate,
             observer,
             voided: None,
-            waited: 0,
+            read_timeouts: 0,
         }
     }
 
-    /// Never waits for a disk on this thread.
+    /// Reads entries without blocking this thread on the disk.
     async fn read(
         &self,
         range: Range<u64>,
         limit_bytes: usize,
     ) -> Result<Vec<log::Entry>, AnyError> {
-        let told = self.log.ask(range, limit_bytes, self.voided);
-        told.await.map_err(|_| error(ended()))?.map_err(error)
+        let receiver = self.log.ask(range, limit_bytes, self.voided);
+        receiver.await.map_err(|_| error(ended()))?.map_err(error)
     }
 }
 
@@ -118,15 +114,18 @@ fn ended() -> io::Error {
     io::Error::other("the log has stopped")
 }
 
-/// Calls `ask` and waits until what it asked for is durable.
-async fn durable(ask: impl FnOnce(Done) -> Result<(), log::Error>) -> Result<(), AnyError> {
-    let (tell, told) = oneshot::channel();
+/// Starts a log operation with `submit`, and waits until it is durable.
+async fn durable(submit: impl FnOnce(Done) -> Result<(), log::Error>) -> Result<(), AnyError> {
+    let (notify, receiver) = oneshot::channel();
     let done = Box::new(move |result: io::Result<()>| {
         // Nobody waits for it when the core has ended.
-        let _ = tell.send(result);
+        let _ = notify.send(result);
     });
-    ask(done).map_err(error)?;
-    told.await.unwrap_or_else(|_| Err(ended())).map_err(error)
+    submit(done).map_err(error)?;
+    receiver
+        .await
+        .unwrap_or_else(|_| Err(ended()))
+        .map_err(error)
 }
 
 /// Splits entries into parts that each fit in one append. Returns at least one part, which may be empty.
@@ -186,19 +185,19 @@ impl RaftLogReader<Types> for LogStore {
             return Ok(Vec::new());
         }
         let read = self.read(start..end, READ_BYTES);
-        let read = if self.waited < MAX_READ_TIMEOUTS {
+        let read = if self.read_timeouts < MAX_READ_TIMEOUTS {
             timeout(READ_TIMEOUT, read).await.ok()
         } else {
             Some(read.await)
         };
         let Some(read) = read else {
-            self.waited += 1;
+            self.read_timeouts += 1;
             // openraft sends an empty result as a heartbeat (`replication/mod.rs:399`).
             return Ok(Vec::new());
         };
-        self.waited = 0;
+        self.read_timeouts = 0;
         let mut entries = read.map_err(StorageIOError::read_logs)?;
-        // `start` was purged: what is left does not follow what the peer has.
+        // `start` was purged, so the remaining entries would leave a gap in the peer's log.
         if entries.first().is_some_and(|entry| entry.id.index != start) {
             entries.clear();
         }
@@ -236,7 +235,7 @@ impl RaftLogStorage<Types> for LogStore {
         Ok(self.log.vote().map(from_vote))
     }
 
-    /// Only noted; it travels in the next frame.
+    /// Does no I/O. The index is written with the next frame.
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
         self.log.save_committed(committed.map(to_log_id));
         if let Some(committed) = committed {
@@ -260,7 +259,7 @@ impl RaftLogStorage<Types> for LogStore {
         let logged = entries.into_iter().map(|entry| to_logged(&entry));
         let logged = logged.collect::<Result<Vec<_>, _>>();
         let logged = logged.map_err(|why| StorageIOError::write_logs(error(why)))?;
-        if !self.pacing.near().await {
+        if !self.pacing.wait_for_capacity().await {
             let ended = AnyError::error("the state machine has stopped");
             return Err(StorageIOError::write_logs(ended).into());
         }
@@ -277,7 +276,7 @@ impl RaftLogStorage<Types> for LogStore {
         while let Some(part) = parts.next() {
             let done = done.take_if(|_| parts.peek().is_none());
             let observer = observer.clone();
-            let tell: Done = Box::new(move |result| {
+            let notify: Done = Box::new(move |result| {
                 if let Some(done) = done {
                     if let (Some(last), Ok(())) = (last, &result) {
                         observer.see(|| Seen::Durable(last));
@@ -285,7 +284,7 @@ impl RaftLogStorage<Types> for LogStore {
                     done.log_io_completed(result);
                 }
             });
-            let appended = self.log.append(part, tell);
+            let appended = self.log.append(part, notify);
             appended.map_err(|why| StorageIOError::write_logs(error(why)))?;
         }
         for (index, bytes) in sizes {
@@ -300,11 +299,11 @@ impl RaftLogStorage<Types> for LogStore {
         let truncated = durable(|done| self.log.truncate(since, done)).await;
         truncated.map_err(StorageIOError::write_logs)?;
         self.pacing.truncated(since);
-        self.opening.truncated(since);
+        self.read_gate.truncated(since);
         Ok(())
     }
 
-    /// Only noted: openraft purges before the snapshot that allows it is installed.
+    /// Deletes nothing yet, because openraft purges before it installs the snapshot that covers the entries.
     async fn purge(&mut self, upto: LogId) -> Result<(), StorageError> {
         let upto = to_log_id(upto);
         self.observer.see(|| Seen::Purged(upto));

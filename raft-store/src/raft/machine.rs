@@ -1,8 +1,7 @@
 //! openraft's state machine over [`State`], behind one read-write lock. Results of apply go to waiting callers and to watches.
 //! Snapshots are built elsewhere and only handed out here.
 //!
-//! `apply` and the swap of an installed snapshot catch panics: openraft notices a dead state
-//! machine only at its next command.
+//! `apply` and the swap of an installed snapshot catch panics: openraft notices a dead state machine only at its next command.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -11,7 +10,7 @@ use openraft::storage::RaftStateMachine;
 use openraft::{AnyError, EntryPayload, OptionalSend, RaftSnapshotBuilder, StorageIOError};
 use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 
-use super::log_store::Opening;
+use super::log_store::ReadGate;
 use super::pacing::Pacing;
 use super::types::{
     Entry, Error, LogId, Snapshot, SnapshotFile, SnapshotMeta, StorageError, StoredMembership,
@@ -29,7 +28,7 @@ use crate::state::{self, Applied, Members, State};
 use crate::waiters::Waiters;
 use crate::watch::{self, Hub};
 
-/// What readers see.
+/// The state and the metadata that changes together with it.
 struct Live {
     state: State,
     applied: Option<LogId>,
@@ -47,10 +46,10 @@ struct Live {
 pub(crate) struct Progress {
     /// The index after the last applied entry.
     pub(crate) next: u64,
-    /// Since the start.
+    /// Totals since startup.
     pub(crate) entries: u64,
     pub(crate) bytes: u64,
-    /// Keys now.
+    /// The current number of keys.
     pub(crate) keys: u64,
 }
 
@@ -64,7 +63,7 @@ struct Shared {
     waiters: Waiters,
     snapshots: Snapshots,
     pacing: Arc<Pacing>,
-    opening: Arc<Opening>,
+    read_gate: Arc<ReadGate>,
     observer: Observer,
     spawner: Arc<dyn Spawner>,
     applied: Bell,
@@ -74,12 +73,12 @@ struct Shared {
 }
 
 /// The state machine's dependencies.
-pub(super) struct Around {
+pub(super) struct MachineDeps {
     pub(super) hub: Hub,
     pub(super) waiters: Waiters,
     pub(super) snapshots: Snapshots,
     pub(super) pacing: Arc<Pacing>,
-    pub(super) opening: Arc<Opening>,
+    pub(super) read_gate: Arc<ReadGate>,
     pub(super) observer: Observer,
     pub(super) spawner: Arc<dyn Spawner>,
 }
@@ -93,17 +92,17 @@ fn bytes_of(entry: &Entry) -> u64 {
 
 impl Machine {
     /// `meta` is the metadata of the snapshot that `state` came from.
-    pub(super) fn new(state: State, meta: Option<&[u8]>, around: Around) -> Result<Self, Error> {
+    pub(super) fn new(state: State, meta: Option<&[u8]>, deps: MachineDeps) -> Result<Self, Error> {
         let (applied, membership) = meta.map_or(Ok(Default::default()), decode_meta)?;
-        let Around {
+        let MachineDeps {
             hub,
             waiters,
             snapshots,
             pacing,
-            opening,
+            read_gate,
             observer,
             spawner,
-        } = around;
+        } = deps;
         let live = Live {
             state,
             applied,
@@ -119,7 +118,7 @@ impl Machine {
             waiters,
             snapshots,
             pacing,
-            opening,
+            read_gate,
             observer,
             spawner,
             applied: Bell::default(),
@@ -128,10 +127,10 @@ impl Machine {
         })))
     }
 
-    /// The state, if local reads are open.
+    /// The state, or `None` while it is still catching up after a restart, and after a failure or shutdown.
     pub(crate) fn read(&self) -> Option<impl std::ops::Deref<Target = State>> {
         let live = self.0.live.read();
-        let open = live.next() >= self.0.opening.next() && !live.failed;
+        let open = live.next() >= self.0.read_gate.next() && !live.failed;
         open.then(|| RwLockReadGuard::map(live, |live| &live.state))
     }
 
@@ -155,7 +154,7 @@ impl Machine {
         }
     }
 
-    /// Waits until the entry at `index` is applied; `false` if that will never be.
+    /// Waits until the entry at `index` is applied. Returns `false` if the store stops first.
     pub(crate) async fn wait_applied(&self, index: u64) -> bool {
         let ready = || {
             let live = self.0.live.read();
@@ -181,7 +180,7 @@ impl Machine {
         self.0.live.write().hashes.plant();
     }
 
-    /// Of the last membership applied.
+    /// The log id of the last applied membership.
     pub(crate) fn membership_id(&self) -> Option<log::LogId> {
         self.0.live.read().membership.log_id().map(to_log_id)
     }
@@ -190,7 +189,7 @@ impl Machine {
         self.0.live.read().state.cluster_format()
     }
 
-    /// The members' rows, also before local reads are open.
+    /// The registered members. Unlike [`Machine::read`], this also works while catching up after a restart.
     pub(crate) fn members(&self) -> Arc<Members> {
         self.0.live.read().state.shared_members().clone()
     }
@@ -290,7 +289,7 @@ impl Machine {
         live.applied = meta.last_log_id;
         live.membership = meta.last_membership.clone();
         drop(live);
-        // A million records take tens of milliseconds, and the core may be waiting for this.
+        // Freeing a million records takes tens of milliseconds, and the core may be waiting for this call.
         free(&*self.0.spawner, old);
         self.0.hub.install(events.as_deref(), state.revision());
         self.0.waiters.installed(&state);
@@ -419,7 +418,7 @@ impl RaftStateMachine<Types> for Machine {
 }
 
 impl RaftSnapshotBuilder<Types> for Machine {
-    /// The one that is published: it was built before openraft was told to build one.
+    /// Returns the published snapshot, which `compaction` built before it triggered this call.
     async fn build_snapshot(&mut self) -> Result<Snapshot, StorageError> {
         self.current()?.ok_or_else(|| {
             let error = AnyError::error("no snapshot is published");

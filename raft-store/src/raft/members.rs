@@ -29,7 +29,7 @@ impl Membership {
         self.voters.iter().any(|voters| voters.contains(&member))
     }
 
-    /// Of all configurations.
+    /// The voters of all configurations.
     pub(crate) fn all_voters(&self) -> BTreeSet<MemberId> {
         self.voters.iter().flatten().copied().collect()
     }
@@ -39,22 +39,22 @@ impl Membership {
         &self.all_voters() | &self.learners
     }
 
-    /// Whether those for whom `says` holds are a majority of each configuration.
-    pub(crate) fn is_quorum(&self, says: impl Fn(MemberId) -> bool) -> bool {
-        let of = |voters: &BTreeSet<MemberId>| {
-            voters.iter().filter(|voter| says(**voter)).count() > voters.len() / 2
+    /// Whether the voters for which `agrees` holds are a majority of each configuration.
+    pub(crate) fn is_quorum(&self, agrees: impl Fn(MemberId) -> bool) -> bool {
+        let has_majority = |voters: &BTreeSet<MemberId>| {
+            voters.iter().filter(|voter| agrees(**voter)).count() > voters.len() / 2
         };
-        !self.voters.is_empty() && self.voters.iter().all(of)
+        !self.voters.is_empty() && self.voters.iter().all(has_majority)
     }
 }
 
 /// Why a membership change failed or has an unknown outcome.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ChangeError {
-    /// Not appended, or taken back by a later leader. A joint configuration may be left behind.
+    /// The change was not appended, or a later leader truncated it. A joint configuration may remain.
     #[error("this member is not the leader")]
     NotLeader,
-    /// The one before is not committed yet.
+    /// The previous change is not committed yet.
     #[error("another change is in progress")]
     UnderWay,
     /// Only a learner can be promoted or removed.
@@ -66,9 +66,9 @@ pub(crate) enum ChangeError {
     Ended,
 }
 
-pub(super) fn configurations(of: &types::Membership) -> Vec<BTreeSet<MemberId>> {
+pub(super) fn configurations(raft_membership: &types::Membership) -> Vec<BTreeSet<MemberId>> {
     let ids = |voters: &BTreeSet<u64>| voters.iter().copied().map(MemberId).collect();
-    of.get_joint_config().iter().map(ids).collect()
+    raft_membership.get_joint_config().iter().map(ids).collect()
 }
 
 impl Core {
@@ -87,7 +87,7 @@ impl Core {
         }
     }
 
-    /// Up to which index the log of each member is known to match; nothing unless this member leads.
+    /// Each member's highest log index that is known to match. Empty unless this member is the leader.
     pub(crate) fn progress(&self) -> BTreeMap<MemberId, Option<u64>> {
         let metrics = self.raft().data_metrics();
         let metrics = metrics.borrow();
@@ -99,20 +99,20 @@ impl Core {
 
     /// The first log index still needed by any member that has responded recently.
     pub(crate) fn needed(&self) -> Option<u64> {
-        let lately = self.clock().now().saturating_sub(MAX_SILENCE);
+        let cutoff = self.clock().now().saturating_sub(MAX_SILENCE);
         let progress = self.progress();
         let others = progress
             .iter()
             .filter(|(member, _)| **member != self.member());
         others
             .filter(|(member, _)| !self.is_barred(**member))
-            .filter(|(member, _)| self.peers().last_answer(**member) >= Some(lately))
+            .filter(|(member, _)| self.peers().last_answer(**member) >= Some(cutoff))
             .map(|(member, matched)| (*matched).max(self.peers().sending(*member)))
             .map(|has| has.map_or(0, |index| index + 1))
             .min()
     }
 
-    /// Makes `member` a learner. Harmless when it is one, or a voter.
+    /// Adds `member` as a learner. Has no effect if it is a learner or voter already.
     pub(crate) async fn add_learner(&self, member: MemberId) -> Result<(), ChangeError> {
         let nodes = BTreeMap::from([(member.0, EmptyNode {})]);
         self.change(ChangeMembers::AddNodes(nodes)).await

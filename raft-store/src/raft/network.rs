@@ -1,14 +1,11 @@
-//! openraft's requests to peers, over a [`Link`]. openraft has one append to a peer under way at a
-//! time.
+//! Sends openraft's requests to peers over a [`Link`]. openraft has one append in flight per peer.
 //!
-//! - An append is cut to what the peer can take (`budget`). openraft goes on where the answer
-//!   `PartialSuccess` ends (`replication/mod.rs:485`).
-//! - After a failure openraft asks again at once, so the pause is here: 100 ms, and then until the
-//!   peer is connected or three quarters of the time limit are over. All that ask one silent peer
-//!   (its stream, rounds, votes, snapshots) share ten tries a second.
-//! - A leader that no quorum has answered for a second goes mute: it sends pings in place of
-//!   appends, read rounds too. Its followers then elect another leader. Appends would renew their
-//!   lease. When a quorum answers the pings, it sends again.
+//! - An append is shortened to the peer's byte limit (`budget`). The result `PartialSuccess` makes openraft continue with the
+//!   remaining entries (`replication/mod.rs:485`).
+//! - openraft retries failures immediately, so the delay is added here: 100 ms, and then until the peer is connected or three
+//!   quarters of the timeout have passed. All requests to an unresponsive peer share ten attempts per second.
+//! - A leader without a quorum's response for one second goes *mute*: it sends pings instead of appends, even for reads. Unlike
+//!   appends, pings do not keep followers from electing another leader. It resumes once a quorum answers the pings.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -34,7 +31,7 @@ use crate::log;
 use crate::snapshot::publish::Snapshots;
 use crate::spawner::Spawner;
 
-/// Makes the clients of all targets.
+/// Creates a [`Client`] for each peer.
 #[derive(Clone)]
 pub(super) struct Network {
     pub(super) link: Arc<dyn Link>,
@@ -64,7 +61,7 @@ pub(super) enum Failure {
     Entry(super::types::Error),
 }
 
-type Rpc = RPCError<u64, EmptyNode, RaftError<u64>>;
+type RpcError = RPCError<u64, EmptyNode, RaftError<u64>>;
 type AppendResponse = AppendEntriesResponse<u64>;
 
 fn failed(failure: &Failure) -> NetworkError {
@@ -88,7 +85,7 @@ struct Append {
     previous: Option<log::LogId>,
     entries: Vec<log::Entry>,
     committed: Option<log::LogId>,
-    /// There were more entries than the peer gets at once.
+    /// Whether entries were left out to stay within the peer's byte limit.
     cut: bool,
 }
 
@@ -170,7 +167,7 @@ impl Client {
     ) -> Result<AppendResponse, Failure> {
         let peers = &self.network.peers;
         let vote = to_vote(&rpc.vote);
-        peers.asking(self.to, vote);
+        peers.mark_active(self.to, vote);
         if peers.is_mute(vote) {
             return self.ping(vote, limit).await;
         }
@@ -189,8 +186,8 @@ impl Client {
         }
         let answered = |matched: Option<log::LogId>| {
             peers.answered(self.to, vote, sent, matched.map(|id| id.index));
-            peers.promises.shown(self.to, vote);
-            // What matches and is committed is durable there.
+            peers.promises.record_vote(self.to, vote);
+            // The peer has durably stored the committed entries up to `matched`.
             if let (Some(matched), Some(committed)) = (matched, committed) {
                 let next = matched.index.min(committed.index) + 1;
                 peers.promises.acknowledged(self.to, next);
@@ -233,7 +230,7 @@ impl Client {
         }
         if self.network.peers.bar(self.to) {
             tracing::error!(peer = %self.to, index = at.index, "a member has lost entries that it had acknowledged: it is barred and must be replaced");
-            // Its connections end, and it is told why.
+            // This closes the peer's connections and sends it the reason.
             self.network.link.renew();
         }
         Err(Failure::Barred)
@@ -261,7 +258,7 @@ impl RaftNetwork<Types> for Client {
         &mut self,
         rpc: AppendEntriesRequest<Types>,
         option: RPCOption,
-    ) -> Result<AppendResponse, Rpc> {
+    ) -> Result<AppendResponse, RpcError> {
         let (began, limit) = (Instant::now(), option.hard_ttl());
         match self.append(&rpc, limit).await {
             Ok(response) => Ok(response),
@@ -276,20 +273,20 @@ impl RaftNetwork<Types> for Client {
         &mut self,
         request: VoteRequest<u64>,
         option: RPCOption,
-    ) -> Result<VoteResponse<u64>, Rpc> {
-        let _asked = self.network.peers.ask_vote(to_vote(&request.vote));
-        let asked = Request::Vote {
+    ) -> Result<VoteResponse<u64>, RpcError> {
+        let _in_flight = self.network.peers.ask_vote(to_vote(&request.vote));
+        let vote_request = Request::Vote {
             vote: to_vote(&request.vote),
             last: request.last_log_id.map(to_log_id),
         };
-        let reply = self.ask(asked, option.hard_ttl()).await;
+        let reply = self.ask(vote_request, option.hard_ttl()).await;
         match reply.map_err(|failure| RPCError::Network(failed(&failure)))? {
             Reply::Vote {
                 vote,
                 granted,
                 last,
             } => {
-                self.network.peers.promises.shown(self.to, vote);
+                self.network.peers.promises.record_vote(self.to, vote);
                 Ok(VoteResponse {
                     vote: exact_vote(vote),
                     vote_granted: granted,
@@ -303,7 +300,7 @@ impl RaftNetwork<Types> for Client {
         }
     }
 
-    /// Of openraft's snapshot only the index is used: what is published now is that one or a later one.
+    /// Ignores openraft's snapshot and sends the currently published one, which is at least as recent.
     async fn full_snapshot(
         &mut self,
         vote: Vote,

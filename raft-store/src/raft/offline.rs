@@ -27,16 +27,16 @@ pub(crate) struct Replayed {
     pub(crate) uncertain: u64,
 }
 
-/// Applies all that the log holds.
+/// Applies every entry in the log, committed or not.
 pub(crate) fn replay(recovered: Recovered) -> Result<Replayed, OpenError> {
     let Recovered { log, mut state, .. } = recovered;
-    let of_log = log.log_state();
-    let end = of_log.last.map_or(0, |id| id.index + 1);
+    let bounds = log.log_state();
+    let end = bounds.last.map_or(0, |id| id.index + 1);
     // Index 0 is the entry that founds a cluster.
-    let mut next = of_log.purged.map_or(0, |id| id.index + 1);
+    let mut next = bounds.purged.map_or(0, |id| id.index + 1);
     next = next.max(state.applied() + u64::from(state.applied() > 0));
-    // What a snapshot holds was committed.
-    let sure = next;
+    // Everything in a snapshot was committed.
+    let snapshot_end = next;
     while next < end {
         let entries = log.read(next..end, READ_BYTES)?;
         if entries.is_empty() {
@@ -56,36 +56,36 @@ pub(crate) fn replay(recovered: Recovered) -> Result<Replayed, OpenError> {
         }
     }
     let committed = log.committed().map_or(0, |id| id.index + 1);
-    let uncertain = end.saturating_sub(committed.max(sure));
+    let uncertain = end.saturating_sub(committed.max(snapshot_end));
     log.close();
     Ok(Replayed { state, uncertain })
 }
 
 /// Snapshot metadata at `index`, with `member` as the only voter.
-pub(crate) fn meta_of_one(member: MemberId, index: u64) -> Result<Vec<u8>, OpenError> {
+pub(crate) fn sole_voter_meta(member: MemberId, index: u64) -> Result<Vec<u8>, OpenError> {
     let last = from_log_id(LogId {
         term: TERM,
         node: member.0,
         index,
     });
-    let alone = BTreeSet::from([member.0]);
-    let membership = Membership::new(vec![alone.clone()], alone);
+    let voters = BTreeSet::from([member.0]);
+    let membership = Membership::new(vec![voters.clone()], voters);
     let stored = StoredMembership::new(Some(last), membership);
     encode_meta(Some(last), &stored).map_err(raft_error)
 }
 
-/// Creates the log that follows a snapshot with the metadata from [`meta_of_one`].
+/// Creates the log that follows a snapshot with the metadata from [`sole_voter_meta`].
 pub(crate) async fn begin_log(
     settings: &Settings,
     parts: &Parts,
     dir: &Path,
     member: MemberId,
 ) -> Result<(), OpenError> {
-    let mut of_log = log::Settings::new(dir.join("log"), member.0);
-    of_log.segment_bytes = settings.segment_bytes;
-    of_log.frame_bytes = FRAME_BYTES.min(settings.segment_bytes / 4) as usize;
+    let mut log_settings = log::Settings::new(dir.join("log"), member.0);
+    log_settings.segment_bytes = settings.segment_bytes;
+    log_settings.frame_bytes = FRAME_BYTES.min(settings.segment_bytes / 4) as usize;
     let (disk, random) = (parts.disk.clone(), parts.random.clone());
-    let log = Log::open(of_log, disk, random, &*parts.spawner)?;
+    let log = Log::open(log_settings, disk, random, &*parts.spawner)?;
     let vote = Vote {
         term: TERM,
         node: member.0,
@@ -93,7 +93,7 @@ pub(crate) async fn begin_log(
     };
     let (sender, receiver) = oneshot::channel();
     let done = Box::new(move |result| {
-        // Nobody waits: this call was given up.
+        // The caller may have been cancelled.
         let _ = sender.send(result);
     });
     log.save_vote(vote, done)?;

@@ -6,15 +6,15 @@ use std::collections::VecDeque;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// Entries that may wait for apply, and bytes of them.
-const BEHIND_ENTRIES: u64 = 1024;
-const BEHIND_BYTES: usize = 64 << 20;
+/// The limits on committed entries that wait to be applied.
+const MAX_BACKLOG_ENTRIES: u64 = 1024;
+const MAX_BACKLOG_BYTES: usize = 64 << 20;
 
 /// Shared by the log store and the state machine.
 #[derive(Default)]
 pub(super) struct Pacing {
     state: Mutex<State>,
-    /// The core's append alone waits for it.
+    /// Signals progress to the core's append, which is the only waiter.
     moved: Notify,
 }
 
@@ -22,7 +22,7 @@ pub(super) struct Pacing {
 struct State {
     /// Appended and not applied: index and bytes.
     waiting: VecDeque<(u64, usize)>,
-    /// Of those that are committed, the first `committed_entries` of `waiting`.
+    /// The count and size of the committed entries at the front of `waiting`.
     committed_entries: usize,
     committed_bytes: usize,
     /// Next index to be applied, and next to be committed.
@@ -80,17 +80,17 @@ impl Pacing {
     }
 
     /// Whether the apply backlog is within its limits. `None` if apply has failed.
-    fn is_near(&self) -> Option<bool> {
+    fn has_capacity(&self) -> Option<bool> {
         let state = self.state.lock();
         let behind = state.committed_next.saturating_sub(state.applied_next);
-        let near = behind <= BEHIND_ENTRIES && state.committed_bytes <= BEHIND_BYTES;
-        (!state.failed).then_some(near)
+        let capacity = behind <= MAX_BACKLOG_ENTRIES && state.committed_bytes <= MAX_BACKLOG_BYTES;
+        (!state.failed).then_some(capacity)
     }
 
     /// Waits until the apply backlog is within its limits. Returns `false` if apply has failed.
-    pub(super) async fn near(&self) -> bool {
+    pub(super) async fn wait_for_capacity(&self) -> bool {
         loop {
-            match self.is_near() {
+            match self.has_capacity() {
                 None => return false,
                 Some(true) => return true,
                 Some(false) => self.moved.notified().await,
@@ -106,9 +106,9 @@ mod tests {
     use super::*;
 
     async fn waits(pacing: &Pacing) -> bool {
-        let mut near = pin!(pacing.near());
+        let mut capacity = pin!(pacing.wait_for_capacity());
         let poll =
-            std::future::poll_fn(|context| std::task::Poll::Ready(near.as_mut().poll(context)));
+            std::future::poll_fn(|context| std::task::Poll::Ready(capacity.as_mut().poll(context)));
         poll.await.is_pending()
     }
 
@@ -124,7 +124,7 @@ mod tests {
         pacing.applied(476);
         assert!(!waits(&pacing).await);
         pacing.truncated(2000);
-        pacing.appended(2000, BEHIND_BYTES);
+        pacing.appended(2000, MAX_BACKLOG_BYTES);
         pacing.committed(2000);
         pacing.applied(1999);
         assert!(!waits(&pacing).await);
@@ -132,6 +132,6 @@ mod tests {
         pacing.committed(2001);
         assert!(waits(&pacing).await, "one byte over");
         pacing.fail();
-        assert!(!pacing.near().await);
+        assert!(!pacing.wait_for_capacity().await);
     }
 }

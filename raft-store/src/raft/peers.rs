@@ -1,9 +1,8 @@
-//! A leader's state for each peer: its last response, its matching log index, its append budget, and whether it is barred. Also
-//! records when this member last heard from a leader.
+//! A leader's state for each peer: its last response, matching log index and append budget, and whether it is barred (excluded
+//! because it lost acknowledged data). Also records when this member last heard from a leader.
 //!
-//! The *quorum clock* is the newest time at which something was sent that a majority of each
-//! configuration has answered under this leader's vote; at least the beginning of its election.
-//! Pings are no part of it, since they hold no lease.
+//! The *quorum clock* is the send time of the latest append that a majority of each configuration has acknowledged under this
+//! leader's vote, or the start of its election if that is later. Pings do not count, because they do not prevent an election.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,7 +17,7 @@ use crate::clock::Clock;
 use crate::ids::MemberId;
 use crate::log::Vote;
 
-/// A leader without a quorum's answer for so long proposes nothing, answers no reads, and goes mute.
+/// After this long without a quorum's response, a leader refuses writes and reads, and sends only pings (it is mute).
 const NO_QUORUM_AFTER: Duration = Duration::from_secs(1);
 /// Delay before retrying a peer that did not answer.
 pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(100);
@@ -37,10 +36,10 @@ pub(super) struct Peers {
     ended: Notify,
 }
 
-/// A request for a vote that is under way.
-pub(super) struct Asked<'a>(&'a Peers, Vote);
+/// Counts a vote request as finished when it is dropped.
+pub(super) struct VoteRequestGuard<'a>(&'a Peers, Vote);
 
-impl Drop for Asked<'_> {
+impl Drop for VoteRequestGuard<'_> {
     fn drop(&mut self) {
         let mut voted = self.0.voted.lock();
         if voted.0 < self.1 {
@@ -55,23 +54,23 @@ impl Drop for Asked<'_> {
 }
 
 struct State {
-    /// The vote that `notes` belongs to.
+    /// The vote that `by_peer` belongs to.
     vote: Vote,
     /// When that vote was first recorded.
     began: Duration,
-    notes: BTreeMap<MemberId, Note>,
+    by_peer: BTreeMap<MemberId, PeerProgress>,
     /// When this member last began an election.
     elected: Duration,
     voters: Vec<BTreeSet<MemberId>>,
     barred: BTreeSet<MemberId>,
-    /// Those that did not answer, and when they may be tried again.
+    /// The peers whose last request failed, and when each may be retried.
     failed: BTreeMap<MemberId, Duration>,
     /// When a leader was last heard.
     heard: Duration,
 }
 
 #[derive(Default)]
-struct Note {
+struct PeerProgress {
     /// When the newest AppendEntries that it answered was sent.
     answered: Option<Duration>,
     /// When the newest ping that it answered was sent.
@@ -80,9 +79,9 @@ struct Note {
     answer_arrived: Option<Duration>,
     /// When its last pong arrived.
     pong_arrived: Option<Duration>,
-    /// Its log matches up to here.
+    /// The highest index at which its log is known to match.
     matched: Option<u64>,
-    /// It was, or is being, sent a snapshot that ends here.
+    /// The last index of the latest snapshot sent to it.
     sending: Option<u64>,
     /// Heartbeats since its replication stream last sent a request.
     beats: u32,
@@ -91,41 +90,45 @@ struct Note {
 
 impl State {
     /// Returns the notes for `vote`, discarding those of an older vote. Returns `None` if `vote` is outdated.
-    fn under(&mut self, vote: Vote, now: Duration) -> Option<&mut BTreeMap<MemberId, Note>> {
+    fn for_vote(
+        &mut self,
+        vote: Vote,
+        now: Duration,
+    ) -> Option<&mut BTreeMap<MemberId, PeerProgress>> {
         if vote > self.vote {
             self.vote = vote;
             self.began = now;
-            self.notes.clear();
+            self.by_peer.clear();
         }
-        (vote == self.vote).then_some(&mut self.notes)
+        (vote == self.vote).then_some(&mut self.by_peer)
     }
 
-    fn note(&mut self, of: MemberId, vote: Vote, now: Duration) -> Option<&mut Note> {
-        self.under(vote, now)
-            .map(|notes| notes.entry(of).or_default())
+    fn progress(&mut self, peer: MemberId, vote: Vote, now: Duration) -> Option<&mut PeerProgress> {
+        self.for_vote(vote, now)
+            .map(|by_peer| by_peer.entry(peer).or_default())
     }
 
-    /// The newest time that a majority of each configuration has reached, this member's being `now`.
+    /// The latest time that a majority of each configuration has reached, by `time_of`. This member counts as `now`.
     fn quorum(
         &self,
         me: MemberId,
         now: Duration,
-        of: impl Fn(&Note) -> Option<Duration>,
+        time_of: impl Fn(&PeerProgress) -> Option<Duration>,
     ) -> Option<Duration> {
         let time = |member: &MemberId| {
             if *member == me {
                 Some(now)
             } else {
-                self.notes.get(member).and_then(&of)
+                self.by_peer.get(member).and_then(&time_of)
             }
         };
-        let of_one = |voters: &BTreeSet<MemberId>| {
+        let majority_time = |voters: &BTreeSet<MemberId>| {
             let mut times: Vec<_> = voters.iter().map(time).collect();
             times.sort();
             times.get(voters.len().saturating_sub(1) / 2).copied()?
         };
         // `None` is below any time.
-        self.voters.iter().map(of_one).min()?
+        self.voters.iter().map(majority_time).min()?
     }
 }
 
@@ -135,7 +138,7 @@ impl Peers {
         let state = State {
             vote: Vote::default(),
             began: now,
-            notes: BTreeMap::new(),
+            by_peer: BTreeMap::new(),
             elected: now,
             voters: Vec::new(),
             barred: BTreeSet::new(),
@@ -152,12 +155,12 @@ impl Peers {
         }
     }
 
-    /// A request for `vote` begins.
-    pub(super) fn ask_vote(&self, vote: Vote) -> Asked<'_> {
-        Asked(self, vote)
+    /// Returns a guard to hold while a request for `vote` is in flight.
+    pub(super) fn ask_vote(&self, vote: Vote) -> VoteRequestGuard<'_> {
+        VoteRequestGuard(self, vote)
     }
 
-    /// Waits until so many requests for `vote` have ended.
+    /// Waits until `requests` requests for `vote` have finished.
     pub(super) async fn votes_are_in(&self, vote: Vote, requests: usize) {
         let are_in = || {
             let voted = self.voted.lock();
@@ -172,7 +175,7 @@ impl Peers {
         self.clock.now()
     }
 
-    /// Time on this member's clock, as the runtime has to sleep it.
+    /// See [`Clock::wait`].
     pub(super) fn wait(&self, time: Duration) -> Duration {
         self.clock.wait(time)
     }
@@ -181,7 +184,7 @@ impl Peers {
         self.state.lock().voters = voters;
     }
 
-    /// An election is about to be begun.
+    /// Records the start of an election.
     pub(super) fn electing(&self) {
         self.state.lock().elected = self.clock.now();
     }
@@ -198,132 +201,132 @@ impl Peers {
     }
 
     /// Records that the replication stream to `to` is active.
-    pub(super) fn asking(&self, to: MemberId, vote: Vote) {
+    pub(super) fn mark_active(&self, to: MemberId, vote: Vote) {
         let now = self.clock.now();
-        if let Some(note) = self.state.lock().note(to, vote, now) {
-            note.beats = 0;
+        if let Some(progress) = self.state.lock().progress(to, vote, now) {
+            progress.beats = 0;
         }
     }
 
-    /// `to` has accepted what was sent at `sent` under `vote`; its log matches up to `matched`.
+    /// Records that `to` accepted an append sent at `sent` under `vote`, and that its log matches up to `matched`.
     pub(super) fn answered(&self, to: MemberId, vote: Vote, sent: Duration, matched: Option<u64>) {
         let now = self.clock.now();
         let mut state = self.state.lock();
-        if let Some(note) = state.note(to, vote, now) {
-            note.answered = note.answered.max(Some(sent));
-            note.answer_arrived = Some(now);
-            note.matched = note.matched.max(matched);
+        if let Some(progress) = state.progress(to, vote, now) {
+            progress.answered = progress.answered.max(Some(sent));
+            progress.answer_arrived = Some(now);
+            progress.matched = progress.matched.max(matched);
         }
     }
 
-    /// `to` has answered a ping that was sent at `sent`, and has not promised more than `vote`.
+    /// Records that `to` answered a ping sent at `sent`, and holds no vote above `vote`.
     pub(super) fn ponged(&self, to: MemberId, vote: Vote, sent: Duration) {
         let now = self.clock.now();
         let mut state = self.state.lock();
-        if let Some(note) = state.note(to, vote, now) {
-            note.ponged = note.ponged.max(Some(sent));
-            note.pong_arrived = Some(now);
+        if let Some(progress) = state.progress(to, vote, now) {
+            progress.ponged = progress.ponged.max(Some(sent));
+            progress.pong_arrived = Some(now);
         }
     }
 
-    /// Up to where the log of `to` is known to match under `vote`.
+    /// The highest index at which the log of `to` is known to match under `vote`.
     pub(super) fn matched(&self, to: MemberId, vote: Vote) -> Option<u64> {
         let state = self.state.lock();
-        let note = state.notes.get(&to).filter(|_| state.vote == vote)?;
-        note.matched
+        let progress = state.by_peer.get(&to).filter(|_| state.vote == vote)?;
+        progress.matched
     }
 
     /// The send time of the newest request that `to` answered under the current vote.
     pub(super) fn last_answer(&self, to: MemberId) -> Option<Duration> {
         let state = self.state.lock();
-        let note = state.notes.get(&to)?;
-        note.answered.max(note.ponged)
+        let progress = state.by_peer.get(&to)?;
+        progress.answered.max(progress.ponged)
     }
 
-    /// A snapshot is being sent to `to` that ends at `index`.
+    /// Records that `to` is being sent a snapshot that ends at `index`.
     pub(super) fn send(&self, to: MemberId, vote: Vote, index: u64) {
         let now = self.clock.now();
-        if let Some(note) = self.state.lock().note(to, vote, now) {
-            note.sending = Some(index);
+        if let Some(progress) = self.state.lock().progress(to, vote, now) {
+            progress.sending = Some(index);
         }
     }
 
-    /// Where the last snapshot ends that was sent to `to`.
+    /// The last index of the latest snapshot sent to `to`.
     pub(super) fn sending(&self, to: MemberId) -> Option<u64> {
-        self.state.lock().notes.get(&to)?.sending
+        self.state.lock().by_peer.get(&to)?.sending
     }
 
-    /// Bytes of entries that `to` gets at once.
+    /// The byte limit of an append to `to`.
     pub(super) fn budget(&self, to: MemberId) -> usize {
         let state = self.state.lock();
-        let note = state.notes.get(&to);
-        note.map_or_else(Budget::default, |note| note.budget)
+        let progress = state.by_peer.get(&to);
+        progress
+            .map_or_else(Budget::default, |progress| progress.budget)
             .bytes()
     }
 
-    /// An append with entries has taken this time.
+    /// Adjusts the byte limit after an append with entries took `time`.
     pub(super) fn took(&self, to: MemberId, time: Duration) {
-        if let Some(note) = self.state.lock().notes.get_mut(&to) {
-            note.budget.took(time);
+        if let Some(progress) = self.state.lock().by_peer.get_mut(&to) {
+            progress.budget.took(time);
         }
     }
 
-    /// `to` has answered something.
+    /// Clears the retry delay of `to` after any reply.
     pub(super) fn replied(&self, to: MemberId) {
         self.state.lock().failed.remove(&to);
     }
 
-    /// `to` did not answer, or not as it should.
+    /// Starts the retry delay of `to` after a missing or invalid reply.
     pub(super) fn failed(&self, to: MemberId) {
-        let again = self.clock.now() + RETRY_INTERVAL;
-        self.state.lock().failed.insert(to, again);
+        let retry_at = self.clock.now() + RETRY_INTERVAL;
+        self.state.lock().failed.insert(to, retry_at);
     }
 
     /// Time until `to` may be retried. A result of zero reserves the attempt for the caller.
     pub(super) fn pause(&self, to: MemberId) -> Duration {
         let now = self.clock.now();
         let mut state = self.state.lock();
-        let Some(again) = state.failed.get_mut(&to) else {
+        let Some(retry_at) = state.failed.get_mut(&to) else {
             return Duration::ZERO;
         };
-        let pause = again.saturating_sub(now);
+        let pause = retry_at.saturating_sub(now);
         if pause.is_zero() {
-            *again = now + RETRY_INTERVAL;
+            *retry_at = now + RETRY_INTERVAL;
         }
         pause
     }
 
-    /// When the newest AppendEntries that a quorum has answered under `vote` was sent, the beginning of its election
-    /// at least.
+    /// The quorum clock under `vote`, as defined in the module's documentation.
     pub(super) fn quorum_clock(&self, vote: Vote) -> Duration {
         let now = self.clock.now();
         let state = self.state.lock();
         let answered = (state.vote == vote)
-            .then(|| state.quorum(self.member, now, |note| note.answered))
+            .then(|| state.quorum(self.member, now, |progress| progress.answered))
             .flatten();
         answered.map_or(state.elected, |answered| answered.max(state.elected))
     }
 
-    /// Whether answers of a quorum have arrived lately under `vote`, however long they were on their way. Holds no lease.
+    /// Whether a quorum's responses have arrived recently. They may have been delayed, so no lease may be based on this.
     pub(super) fn has_quorum(&self, vote: Vote) -> bool {
         let now = self.clock.now();
         let state = self.state.lock();
         let arrived = (state.vote == vote)
-            .then(|| state.quorum(self.member, now, |note| note.answer_arrived))
+            .then(|| state.quorum(self.member, now, |progress| progress.answer_arrived))
             .flatten();
         let newest = arrived.map_or(state.elected, |arrived| arrived.max(state.elected));
         now.saturating_sub(newest) <= NO_QUORUM_AFTER
     }
 
-    /// Whether a leader under `vote` sends nothing any more, since no quorum answers.
+    /// Whether the leader under `vote` must send only pings, because no quorum responds.
     pub(super) fn is_mute(&self, vote: Vote) -> bool {
         let now = self.clock.now();
         let mut state = self.state.lock();
-        if state.under(vote, now).is_none() {
+        if state.for_vote(vote, now).is_none() {
             return true;
         }
-        let answered = state.quorum(self.member, now, |note| note.answer_arrived);
-        let ponged = state.quorum(self.member, now, |note| note.pong_arrived);
+        let answered = state.quorum(self.member, now, |progress| progress.answer_arrived);
+        let ponged = state.quorum(self.member, now, |progress| progress.pong_arrived);
         let newest = answered.max(ponged).max(Some(state.began));
         newest.is_some_and(|newest| now.saturating_sub(newest) > NO_QUORUM_AFTER)
     }
@@ -349,12 +352,12 @@ impl Peers {
     ) -> Option<MemberId> {
         let now = self.clock.now();
         let mut state = self.state.lock();
-        let notes = state.under(vote, now)?;
+        let by_peer = state.for_vote(vote, now)?;
         let mut stuck = None;
         for member in members.filter(|member| *member != self.member) {
-            let note = notes.entry(member).or_default();
-            note.beats += 1;
-            if note.beats > STUCK_BEATS {
+            let progress = by_peer.entry(member).or_default();
+            progress.beats += 1;
+            if progress.beats > STUCK_BEATS {
                 stuck = Some(member);
             }
         }

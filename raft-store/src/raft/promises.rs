@@ -1,11 +1,9 @@
-//! Tracks each peer's promises: its highest vote, and the highest committed entry that it has acknowledged. A run whose hello
-//! reports less has lost data, or was started from an old copy of its disk.
+//! Tracks each peer's promises: its highest vote, and the highest committed entry that it has acknowledged. A run (process) that
+//! reports less in its hello message has lost data, or was started from an old copy of its disk.
 //!
-//! openraft itself would fill such a log again (`progress/entry/mod.rs:150`), although the lost
-//! entries may have been needed for their majority. So the member is barred: nothing is sent to it,
-//! nothing is taken from it, and it comes back only as a new member. The bar is in the memory of
-//! the member that found it out; when the run is over, the leader gives the barred member a
-//! tombstone, and then all refuse it, over restarts too.
+//! openraft would simply refill such a log (`progress/entry/mod.rs:150`), although a majority may have depended on the lost
+//! entries. Instead the member is *barred*: all traffic with it is blocked, and it can return only as a new member. At first only
+//! the member that detected the loss knows of the bar. Once the run is dead, the leader removes the member permanently.
 //!
 //! A single hello may be a delayed one from an earlier run, so only a repeated one bars a member. A run that has passed the check
 //! is not checked again, because its hellos and responses may be reordered.
@@ -45,14 +43,14 @@ pub(super) enum Verdict {
 }
 
 impl Promises {
-    /// `member` holds this vote, durably, or a higher one.
-    pub(super) fn shown(&self, member: MemberId, vote: Vote) {
+    /// Records that `member` has durably stored this vote or a higher one.
+    pub(super) fn record_vote(&self, member: MemberId, vote: Vote) {
         let mut promises = self.0.lock();
         let promise = promises.entry(member).or_default();
         promise.vote = promise.vote.max((vote.term, vote.node));
     }
 
-    /// `member` has the committed entries below this index, durably.
+    /// Records that `member` has durably stored the committed entries below `committed_next`.
     pub(super) fn acknowledged(&self, member: MemberId, committed_next: u64) {
         let mut promises = self.0.lock();
         let promise = promises.entry(member).or_default();
@@ -117,8 +115,8 @@ mod tests {
             node: 1,
             committed: true,
         };
-        promises.shown(PEER, vote);
-        // A connection of the same run that was long on its way.
+        promises.record_vote(PEER, vote);
+        // A delayed hello from the same run.
         assert_eq!(judge(1, (0, 0), None), Verdict::Good);
         assert_eq!(judge(2, (3, 1), Some(7)), Verdict::Good, "all of it");
         assert_eq!(judge(3, (3, 1), Some(6)), Verdict::Again);

@@ -1,6 +1,5 @@
-//! A snapshot that a leader sends: received, verified and published aside, and only then handed to
-//! openraft, which swaps the state. A slow installation inside openraft would hold up every vote
-//! and heartbeat here (`core/raft_core.rs:1617`).
+//! Receives a snapshot from the leader. It is written, verified and made durable before openraft gets it and swaps the state,
+//! because a slow installation inside openraft would block all votes and heartbeats (`core/raft_core.rs:1617`).
 //!
 //! Each snapshot message counts as a heartbeat, because the leader sends no others meanwhile. An interrupted transfer resumes,
 //! unless the process has restarted.

@@ -10,10 +10,9 @@ use crate::observe::{Observer, Seen};
 use crate::snapshot::publish::Snapshots;
 use crate::state::State;
 
-/// Frames hold an entry of the largest size and more; segments hold many.
+/// The maximum size of a log frame. It exceeds the largest entry, and is a small part of a segment.
 pub(super) const FRAME_BYTES: u64 = 4 << 20;
 
-/// What a member's directory holds.
 pub(crate) struct Recovered {
     pub(crate) log: Log,
     pub(super) snapshots: Snapshots,
@@ -25,8 +24,8 @@ pub(crate) struct Recovered {
 impl Recovered {
     /// No vote, no entry, no snapshot: this member has promised nothing to anybody.
     pub(crate) fn is_empty(&self) -> bool {
-        let of_log = self.log.log_state();
-        of_log.last.is_none() && self.log.vote().is_none() && self.meta.is_none()
+        let bounds = self.log.log_state();
+        bounds.last.is_none() && self.log.vote().is_none() && self.meta.is_none()
     }
 
     pub(super) fn show(&self, observer: &Observer) {
@@ -47,7 +46,7 @@ impl Recovered {
     }
 }
 
-/// Opens log and snapshots. `begun`: a log was there before.
+/// Opens the log and the snapshots. If `begun`, the member has had a log before, and a missing one is an error.
 pub(crate) fn recover(
     settings: &Settings,
     parts: &Parts,
@@ -65,14 +64,14 @@ pub(crate) fn recover(
         Some(meta) => decode_meta(meta).map_err(raft_error)?.0.map(to_log_id),
         None => None,
     };
-    let mut of_log = log::Settings::new(settings.dir.join("log"), member.0);
-    of_log.published = published;
-    of_log.must_exist = begun || published.is_some();
-    of_log.segment_bytes = settings.segment_bytes;
-    of_log.frame_bytes = FRAME_BYTES.min(settings.segment_bytes / 4) as usize;
-    of_log.tail_cache_bytes = settings.tail_cache_bytes;
+    let mut log_settings = log::Settings::new(settings.dir.join("log"), member.0);
+    log_settings.published = published;
+    log_settings.must_exist = begun || published.is_some();
+    log_settings.segment_bytes = settings.segment_bytes;
+    log_settings.frame_bytes = FRAME_BYTES.min(settings.segment_bytes / 4) as usize;
+    log_settings.tail_cache_bytes = settings.tail_cache_bytes;
     let (disk, random) = (parts.disk.clone(), parts.random.clone());
-    let log = Log::open(of_log, disk, random, &*parts.spawner)?;
+    let log = Log::open(log_settings, disk, random, &*parts.spawner)?;
     Ok(Recovered {
         log,
         snapshots,

@@ -1,21 +1,17 @@
 //! Tracks the leader, and provides the core operations for elections and leadership transfer.
 //!
-//! `Core::take_vote` stores a vote by `install_full_snapshot` with an empty snapshot, since no
-//! other call of openraft does it: a request for a vote is refused while the leader's lease lives
-//! (`engine/engine_impl.rs:307`), and an append under an uncommitted vote fails an assertion
-//! (`raft_state/mod.rs:245`). This call updates the vote, finds nothing to install
-//! (`engine/handler/following_handler/mod.rs:284`), and answers behind the sync of the vote. It is
-//! safe:
+//! `Core::take_vote` stores a vote by `install_full_snapshot` with an empty snapshot, since no other call of openraft does it: a
+//! request for a vote is refused while the leader's lease lives (`engine/engine_impl.rs:307`), and an append under an uncommitted
+//! vote fails an assertion (`raft_state/mod.rs:245`). This call updates the vote, finds nothing to install
+//! (`engine/handler/following_handler/mod.rs:284`), and answers behind the sync of the vote. It is safe:
 //!
-//! - The stored vote only rises, as that of any voter may at any time.
-//! - It is no grant. The target leads only after a majority has answered its requests, and each of
-//!   these voters compares the logs. An uncommitted vote carries no lease.
-//! - The old leader becomes a follower in the same step, and none of its entries finds a majority
-//!   any more.
+//! - The stored vote only increases, which Raft allows at any time.
+//! - Storing the vote does not grant it. The transfer's target leads only after a majority has answered its vote requests, and
+//!   each of those voters compares the logs. An uncommitted vote carries no leader lease.
+//! - The old leader becomes a follower in the same step, and none of its entries finds a majority any more.
 //! - A late or repeated message is below the committed vote of the target, so it cannot unseat it. Under a later leader it fails
 //!   the check of the current leader.
-//! - If the target dies, the voters hold a vote without a lease, and the next suspicion elects at
-//!   the term after.
+//! - If the target fails, the voters hold a vote without a lease, and elect a leader in the next term after the usual timeout.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -34,7 +30,7 @@ use crate::log::{LogId, Vote};
 pub(crate) struct Standing {
     pub(crate) leading: bool,
     pub(crate) vote: Vote,
-    /// Since the vote was last heard.
+    /// The time since the vote was last changed or confirmed.
     pub(crate) vote_age: Duration,
 }
 
@@ -49,8 +45,8 @@ impl Core {
     /// The vote this member holds, durably.
     pub(crate) fn vote(&self) -> Vote {
         let vote = to_vote(&self.raft().server_metrics().borrow().vote);
-        // Before the core has reported for the first time.
-        let found = self.found_vote();
+        // The metrics lack the stored vote until the core first publishes them.
+        let found = self.startup_vote();
         if (vote.term, vote.node) < (found.term, found.node) {
             found
         } else {
@@ -67,8 +63,8 @@ impl Core {
         self.log().log_state().last
     }
 
-    /// When the newest AppendEntries was sent that a quorum has answered under this leader's vote, on this member's
-    /// clock; the beginning of its election at least. `None`: it does not lead.
+    /// The send time of the latest append that a quorum acknowledged, or the start of this leader's election if that is later.
+    /// Returns `None` if this member is not the leader.
     pub(crate) fn quorum_clock(&self) -> Option<Duration> {
         let vote = self.vote();
         let leading = self.is_leading() && vote.node == self.member().0;
@@ -87,7 +83,7 @@ impl Core {
         log.has_room(bytes + 2 * log.append_bytes())
     }
 
-    /// A leader was heard.
+    /// Records contact with a leader.
     pub(crate) fn heard(&self) {
         self.peers().heard();
     }
@@ -97,9 +93,9 @@ impl Core {
         self.peers().silence()
     }
 
-    /// Waits until the core has done what it was told before. `None`: it has ended.
+    /// Returns the core's state once it has processed all earlier commands, or `None` if it has stopped.
     pub(crate) async fn standing(&self) -> Option<Standing> {
-        let asked = self.raft().with_raft_state(|state| {
+        let query = self.raft().with_raft_state(|state| {
             let changed = state.vote_last_modified();
             Standing {
                 leading: state.server_state == ServerState::Leader,
@@ -107,15 +103,18 @@ impl Core {
                 vote_age: changed.map_or(Duration::MAX, |at| at.elapsed()),
             }
         });
-        asked.await.ok()
+        query.await.ok()
     }
 
-    /// Starts an election if `still` accepts the current state. No vote is granted in between, because the election would then
-    /// compete with that candidate. Returns whether it was triggered, or `None` if the core has stopped. Leaders and learners
-    /// start no election.
-    pub(crate) async fn elect_if(&self, still: impl FnOnce(&Standing) -> bool) -> Option<bool> {
-        let _alone = self.voting().await;
-        if !still(&self.standing().await?) {
+    /// Starts an election if `precondition` accepts the current state. No vote is granted in between, because the election would
+    /// then compete with that candidate. Returns whether it was triggered, or `None` if the core has stopped. Leaders and
+    /// learners start no election.
+    pub(crate) async fn elect_if(
+        &self,
+        precondition: impl FnOnce(&Standing) -> bool,
+    ) -> Option<bool> {
+        let _voting = self.voting().await;
+        if !precondition(&self.standing().await?) {
             return Some(false);
         }
         self.peers().electing();
@@ -149,7 +148,7 @@ impl Core {
         true
     }
 
-    /// Hand-over: stores `vote`, uncommitted, if this member still follows `leader`. Whether it is stored, durably.
+    /// Leadership transfer: stores the uncommitted `vote` if this member still follows `leader`. Returns whether it is durable.
     pub(crate) async fn take_vote(&self, leader: Vote, vote: Vote) -> bool {
         let follows = self
             .standing()
@@ -159,14 +158,16 @@ impl Core {
             return false;
         }
         let (meta, snapshot) = (SnapshotMeta::default(), Box::default());
-        let nothing = Snapshot { meta, snapshot };
-        let taken = self.raft().install_full_snapshot(exact_vote(vote), nothing);
+        let empty_snapshot = Snapshot { meta, snapshot };
+        let taken = self
+            .raft()
+            .install_full_snapshot(exact_vote(vote), empty_snapshot);
         taken
             .await
             .is_ok_and(|answer| to_vote(&answer.vote) == vote)
     }
 
-    /// Hand-over: elects itself as `vote` says, if it still follows `leader`.
+    /// Leadership transfer: starts an election for `vote` if this member still follows `leader`.
     pub(crate) async fn elect_as(&self, leader: Vote, vote: Vote) -> bool {
         let mine = vote.node == self.member().0 && vote.term == leader.term + 1;
         mine && self.elect_if(|now| now.vote == leader).await == Some(true)
@@ -177,7 +178,7 @@ impl Core {
         self.peers().last_answer(member)
     }
 
-    /// Whether nothing is sent to this member and nothing is taken from it, since it has lost what it had promised.
+    /// Whether all traffic with `member` is blocked because it lost acknowledged data.
     pub(crate) fn is_barred(&self, member: MemberId) -> bool {
         self.peers().is_barred(member)
     }

@@ -13,7 +13,7 @@ use crate::random::{Random as _, SystemRandom};
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Runtime;
 
-/// Random numbers of the member that asks.
+/// Draws from the calling member's source of randomness, so that simulations are reproducible.
 pub(crate) struct MemberRng(Tasks);
 
 impl RngCore for MemberRng {

@@ -1,9 +1,9 @@
 //! Sends the published snapshot to a peer that needs purged entries. The transfer is resumable and rate-limited, and is retried
 //! until it succeeds or openraft cancels it.
 //!
-//! openraft sets no deadline and tries again at once, so each failure waits here and begins again
-//! with the offer. It sends no heartbeats to the peer meanwhile: offers and chunks stand for them,
-//! and answers to them keep the leader from going mute. A mute leader sends pings here too.
+//! openraft sets no timeout and retries immediately, so failures are handled here, by waiting and repeating the offer. It sends
+//! the peer no heartbeats meanwhile. Snapshot messages replace them, and their replies count as contact with the peer. A leader
+//! that has lost its quorum (is mute) sends pings instead.
 
 use std::time::Duration;
 
@@ -52,7 +52,7 @@ impl Client {
                     if let Err(error) = outgoing {
                         tracing::error!(%error, "the published snapshot cannot be read");
                     }
-                    self.rest(vote, RESEND_DELAY).await;
+                    self.keep_alive_and_sleep(vote, RESEND_DELAY).await;
                     continue;
                 }
             };
@@ -63,22 +63,22 @@ impl Client {
                 let vote = exact_vote(vote);
                 return SnapshotResponse { vote };
             }
-            self.rest(vote, RESEND_DELAY).await;
+            self.keep_alive_and_sleep(vote, RESEND_DELAY).await;
         }
     }
 
     /// Marks the replication stream as active, then sleeps.
-    async fn rest(&self, vote: Vote, time: Duration) {
-        self.peers().asking(self.to(), vote);
+    async fn keep_alive_and_sleep(&self, vote: Vote, time: Duration) {
+        self.peers().mark_active(self.to(), vote);
         sleep(self.peers().wait(time)).await;
     }
 
-    /// `None`: the peer could not use it, or it cannot be read.
+    /// Performs one transfer and returns the peer's vote. Returns `None` if the snapshot is rejected or unreadable.
     async fn send_one(&self, outgoing: &Outgoing, vote: Vote) -> Option<Vote> {
         let mut at = None;
         loop {
             let began = Instant::now();
-            let request = match next(outgoing, vote, at).await {
+            let request = match next_request(outgoing, vote, at).await {
                 Ok(request) => request,
                 Err(error) => {
                     tracing::error!(%error, "the published snapshot cannot be read");
@@ -89,7 +89,7 @@ impl Client {
                 Ok(TransferReply::Have(offset)) => {
                     if at.is_some_and(|at| offset <= at) {
                         // The peer is still processing the data, or has lost some.
-                        self.rest(vote, RETRY_INTERVAL).await;
+                        self.keep_alive_and_sleep(vote, RETRY_INTERVAL).await;
                     }
                     let sent = at.map_or(0, |at| offset.saturating_sub(at));
                     sleep_until(began + pause(sent)).await;
@@ -102,7 +102,7 @@ impl Client {
                 }
                 Err(failure) => {
                     tracing::debug!(to = %self.to(), %failure, "a snapshot goes on later");
-                    self.rest(vote, RETRY_INTERVAL).await;
+                    self.keep_alive_and_sleep(vote, RETRY_INTERVAL).await;
                     // Offer again to learn where to resume.
                     at = None;
                 }
@@ -112,7 +112,7 @@ impl Client {
 
     async fn exchange(&self, request: Request, vote: Vote) -> Result<TransferReply, Failure> {
         let peers = self.peers();
-        peers.asking(self.to(), vote);
+        peers.mark_active(self.to(), vote);
         let sent = peers.now();
         let muted = peers.is_mute(vote);
         let request = if muted {
@@ -127,7 +127,7 @@ impl Client {
             tokio::select! {
                 biased;
                 reply = &mut reply => break reply?,
-                () = sleep(RETRY_INTERVAL) => peers.asking(self.to(), vote),
+                () = sleep(RETRY_INTERVAL) => peers.mark_active(self.to(), vote),
             }
         };
         let status = match reply {
@@ -145,14 +145,18 @@ impl Client {
             }
             _ => return Err(Failure::Unfit("no answer to a snapshot")),
         };
-        // It hears this leader, although no entry reaches it.
+        // The reply counts as contact with the peer, although it acknowledges no entry.
         peers.ponged(self.to(), vote, sent);
         Ok(status)
     }
 }
 
 /// The next request for a peer that has the first `at` bytes. If `at` is unknown, this is an offer.
-async fn next(outgoing: &Outgoing, vote: Vote, at: Option<u64>) -> std::io::Result<Request> {
+async fn next_request(
+    outgoing: &Outgoing,
+    vote: Vote,
+    at: Option<u64>,
+) -> std::io::Result<Request> {
     let published = &outgoing.published;
     let id = published.hash;
     let Some(offset) = at else {

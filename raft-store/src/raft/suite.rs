@@ -11,8 +11,8 @@ use openraft::testing::{StoreBuilder, Suite};
 use openraft::{LogState, OptionalSend, RaftLogReader, RaftSnapshotBuilder};
 use tokio::sync::oneshot;
 
-use super::log_store::{LogStore, Opening};
-use super::machine::{Around, Machine};
+use super::log_store::{LogStore, ReadGate};
+use super::machine::{Machine, MachineDeps};
 use super::pacing::Pacing;
 use super::types::{
     Entry, LogId, Snapshot, SnapshotFile, SnapshotMeta, StorageError, StoredMembership, Types,
@@ -31,31 +31,31 @@ use crate::watch::{Hub, HubLimits};
 
 struct Builder;
 
-/// The machine with what production does around it: a snapshot is built before openraft asks for one, and received
+/// Adds the steps that surround the state machine in production: a snapshot is built before openraft asks for one, and published
 /// before openraft installs it.
 #[derive(Clone)]
-struct Surrounded {
+struct TestMachine {
     machine: Machine,
     snapshots: Snapshots,
 }
 
-impl Surrounded {
+impl TestMachine {
     async fn publish(&self, state: State, meta: Vec<u8>) {
-        let (tell, told) = oneshot::channel();
-        let built = Box::new(move |result| drop(tell.send(result)));
+        let (sender, receiver) = oneshot::channel();
+        let built = Box::new(move |result| drop(sender.send(result)));
         let job = self.snapshots.build(&Threads, state, meta, built);
         job.expect("a thread").join();
-        told.await.expect("told").expect("published");
+        receiver.await.expect("told").expect("published");
     }
 }
 
-impl RaftSnapshotBuilder<Types> for Surrounded {
+impl RaftSnapshotBuilder<Types> for TestMachine {
     async fn build_snapshot(&mut self) -> Result<Snapshot, StorageError> {
         if let Some((state, meta)) = self.machine.capture().expect("small") {
             self.publish(state, meta).await;
         }
         if self.snapshots.published().is_none() {
-            // The suite purges where nothing was ever applied, which the trigger of our purges excludes.
+            // The suite purges even if nothing was applied, which never happens in production.
             let (meta, snapshot) = (SnapshotMeta::default(), Box::default());
             return Ok(Snapshot { meta, snapshot });
         }
@@ -63,7 +63,7 @@ impl RaftSnapshotBuilder<Types> for Surrounded {
     }
 }
 
-impl RaftStateMachine<Types> for Surrounded {
+impl RaftStateMachine<Types> for TestMachine {
     type SnapshotBuilder = Self;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), StorageError> {
@@ -93,8 +93,8 @@ impl RaftStateMachine<Types> for Surrounded {
         snapshot: Box<SnapshotFile>,
     ) -> Result<(), StorageError> {
         let state = snapshot.state.clone().expect("sent");
-        let beside = encode_meta(meta.last_log_id, &meta.last_membership).expect("small");
-        self.publish(state, beside).await;
+        let encoded_meta = encode_meta(meta.last_log_id, &meta.last_membership).expect("small");
+        self.publish(state, encoded_meta).await;
         self.machine.install_snapshot(meta, snapshot).await
     }
 
@@ -108,15 +108,15 @@ impl RaftStateMachine<Types> for Surrounded {
     }
 }
 
-/// The suite begins logs at any index, leaves gaps, appends below what is purged: openraft itself never does, and our log
-/// refuses it. Here gaps are filled, and what is purged is passed over.
-struct Filled {
+/// Fills gaps and skips purged entries. The suite starts logs at any index, leaves gaps and appends below the purged index.
+/// openraft itself never does that, and our log rejects it.
+struct GapFillingStore {
     store: LogStore,
     log: Log,
     snapshots: Snapshots,
 }
 
-impl RaftLogReader<Types> for Filled {
+impl RaftLogReader<Types> for GapFillingStore {
     async fn try_get_log_entries<RB>(&mut self, range: RB) -> Result<Vec<Entry>, StorageError>
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
@@ -133,7 +133,7 @@ impl RaftLogReader<Types> for Filled {
     }
 }
 
-impl RaftLogStorage<Types> for Filled {
+impl RaftLogStorage<Types> for GapFillingStore {
     type LogReader = LogStore;
 
     async fn get_log_state(&mut self) -> Result<LogState<Types>, StorageError> {
@@ -194,8 +194,8 @@ impl RaftLogStorage<Types> for Filled {
     }
 }
 
-impl StoreBuilder<Types, Filled, Surrounded, ()> for Builder {
-    async fn build(&self) -> Result<((), Filled, Surrounded), StorageError> {
+impl StoreBuilder<Types, GapFillingStore, TestMachine, ()> for Builder {
+    async fn build(&self) -> Result<((), GapFillingStore, TestMachine), StorageError> {
         let random = Arc::new(Seeded::new(1, "suite"));
         let disk: Arc<dyn Disk> = Arc::new(SimDisk::new(random.clone()));
         let limits = Limits::format_1();
@@ -206,26 +206,26 @@ impl StoreBuilder<Types, Filled, Surrounded, ()> for Builder {
         settings.frame_bytes = 64 << 10;
         let log = Log::open(settings, disk, random, &Threads).expect("an empty disk");
         let pacing = Arc::new(Pacing::default());
-        let opening = Arc::new(Opening::at(None));
+        let read_gate = Arc::new(ReadGate::at(None));
         let state = State::new(limits);
-        let around = Around {
+        let deps = MachineDeps {
             hub: Hub::new(state.revision(), HubLimits::default()),
             waiters: Waiters::new(BootNonce(1), &limits),
             snapshots: snapshots.clone(),
             pacing: pacing.clone(),
-            opening: opening.clone(),
+            read_gate: read_gate.clone(),
             observer: Default::default(),
             spawner: Arc::new(Threads),
         };
-        let machine = Machine::new(state, None, around).expect("no meta");
-        let store = LogStore::new(log.clone(), pacing, opening, Default::default());
-        let of_log = snapshots.clone();
-        let store = Filled {
+        let machine = Machine::new(state, None, deps).expect("no meta");
+        let store = LogStore::new(log.clone(), pacing, read_gate, Default::default());
+        let log_snapshots = snapshots.clone();
+        let store = GapFillingStore {
             store,
             log,
-            snapshots: of_log,
+            snapshots: log_snapshots,
         };
-        Ok(((), store, Surrounded { machine, snapshots }))
+        Ok(((), store, TestMachine { machine, snapshots }))
     }
 }
 

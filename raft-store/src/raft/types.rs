@@ -1,7 +1,7 @@
-//! openraft's types as this crate fills them, and their encodings.
+//! This crate's type configuration for openraft, and the encodings of those types.
 //!
 //! An entry of the log: `[0]` blank, `[1][entry body]`, `[2][membership]`. A membership: `[configurations][voters each]…
-//! [nodes][id]…`; what lies beside the state in a snapshot: `[last log id][membership's log id][membership]`.
+//! [nodes][id]…`; snapshot metadata: `[last log id][membership's log id][membership]`.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -17,7 +17,7 @@ use crate::log;
 use crate::snapshot::file::META_BYTES;
 use crate::state::State;
 
-/// Most configurations of a membership (two while it is joint), and most ids in one.
+/// The maximum number of configurations in a membership (normally at most two), and of ids in one configuration.
 const CONFIGURATIONS: usize = 8;
 const NODES: usize = 1024;
 
@@ -26,11 +26,10 @@ const NORMAL: u8 = 1;
 const MEMBERSHIP: u8 = 2;
 
 openraft::declare_raft_types!(
-    /// Two candidates of one term are ordered by their ids, so that neither blocks the other: a
-    /// leader is one of a term and an id.
+    /// A leader is identified by term and member id. Candidates in one term are ordered by id, so neither blocks the other.
     pub(crate) Types:
         D = Command,
-        // Results are told by apply: see `crate::waiters`.
+        // Results reach callers through `crate::waiters` instead.
         R = (),
         NodeId = u64,
         // Addresses are in the store.
@@ -61,13 +60,13 @@ pub(crate) enum Error {
     Codec(#[from] codec::Error),
 }
 
-/// The body of an entry with the bytes that the log keeps. Cloning is one reference count.
+/// The body of an entry, together with its encoding for the log. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Command(Arc<Inner>);
 
 struct Inner {
     body: EntryBody,
-    /// With the tag.
+    /// The encoded body, preceded by the `NORMAL` tag.
     logged: Bytes,
 }
 
@@ -98,7 +97,7 @@ impl fmt::Debug for Command {
     }
 }
 
-/// A snapshot as openraft passes it on: one to be installed carries its state, read and verified before.
+/// The snapshot data that passes through openraft. A snapshot to be installed carries its already verified state.
 #[derive(Debug, Default)]
 pub(crate) struct SnapshotFile {
     pub(crate) state: Option<State>,
@@ -124,13 +123,11 @@ pub(super) fn to_vote(vote: &Vote) -> log::Vote {
     }
 }
 
-/// Never committed, so that a leader that starts again must be elected again. openraft would let it
-/// lead on at once with the commit index on its disk, which may be older than what was
-/// acknowledged: reads would go back. The first entry of a new term closes the gap.
+/// Converts a stored vote and clears its `committed` flag, so that a restarted leader must be re-elected. openraft would
+/// otherwise let it serve stale reads from the commit index on its disk, which may predate acknowledged writes.
 ///
-/// Nothing is lost with the flag. The vote keeps its term and its member, so everything below it is
-/// still refused. Only this member could ask for the same vote again, and it asks for a higher
-/// term.
+/// Clearing the flag is safe. The vote keeps its term and member, so all lower votes are still refused. Only this member could
+/// request the same vote again, and it uses a higher term.
 pub(super) fn from_vote(vote: log::Vote) -> Vote {
     Vote {
         leader_id: LeaderId::new(vote.term, vote.node),

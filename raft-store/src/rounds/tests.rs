@@ -1,4 +1,4 @@
-//! What one round serves.
+//! Tests that concurrent linearizable reads share one request to the leader (a round).
 
 use futures_util::future::join_all;
 use tokio::time::{Duration, Instant};
@@ -12,12 +12,12 @@ async fn one_round_serves_all_who_wait() {
     let fabric = Fabric::default();
     let members = cluster(&fabric, &[0, 0, 0]).await;
     tokio::time::sleep(SOON).await;
-    let follows = &members[1];
-    assert!(!follows.core.is_leading());
+    let follower = &members[1];
+    assert!(!follower.core.is_leading());
     let before = fabric.reads();
     let barriers = (0..500).map(|_| async {
         let deadline = Instant::now() + SOON;
-        follows.rounds.barrier(&follows.waiters, deadline).await
+        follower.rounds.barrier(&follower.waiters, deadline).await
     });
     for read in join_all(barriers).await {
         read.expect("the leader answers");
@@ -28,11 +28,11 @@ async fn one_round_serves_all_who_wait() {
     let late = async {
         tokio::time::sleep(Duration::from_millis(1)).await;
         let deadline = Instant::now() + SOON;
-        follows.rounds.barrier(&follows.waiters, deadline).await
+        follower.rounds.barrier(&follower.waiters, deadline).await
     };
-    let early = follows
+    let early = follower
         .rounds
-        .barrier(&follows.waiters, Instant::now() + SOON);
+        .barrier(&follower.waiters, Instant::now() + SOON);
     let before = fabric.reads();
     let (early, late) = tokio::join!(early, late);
     early.and(late).expect("the leader answers");

@@ -60,7 +60,6 @@ pub enum Error {
 /// A snapshot as written.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Written {
-    /// The total size.
     pub bytes: u64,
     /// The BLAKE3 in the last block.
     pub hash: [u8; 32],
@@ -75,15 +74,14 @@ pub struct Loaded {
     pub hash: [u8; 32],
 }
 
-/// Writes a state and `meta` (≤ [`META_BYTES`]). `to` gets whole blocks of at most [`SNAPSHOT_BLOCK_BYTES`] and 13 bytes.
+/// Writes a state and `meta` (≤ [`META_BYTES`]). Each write to `to` has at most [`SNAPSHOT_BLOCK_BYTES`] + 13 bytes.
 pub fn write(state: &State, meta: &[u8], to: &mut impl Write) -> Result<Written, Error> {
     let mut writing = Writing::begin(state.clone(), meta, to)?;
     while writing.slice()? {}
     Ok(writing.finish()?.0)
 }
 
-/// Reads what [`write`] wrote, to its very end, and verifies blocks, hash, order and state hash. Holds one block besides
-/// the state that grows.
+/// Reads a whole snapshot, and verifies its checksums, item order and state hash. Buffers only one block at a time.
 pub fn read(from: &mut impl Read, limits: Limits) -> Result<Loaded, Error> {
     let mut reading = Reading::begin(from, limits)?;
     while reading.block()? {}

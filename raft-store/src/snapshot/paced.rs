@@ -1,4 +1,4 @@
-//! Snapshot files written and read in slices with pauses between them, so that commits get disk and processor meanwhile.
+//! Writes and reads snapshot files in slices with pauses between them, which leaves disk and CPU time for commits.
 
 use std::io::{self, Read, Write};
 use std::path::Path;
@@ -18,9 +18,9 @@ pub(crate) fn pause(bytes: u64) -> Duration {
 
 /// Writes a state to a new file at a limited rate.
 pub(super) struct PacedWriter {
-    writing: Writing<Out>,
+    writing: Writing<FileWriter>,
     /// Bytes already accounted for by pauses.
-    passed: u64,
+    paced_bytes: u64,
 }
 
 impl PacedWriter {
@@ -30,9 +30,12 @@ impl PacedWriter {
         state: State,
         meta: &[u8],
     ) -> Result<Self, Error> {
-        let writing = Writing::begin(state, meta, Out::create(disk, path)?)?;
-        let passed = 0;
-        Ok(Self { writing, passed })
+        let writing = Writing::begin(state, meta, FileWriter::create(disk, path)?)?;
+        let paced_bytes = 0;
+        Ok(Self {
+            writing,
+            paced_bytes,
+        })
     }
 
     /// Writes a slice. Returns the time to pause, or `None` if only [`PacedWriter::finish`] remains.
@@ -40,8 +43,8 @@ impl PacedWriter {
         let more = self.writing.slice()?;
         let out = self.writing.to();
         let took = std::mem::take(&mut out.took);
-        let time = took + pause(out.at - self.passed);
-        self.passed = out.at;
+        let time = took + pause(out.at - self.paced_bytes);
+        self.paced_bytes = out.at;
         Ok(more.then_some(time))
     }
 
@@ -55,27 +58,30 @@ impl PacedWriter {
 
 /// A file that is being read and verified.
 pub(super) struct PacedReader {
-    reading: Reading<io::BufReader<In>>,
-    passed: u64,
+    reading: Reading<io::BufReader<FileReader>>,
+    paced_bytes: u64,
 }
 
 impl PacedReader {
     pub(super) fn begin(disk: &dyn Disk, path: &Path, limits: Limits) -> Result<Self, Error> {
-        let from = In {
+        let from = FileReader {
             file: disk.open(path, Open::Read)?,
             at: 0,
         };
         let from = io::BufReader::with_capacity(READ_BYTES, from);
         let reading = Reading::begin(from, limits)?;
-        let passed = 0;
-        Ok(Self { reading, passed })
+        let paced_bytes = 0;
+        Ok(Self {
+            reading,
+            paced_bytes,
+        })
     }
 
     /// Reads a block. Returns the time to pause, or `None` if only [`PacedReader::finish`] remains.
     pub(super) fn step(&mut self) -> Result<Option<Duration>, Error> {
         let more = self.reading.block()?;
-        let time = pause(self.reading.bytes() - self.passed);
-        self.passed = self.reading.bytes();
+        let time = pause(self.reading.bytes() - self.paced_bytes);
+        self.paced_bytes = self.reading.bytes();
         Ok(more.then_some(time))
     }
 
@@ -92,7 +98,7 @@ pub(crate) fn load(disk: &dyn Disk, path: &Path, limits: Limits) -> Result<Loade
 }
 
 /// Writes a file sequentially, with periodic syncs.
-pub(super) struct Out {
+pub(super) struct FileWriter {
     file: Box<dyn File>,
     pub(super) at: u64,
     unsynced: u64,
@@ -100,7 +106,7 @@ pub(super) struct Out {
     pub(super) took: Duration,
 }
 
-impl Out {
+impl FileWriter {
     pub(super) fn create(disk: &dyn Disk, path: &Path) -> io::Result<Self> {
         Ok(Self {
             file: disk.open(path, Open::Create)?,
@@ -117,7 +123,7 @@ impl Out {
     }
 }
 
-impl Write for Out {
+impl Write for FileWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.file.write_at(bytes, self.at)?;
         self.at += bytes.len() as u64;
@@ -135,12 +141,12 @@ impl Write for Out {
     }
 }
 
-struct In {
+struct FileReader {
     file: Box<dyn File>,
     at: u64,
 }
 
-impl Read for In {
+impl Read for FileReader {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         let read = self.file.read_at(into, self.at)?;
         self.at += read as u64;
@@ -158,7 +164,7 @@ mod tests {
     use crate::random::Seeded;
     use crate::state::record::Record;
 
-    /// Of `keys` records of 16 KiB.
+    /// A state with `keys` records of 16 KiB.
     fn state(keys: u64) -> State {
         let mut state = State::new(Limits::format_1());
         state.pass(1).expect("the first");

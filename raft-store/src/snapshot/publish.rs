@@ -1,7 +1,7 @@
 //! The snapshot directory. A snapshot is *published* by syncing its temporary file, renaming it and syncing the directory.
 //!
-//! Names are the index of the last entry applied, in hexadecimal, so that the newest is the last. Publishing is
-//! monotone: an older snapshot that is finished later is removed. The one before goes when the next is published.
+//! A file is named after the index of its last applied entry, in hexadecimal, so the newest sorts last. Publishing a snapshot
+//! deletes the previous one. An older snapshot that finishes after a newer one is discarded.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -12,7 +12,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use super::file::{Error, Loaded};
-use super::paced::{Out, PacedReader, PacedWriter, load};
+use super::paced::{FileWriter, PacedReader, PacedWriter, load};
 use crate::disk::{Disk, File, Open};
 use crate::limits::Limits;
 use crate::spawner::{Job, Next, Spawned, Spawner};
@@ -44,7 +44,7 @@ struct Inner {
     limits: Limits,
     /// Locked only briefly, because async tasks use it.
     published: Mutex<Option<Published>>,
-    /// Held by the job that publishes, over its I/O.
+    /// Serialises publishing. It is held during I/O.
     publishing: Mutex<()>,
     /// Numbers incoming files, so that the name of an aborted transfer is never reused.
     received: AtomicU64,
@@ -136,10 +136,10 @@ impl Snapshots {
         self.0.dir.join(name)
     }
 
-    /// An empty file with room for so many bytes.
-    pub(super) fn create(&self, path: &Path, bytes: u64) -> io::Result<Out> {
+    /// Creates a file and reserves `bytes` of space for it.
+    pub(super) fn create(&self, path: &Path, bytes: u64) -> io::Result<FileWriter> {
         self.clear(path)?;
-        let out = Out::create(&*self.0.disk, path)?;
+        let out = FileWriter::create(&*self.0.disk, path)?;
         out.claim(bytes)
     }
 
@@ -158,7 +158,7 @@ impl Snapshots {
         let _ = self.0.disk.remove(path);
     }
 
-    /// The published snapshot, open: it stays readable when the next is published.
+    /// Opens the published snapshot. The file stays readable even after a newer snapshot replaces it.
     pub(super) fn open_published(&self) -> io::Result<Option<(Published, Box<dyn File>)>> {
         loop {
             let Some(published) = self.published() else {
@@ -245,7 +245,7 @@ struct Build {
 }
 
 impl Build {
-    fn tell(&mut self, result: Result<Published, Error>) -> Next {
+    fn report(&mut self, result: Result<Published, Error>) -> Next {
         if result.is_err() {
             self.snapshots.remove(&self.unfinished());
         }
@@ -294,11 +294,11 @@ impl Job for Build {
             Step::Write(writer) => self.write(writer),
             Step::Publish(published) => {
                 let result = self.snapshots.publish(&self.unfinished(), published);
-                return self.tell(result);
+                return self.report(result);
             }
             Step::Done => return Next::Done,
         };
-        next.unwrap_or_else(|error| self.tell(Err(error)))
+        next.unwrap_or_else(|error| self.report(Err(error)))
     }
 }
 
@@ -328,11 +328,11 @@ mod tests {
         (snapshots, loaded.map(|loaded| loaded.state.applied()))
     }
 
-    type Told = Arc<Mutex<Option<Result<u64, String>>>>;
+    type BuildResult = Arc<Mutex<Option<Result<u64, String>>>>;
 
-    fn build(snapshots: &Snapshots, jobs: &Inline, applied: u64) -> Told {
-        let told = Told::default();
-        let into = told.clone();
+    fn build(snapshots: &Snapshots, jobs: &Inline, applied: u64) -> BuildResult {
+        let outcome = BuildResult::default();
+        let into = outcome.clone();
         let built: Built = Box::new(move |result| {
             let result = result.map(|published| published.index);
             *into.lock() = Some(result.map_err(|error| error.to_string()));
@@ -341,7 +341,7 @@ mod tests {
         snapshots
             .build(jobs, state(applied), meta, built)
             .expect("it starts");
-        told
+        outcome
     }
 
     /// A disk with a published snapshot of entry 5, and what it was published with.
@@ -380,9 +380,9 @@ mod tests {
         for operation in 0.. {
             let (disk, snapshots, jobs) = published(operation);
             disk.fail_at(disk.operations() + operation, Fault::Refused);
-            let told = build(&snapshots, &jobs, 6);
+            let outcome = build(&snapshots, &jobs, 6);
             jobs.run();
-            let answered = told.lock().take().expect("told");
+            let answered = outcome.lock().take().expect("told");
             disk.forgive();
             disk.power_cut();
             drop(snapshots);
@@ -398,7 +398,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_published_before_goes_at_the_next_start() {
+    fn older_snapshots_are_deleted_at_startup() {
         let (disk, snapshots, jobs) = published(1);
         let older = disk.copy();
         build(&snapshots, &jobs, 7);
@@ -415,7 +415,7 @@ mod tests {
     }
 
     #[test]
-    fn one_of_another_format_is_not_passed_over() {
+    fn an_unknown_snapshot_format_is_an_error() {
         let (disk, snapshots, _) = published(1);
         let path = snapshots.published().expect("there is one").path;
         // The number of the format follows eight bytes of magic.
@@ -425,28 +425,28 @@ mod tests {
         assert!(matches!(opened, Err(Error::Format { found: 3 })));
     }
 
-    /// A disk that looks at the lock of what is published whenever it is made to work on names.
-    struct Looks(SimDisk, Mutex<Option<Snapshots>>);
+    /// A disk that asserts that the `published` lock is free during each directory operation.
+    struct LockCheckingDisk(SimDisk, Mutex<Option<Snapshots>>);
 
-    impl Looks {
-        fn look(&self) {
+    impl LockCheckingDisk {
+        fn assert_unlocked(&self) {
             let snapshots = self.1.lock().clone();
-            let free = snapshots.is_none_or(|is| is.0.published.try_lock().is_some());
+            let free = snapshots.is_none_or(|current| current.0.published.try_lock().is_some());
             assert!(free, "whoever asks what is published waits for the disk");
         }
     }
 
-    impl Disk for Looks {
+    impl Disk for LockCheckingDisk {
         fn open(&self, path: &Path, how: Open) -> io::Result<Box<dyn File>> {
-            self.look();
+            self.assert_unlocked();
             self.0.open(path, how)
         }
         fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-            self.look();
+            self.assert_unlocked();
             self.0.rename(from, to)
         }
         fn remove(&self, path: &Path) -> io::Result<()> {
-            self.look();
+            self.assert_unlocked();
             self.0.remove(path)
         }
         fn create_dir(&self, dir: &Path) -> io::Result<()> {
@@ -456,7 +456,7 @@ mod tests {
             self.0.list(dir)
         }
         fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-            self.look();
+            self.assert_unlocked();
             self.0.sync_dir(dir)
         }
         fn free_bytes(&self) -> io::Result<u64> {
@@ -465,37 +465,38 @@ mod tests {
     }
 
     #[test]
-    fn who_asks_what_is_published_never_waits_for_the_disk() {
-        let looks = Arc::new(Looks(disk(1), Mutex::default()));
+    fn the_published_lock_is_not_held_during_io() {
+        let checking_disk = Arc::new(LockCheckingDisk(disk(1), Mutex::default()));
         let (snapshots, _) =
-            Snapshots::open(looks.clone(), Path::new(DIR), Limits::format_1()).expect("empty");
-        *looks.1.lock() = Some(snapshots.clone());
+            Snapshots::open(checking_disk.clone(), Path::new(DIR), Limits::format_1())
+                .expect("empty");
+        *checking_disk.1.lock() = Some(snapshots.clone());
         let jobs = Inline::default();
         for applied in [5, 7] {
-            let told = build(&snapshots, &jobs, applied);
+            let outcome = build(&snapshots, &jobs, applied);
             jobs.run();
-            assert_eq!(*told.lock(), Some(Ok(applied)));
+            assert_eq!(*outcome.lock(), Some(Ok(applied)));
             let opened = snapshots.open_published().expect("readable");
             assert_eq!(opened.map(|(published, _)| published.index), Some(applied));
         }
     }
 
     #[test]
-    fn what_is_written_when_the_store_ends_is_given_up() {
+    fn closing_aborts_a_build() {
         let disk = disk(1);
         let (snapshots, _) = open(&disk);
         let jobs = Inline::default();
-        let told = build(&snapshots, &jobs, 5);
+        let outcome = build(&snapshots, &jobs, 5);
         jobs.step_once();
         assert_eq!(disk.list(Path::new(DIR)).expect("listed").len(), 1);
         snapshots.close();
         jobs.run();
-        assert!(matches!(*told.lock(), Some(Err(_))));
+        assert!(matches!(*outcome.lock(), Some(Err(_))));
         assert!(disk.list(Path::new(DIR)).expect("listed").is_empty());
     }
 
     #[test]
-    fn a_damaged_one_is_passed_over() {
+    fn a_damaged_snapshot_is_skipped() {
         let (disk, snapshots, _) = published(1);
         let path = snapshots.published().expect("there is one").path;
         assert!(disk.flip(&path, 30, 1));

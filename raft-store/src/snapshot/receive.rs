@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::file::{Error, Loaded};
-use super::paced::{Out, PacedReader};
+use super::paced::{FileWriter, PacedReader};
 use super::publish::{Published, Snapshots};
 use crate::spawner::{Job, Next, Spawned, Spawner};
 
@@ -32,19 +32,19 @@ struct Shared {
 
 #[derive(Default)]
 struct State {
-    /// Written up to here.
+    /// The number of bytes written so far.
     have: u64,
-    asked: VecDeque<Asked>,
-    given_up: bool,
+    requests: VecDeque<Request>,
+    cancelled: bool,
 }
 
-enum Asked {
+enum Request {
     Chunk {
         offset: u64,
         chunk: Bytes,
         sender: oneshot::Sender<Result<u64, Error>>,
     },
-    Finish(Verified),
+    Finish(ResultSender),
 }
 
 /// A verified snapshot. It has been published, unless a newer one already was.
@@ -95,11 +95,11 @@ impl Incoming {
         self.shared.state.lock().have
     }
 
-    fn ask(&self, asked: Asked) {
+    fn enqueue(&self, request: Request) {
         let mut state = self.shared.state.lock();
         // If the queue is full, the request is dropped and its caller gets an error.
-        if state.asked.len() < WAITING_CHUNKS {
-            state.asked.push_back(asked);
+        if state.requests.len() < WAITING_CHUNKS {
+            state.requests.push_back(request);
         }
         drop(state);
         self.job.waker.wake_by_ref();
@@ -108,7 +108,7 @@ impl Incoming {
     /// Writes a chunk if it is the next one. Returns the next expected offset.
     pub(crate) async fn chunk(&self, offset: u64, chunk: Bytes) -> Result<u64, Error> {
         let (sender, receiver) = oneshot::channel();
-        self.ask(Asked::Chunk {
+        self.enqueue(Request::Chunk {
             offset,
             chunk,
             sender,
@@ -119,34 +119,34 @@ impl Incoming {
     /// Verifies what was written, and publishes it.
     pub(crate) async fn finish(&self) -> Result<Received, Error> {
         let (sender, receiver) = oneshot::channel();
-        self.ask(Asked::Finish(sender));
+        self.enqueue(Request::Finish(sender));
         receiver.await.unwrap_or(Err(ENDED))
     }
 }
 
 impl Drop for Incoming {
     fn drop(&mut self) {
-        self.shared.state.lock().given_up = true;
+        self.shared.state.lock().cancelled = true;
         self.job.waker.wake_by_ref();
     }
 }
 
-type Verified = oneshot::Sender<Result<Received, Error>>;
+type ResultSender = oneshot::Sender<Result<Received, Error>>;
 
 enum Step {
     Create,
-    Ask,
+    NextRequest,
     /// The write and its simulated sync time are over.
     Wrote(oneshot::Sender<Result<u64, Error>>),
-    Synced(Verified),
-    Verify(Box<PacedReader>, Verified),
+    Synced(ResultSender),
+    Verify(Box<PacedReader>, ResultSender),
 }
 
 struct Receive {
     snapshots: Snapshots,
     shared: Arc<Shared>,
     /// `None` when it has failed or is finished.
-    out: Option<Out>,
+    out: Option<FileWriter>,
     /// The error from creating the file, kept for the first chunk.
     failure: Option<Error>,
     path: PathBuf,
@@ -181,7 +181,7 @@ impl Receive {
     }
 
     /// Reads back some more of what was written.
-    fn verify(&mut self, mut reader: Box<PacedReader>, sender: Verified) -> Next {
+    fn verify(&mut self, mut reader: Box<PacedReader>, sender: ResultSender) -> Next {
         let result = match reader.step() {
             Ok(Some(time)) if !sender.is_closed() => {
                 self.step = Step::Verify(reader, sender);
@@ -191,40 +191,40 @@ impl Receive {
             Ok(None) => self.publish(*reader),
             Err(error) => Err(error),
         };
-        let result = self.failed(result);
-        // Published: the file has another name now.
+        let result = self.clean_up_on_error(result);
+        // The temporary file was renamed or deleted, so it needs no cleanup.
         self.out = None;
         let _ = sender.send(result);
         Next::Again
     }
 
     /// Deletes the file after an error, so the transfer must start again.
-    fn failed<T>(&mut self, result: Result<T, Error>) -> Result<T, Error> {
+    fn clean_up_on_error<T>(&mut self, result: Result<T, Error>) -> Result<T, Error> {
         if result.is_err() && self.out.take().is_some() {
             self.snapshots.remove(&self.path);
         }
         result
     }
 
-    fn begin(&mut self, asked: Asked) -> Next {
-        match asked {
-            Asked::Chunk {
+    fn begin(&mut self, request: Request) -> Next {
+        match request {
+            Request::Chunk {
                 offset,
                 chunk,
                 sender,
             } => {
                 let written = self.write(offset, &chunk);
-                match self.failed(written) {
+                match self.clean_up_on_error(written) {
                     Ok(()) => self.step = Step::Wrote(sender),
                     Err(error) => drop(sender.send(Err(error))),
                 }
             }
-            Asked::Finish(sender) => {
+            Request::Finish(sender) => {
                 let synced = match &mut self.out {
                     Some(out) => out.flush().map_err(Error::Io),
                     None => Err(ENDED),
                 };
-                match self.failed(synced) {
+                match self.clean_up_on_error(synced) {
                     Ok(()) => self.step = Step::Synced(sender),
                     Err(error) => drop(sender.send(Err(error))),
                 }
@@ -237,7 +237,7 @@ impl Receive {
 
 impl Job for Receive {
     fn step(&mut self) -> Next {
-        match std::mem::replace(&mut self.step, Step::Ask) {
+        match std::mem::replace(&mut self.step, Step::NextRequest) {
             Step::Create => {
                 match self.snapshots.create(&self.path, self.shared.bytes) {
                     Ok(out) => self.out = Some(out),
@@ -257,25 +257,25 @@ impl Job for Receive {
             }
             Step::Synced(sender) => {
                 let reader = self.snapshots.verify(&self.path);
-                match self.failed(reader) {
+                match self.clean_up_on_error(reader) {
                     Ok(reader) => self.step = Step::Verify(Box::new(reader), sender),
                     Err(error) => drop(sender.send(Err(error))),
                 }
                 Next::Again
             }
             Step::Verify(reader, sender) => self.verify(reader, sender),
-            Step::Ask => {
+            Step::NextRequest => {
                 let mut state = self.shared.state.lock();
-                if state.given_up {
+                if state.cancelled {
                     drop(state);
                     if self.out.take().is_some() {
                         self.snapshots.remove(&self.path);
                     }
                     return Next::Done;
                 }
-                let asked = state.asked.pop_front();
+                let request = state.requests.pop_front();
                 drop(state);
-                asked.map_or(Next::Wait(None), |asked| self.begin(asked))
+                request.map_or(Next::Wait(None), |request| self.begin(request))
             }
         }
     }

@@ -123,7 +123,7 @@ impl Save {
         Ok(Next::Done)
     }
 
-    fn go_on(&mut self, step: Step) -> Result<Next, Error> {
+    fn advance(&mut self, step: Step) -> Result<Next, Error> {
         if self.sender.as_ref().is_some_and(oneshot::Sender::is_closed) {
             return Err(Error::Content("given up"));
         }
@@ -161,7 +161,7 @@ impl Job for Save {
                     return Next::Done;
                 }
             },
-            step => self.go_on(step),
+            step => self.advance(step),
         };
         next.unwrap_or_else(|error| {
             // Neither file is a usable backup.
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn two_at_a_time_are_two() {
+    fn concurrent_saves_do_not_interfere() {
         let disk = SimDisk::new(Arc::new(Seeded::new(1, "disk")));
         for late in 0..6 {
             let names = [
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_stays_of_one_given_up() {
+    fn a_cancelled_save_leaves_no_file() {
         for steps in 0..4 {
             let disk = SimDisk::new(Arc::new(Seeded::new(1, "disk")));
             let (mut job, receiver) = save(&disk, "saved", 5);

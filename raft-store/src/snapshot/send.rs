@@ -1,4 +1,4 @@
-//! The published snapshot as it is sent to a peer, chunk by chunk, read by a job of its own.
+//! Reads the published (newest durable) snapshot in a background job, chunk by chunk, for sending to a peer.
 
 use std::io;
 use std::sync::Arc;
@@ -22,11 +22,11 @@ pub(crate) struct Outgoing {
 #[derive(Default)]
 struct State {
     /// The pending read. A new request replaces a cancelled one.
-    asked: Option<Asked>,
-    given_up: bool,
+    request: Option<Request>,
+    cancelled: bool,
 }
 
-struct Asked {
+struct Request {
     offset: u64,
     sender: oneshot::Sender<io::Result<(Bytes, u32)>>,
 }
@@ -54,7 +54,7 @@ impl Outgoing {
     /// Reads up to [`SNAPSHOT_CHUNK_BYTES`] at `offset`, with their CRC-32C. Empty at the end. Only one call may be pending.
     pub(crate) async fn chunk(&self, offset: u64) -> io::Result<(Bytes, u32)> {
         let (sender, receiver) = oneshot::channel();
-        self.shared.lock().asked = Some(Asked { offset, sender });
+        self.shared.lock().request = Some(Request { offset, sender });
         self.job.waker.wake_by_ref();
         let ended = |_| {
             Err(io::Error::other(
@@ -67,7 +67,7 @@ impl Outgoing {
 
 impl Drop for Outgoing {
     fn drop(&mut self) {
-        self.shared.lock().given_up = true;
+        self.shared.lock().cancelled = true;
         self.job.waker.wake_by_ref();
     }
 }
@@ -91,12 +91,12 @@ impl Read {
 impl Job for Read {
     fn step(&mut self) -> Next {
         let mut state = self.shared.lock();
-        if state.given_up {
+        if state.cancelled {
             return Next::Done;
         }
-        let asked = state.asked.take();
+        let request = state.request.take();
         drop(state);
-        let Some(Asked { offset, sender }) = asked else {
+        let Some(Request { offset, sender }) = request else {
             return Next::Wait(None);
         };
         // The caller may have been cancelled.

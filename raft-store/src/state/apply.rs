@@ -1,4 +1,4 @@
-//! Applying an entry: the proposals in order, then the command that closes it.
+//! Applies a log entry to the state: first its proposals (writes) in order, then its internal command ([`Close`]), if any.
 
 use super::map::Map;
 use super::members::{Member, Registered};
@@ -34,7 +34,7 @@ pub struct Answer {
 pub enum Fate {
     /// Applied now, or earlier under the same id.
     Known(Outcome),
-    /// Below the window; not applied now.
+    /// Not applied now. It is older than the remembered results, so it is unknown whether it was applied earlier.
     Stale,
     /// Its incarnation is dead or was never registered; never applied.
     Dead,
@@ -47,13 +47,13 @@ pub enum Closed {
         member: MemberId,
         outcome: Registered,
     },
-    /// Whether it was live.
+    /// Whether the incarnation was live until now.
     Dead(bool),
     /// Keys removed, and keys left.
     CleanedUp { removed: usize, left: u64 },
-    /// Whether it had not been removed before.
+    /// Whether the member was newly removed.
     Removed(bool),
-    /// The cluster format now: not raised if a member does not read the new one.
+    /// The resulting cluster format, which is unchanged if a member does not support the new one.
     Format(u16),
 }
 
@@ -145,14 +145,14 @@ impl State {
             Known::Stale => return Fate::Stale,
             Known::New => {}
         }
-        let outcome = self.operate(&proposal.op, events);
+        let outcome = self.apply_op(&proposal.op, events);
         let window = self.windows.get_mut(&incarnation);
         let window = Arc::make_mut(window.expect("no proposal ends an incarnation"));
         window.keep(incarnation, sequence, outcome.clone(), &self.limits);
         Fate::Known(outcome)
     }
 
-    fn operate(&mut self, op: &Op, events: &mut Vec<Event>) -> Outcome {
+    fn apply_op(&mut self, op: &Op, events: &mut Vec<Event>) -> Outcome {
         match op {
             Op::Nop => Outcome::Nop,
             Op::Write(write) => Outcome::Write(self.write(write, events)),
@@ -173,12 +173,12 @@ impl State {
         }
         let current = self.map.get(key);
         let revision = current.map(Record::revision);
-        let holds = match write.expect {
+        let condition_holds = match write.expect {
             Expect::Any => true,
             Expect::Absent => revision.is_none(),
             Expect::Revision(expected) => revision == Some(expected),
         };
-        if !holds {
+        if !condition_holds {
             return WriteOutcome::Conflict(revision);
         }
         match &write.action {
@@ -189,7 +189,7 @@ impl State {
             }
             Action::Put { value, owner } => {
                 let replaced = current.map_or(0, |old| old.payload_bytes() + RECORD_OVERHEAD_BYTES);
-                if let Some(refusal) = self.refuses(write, *owner, replaced) {
+                if let Some(refusal) = self.check_limits(write, *owner, replaced) {
                     return WriteOutcome::Refused(refusal);
                 }
                 let record = Record::new(key, value, self.next_revision(), *owner);
@@ -203,7 +203,7 @@ impl State {
     }
 
     /// Checks a put against the limits. The total size limit never blocks a put that does not grow the store.
-    fn refuses(
+    fn check_limits(
         &self,
         write: &Write,
         owner: Option<Incarnation>,
@@ -218,8 +218,8 @@ impl State {
         }
         let added = payload + RECORD_OVERHEAD_BYTES;
         let after = store_bytes(&self.map) + added as u64 - replaced as u64;
-        let over = added > replaced && after > self.limits.store_bytes;
-        over.then_some(WriteRefusal::StoreBytes)
+        let exceeds_limit = added > replaced && after > self.limits.store_bytes;
+        exceeds_limit.then_some(WriteRefusal::StoreBytes)
     }
 
     fn next_revision(&mut self) -> Revision {
@@ -243,13 +243,13 @@ impl State {
         events: &mut Vec<Event>,
     ) -> Result<Closed, Error> {
         Ok(match close {
-            Close::Register(asked) => self.register(index, asked, events)?,
-            Close::Dead(incarnation) => Closed::Dead(self.die(*incarnation, events)),
+            Close::Register(registration) => self.register(index, registration, events)?,
+            Close::Dead(incarnation) => Closed::Dead(self.mark_dead(*incarnation, events)),
             Close::CleanUp(incarnation) => self.clean_up(*incarnation, events),
             Close::Remove(member) => {
                 let row = self.members.get(*member);
                 if let Some(incarnation) = row.map(|row| row.incarnation) {
-                    self.die(incarnation, events);
+                    self.mark_dead(incarnation, events);
                 }
                 Closed::Removed(Arc::make_mut(&mut self.members).remove(*member))
             }
@@ -257,7 +257,7 @@ impl State {
         })
     }
 
-    /// Raises the cluster format if all members read the new one: whoever registered in the meantime counts as well.
+    /// Raises the cluster format if all members support it, including any that registered after this was proposed.
     fn raise(&mut self, format: u16) -> Result<Closed, Error> {
         let read = self.members.iter();
         let read = read.map(|(_, member)| member.info.formats);
@@ -276,25 +276,25 @@ impl State {
     fn register(
         &mut self,
         index: u64,
-        asked: &Registration,
+        registration: &Registration,
         events: &mut Vec<Event>,
     ) -> Result<Closed, Error> {
         if index == 0 || index > Incarnation::CEILING {
             return Err(Error::Index { index });
         }
-        let (incarnation, member) = (Incarnation(index), asked.member);
+        let (incarnation, member) = (Incarnation(index), registration.member);
         let limits = (self.limits.members, self.cluster_format);
-        let outcome = self.members.judge(asked, incarnation, limits);
+        let outcome = self.members.judge(registration, incarnation, limits);
         if outcome == Registered::As(incarnation) {
             // The previous run must have ended, because only one process can use a data directory.
-            if let Some(latest) = asked.latest {
-                self.die(latest, events);
+            if let Some(latest) = registration.latest {
+                self.mark_dead(latest, events);
             }
             let row = Member {
                 incarnation,
                 live: true,
-                nonce: asked.nonce,
-                info: asked.info.clone(),
+                nonce: registration.nonce,
+                info: registration.info.clone(),
             };
             Arc::make_mut(&mut self.members).replace(member, row);
             let window = Arc::new(Window::new(member, 1));
@@ -304,7 +304,7 @@ impl State {
     }
 
     /// Ends an incarnation if it is live: one event, however many keys it owns.
-    fn die(&mut self, owner: Incarnation, events: &mut Vec<Event>) -> bool {
+    fn mark_dead(&mut self, owner: Incarnation, events: &mut Vec<Event>) -> bool {
         let Some(window) = self.windows.remove(&owner) else {
             return false;
         };

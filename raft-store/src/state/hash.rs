@@ -1,6 +1,5 @@
-//! The state hash: the sum modulo 2^128 of the first 16 bytes of BLAKE3 over each item. One write
-//! changes one summand, and neither order nor chunking matters. It finds defects and damage, not an
-//! adversary who composes sums.
+//! The state hash is the sum, modulo 2^128, of the first 16 bytes of each item's BLAKE3. A write changes one summand, and neither
+//! order nor chunking matters. It detects bugs and corruption, but is not secure against deliberate collisions.
 
 /// Prefixes every item that is not a record. As a record header it would mean a key of 1,023 bytes, which exceeds the
 /// key limit, and a seven-byte owner.

@@ -1,10 +1,8 @@
-//! The persistent map: sorted chunks of records behind `Arc`, gathered in branches, gathered in one
-//! vector.
+//! A sorted copy-on-write map with three levels: a vector of branches, each with up to 128 chunks of up to 128 records.
 //!
-//! Cloning copies one vector of pointers, a hundred or so for a million records; a writer copies a
-//! branch and a chunk only while a clone holds them. Chunk borders have no meaning: equal maps may
-//! differ in them, and nothing that apply decides may depend on them. A snapshot keeps them all the
-//! same, so that most chunks of two members are found equal by their hash.
+//! Cloning copies only the top vector, about a hundred pointers for a million records. A write copies a branch and a chunk only
+//! if a clone shares them. Equal maps may have different chunk boundaries, so applying an entry must never depend on those.
+//! Snapshots preserve them anyway, so that most chunks of two members can be compared by hash.
 
 use super::record::Record;
 use crate::ids::Incarnation;
@@ -25,9 +23,9 @@ pub use iter::Iter;
 
 /// Most records of a chunk, and most chunks of a branch.
 pub(crate) const FULL: usize = 128;
-/// A smaller chunk or branch merges with a neighbour if their combined size is at most [`JOINED`].
+/// A smaller chunk or branch merges with a neighbour if their combined size is at most [`MAX_MERGED`].
 const SPARSE: usize = 32;
-const JOINED: usize = 96;
+const MAX_MERGED: usize = 96;
 
 #[derive(Clone)]
 struct Branch {
@@ -43,7 +41,7 @@ pub struct Map {
     hash: u128,
 }
 
-/// Keys and bytes below a prefix.
+/// The number and size of the records whose keys share a prefix.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct Usage {
     pub keys: usize,
@@ -56,7 +54,6 @@ impl Map {
         Self::default()
     }
 
-    /// The number of records.
     pub fn len(&self) -> usize {
         self.records
     }
@@ -75,7 +72,6 @@ impl Map {
         self.hash
     }
 
-    /// The record under `key`.
     pub fn get(&self, key: &[u8]) -> Option<&Record> {
         let branch = &self.branches.get(self.branches.place(key))?.node;
         let chunk = &branch.chunks[branch.chunks.place(key)].node;
@@ -145,7 +141,7 @@ impl Map {
         self.branches.insert(at_branch + 1, Child { from, node });
     }
 
-    /// Puts a chunk behind all others; its keys must be above all in the map.
+    /// Appends a chunk, whose keys must sort after all keys in the map.
     fn append_chunk(&mut self, chunk: Chunk) {
         self.records += chunk.records.len();
         let from = match self.last_chunk() {
@@ -181,10 +177,10 @@ impl Map {
             return true;
         };
         let rising = records.windows(2).all(|two| two[0].key() < two[1].key());
-        let behind = self
+        let follows = self
             .last_chunk()
             .is_none_or(|last| last.last_key() < first.key());
-        if !rising || !behind || records.len() > FULL {
+        if !rising || !follows || records.len() > FULL {
             return false;
         }
         let chunk = Chunk::of(records);
@@ -255,12 +251,12 @@ impl Map {
         iter.take_while(move |record| record.key().starts_with(prefix))
     }
 
-    /// Keys and bytes below `prefix`; whole chunks are not walked.
+    /// The usage of the keys that start with `prefix`. Uses the totals of whole chunks instead of visiting their records.
     pub fn usage(&self, prefix: &[u8]) -> Usage {
         let mut iter = self.iter_from(prefix);
         let mut usage = Usage::default();
         loop {
-            if let Some(chunk) = iter.chunk_begun()
+            if let Some(chunk) = iter.chunk_at_start()
                 && chunk.last_key().starts_with(prefix)
             {
                 usage.keys += chunk.records.len();
@@ -285,7 +281,7 @@ impl Map {
         let bit = owner_bit(Some(owner));
         while found.len() < limit {
             if iter
-                .chunk_begun()
+                .chunk_at_start()
                 .is_some_and(|chunk| chunk.owners & bit == 0)
             {
                 iter.skip_chunk();
@@ -309,12 +305,12 @@ impl Map {
     ) -> Option<(&Chunk, (usize, usize))> {
         let chunks = &self.branches.get(branch)?.node.chunks;
         let found = &chunks.get(chunk)?.node;
-        let behind = if chunk + 1 == chunks.len() {
+        let follows = if chunk + 1 == chunks.len() {
             (branch + 1, 0)
         } else {
             (branch, chunk + 1)
         };
-        Some((found, behind))
+        Some((found, follows))
     }
 }
 
@@ -323,7 +319,7 @@ fn neighbour(at: usize, size: impl Fn(usize) -> usize) -> Option<usize> {
     if size(at) >= SPARSE {
         return None;
     }
-    let fits = |left: usize| size(left) + size(left + 1) <= JOINED;
+    let fits = |left: usize| size(left) + size(left + 1) <= MAX_MERGED;
     let left = at.checked_sub(1);
     left.filter(|left| fits(*left)).or(fits(at).then_some(at))
 }

@@ -1,4 +1,4 @@
-//! Members by id, their last incarnation, and the tombstones of those removed.
+//! The registered members with their latest runs (processes), and the ids of permanently removed members (tombstones).
 
 use super::hash::Item;
 use crate::codec::{self, Reader, Writer};
@@ -10,7 +10,6 @@ use std::sync::Arc;
 /// Most bytes of a member in a snapshot.
 pub(crate) const MEMBER_BYTES: usize = 4096;
 
-/// One member.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Member {
     /// Its last run.
@@ -21,7 +20,6 @@ pub struct Member {
     pub info: MemberInfo,
 }
 
-/// All members.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Members {
     rows: BTreeMap<MemberId, Member>,
@@ -34,9 +32,9 @@ pub struct Members {
 /// The outcome of a registration.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Registered {
-    /// This run's incarnation; the same again if it asks twice.
+    /// The run's incarnation. A repeated request gets the same one.
     As(Incarnation),
-    /// The member's last incarnation is not the one that the run knows.
+    /// The request named an outdated previous incarnation. Contains the member's actual latest one.
     Superseded(Option<Incarnation>),
     /// The id has a tombstone.
     Removed,
@@ -85,22 +83,24 @@ impl Members {
     /// of members, and `format` the cluster format.
     pub(crate) fn judge(
         &self,
-        asked: &Registration,
+        registration: &Registration,
         at: Incarnation,
         (limit, format): (usize, u16),
     ) -> Registered {
-        if self.is_removed(asked.member) {
+        if self.is_removed(registration.member) {
             return Registered::Removed;
         }
-        let (lowest, highest) = asked.info.formats;
+        let (lowest, highest) = registration.info.formats;
         if !(lowest..=highest).contains(&format) {
             return Registered::Format(format);
         }
-        let row = self.rows.get(&asked.member);
+        let row = self.rows.get(&registration.member);
         let latest = row.map(|row| row.incarnation);
         match row {
-            Some(row) if row.live && row.nonce == asked.nonce => Registered::As(row.incarnation),
-            _ if latest != asked.latest => Registered::Superseded(latest),
+            Some(row) if row.live && row.nonce == registration.nonce => {
+                Registered::As(row.incarnation)
+            }
+            _ if latest != registration.latest => Registered::Superseded(latest),
             None if self.rows.len() >= limit => Registered::Full,
             _ => Registered::As(at),
         }
@@ -131,7 +131,7 @@ impl Members {
         new
     }
 
-    /// What they add to the state hash.
+    /// The members' contribution to the state hash.
     pub(crate) fn hash(&self) -> u128 {
         let rows = self.rows.iter().map(|(id, member)| {
             let mut bytes = Writer::new(usize::MAX);

@@ -1,4 +1,4 @@
-//! Tracks key counts per owner, and dead owners. The keys themselves are found in the map, which skips unrelated chunks.
+//! Counts the keys of each owner (a member's process), and tracks dead owners, whose keys are orphaned until they are removed.
 
 use super::hash::Item;
 use crate::ids::Incarnation;
@@ -32,7 +32,7 @@ impl Owners {
         }
     }
 
-    /// Orphans what an owner has.
+    /// Marks the keys of a dead owner as orphaned.
     pub(crate) fn died(&mut self, owner: Incarnation) {
         if self.keys.contains_key(&owner) {
             self.orphans.insert(owner, Box::from([]));
@@ -63,7 +63,7 @@ impl Owners {
         }
     }
 
-    /// As read from a snapshot, after all keys are counted; `false` if the owner has none.
+    /// Restores a dead owner from a snapshot, after all keys are counted. Returns `false` if it has no keys or is a duplicate.
     pub(crate) fn restore_orphan(&mut self, owner: Incarnation, upto: &[u8]) -> bool {
         self.keys.contains_key(&owner) && self.orphans.insert(owner, Box::from(upto)).is_none()
     }
@@ -73,7 +73,7 @@ impl Owners {
         self.keys.keys().copied()
     }
 
-    /// What it adds to the state hash; the counts follow from the records.
+    /// The contribution to the state hash. Key counts are left out, because they follow from the records.
     pub(crate) fn hash(&self) -> u128 {
         let items = self.orphans.iter();
         let hashes = items.map(|(owner, upto)| Item::new(b'o').number(owner.0).bytes(upto).hash());

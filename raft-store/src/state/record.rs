@@ -14,17 +14,17 @@ const KEY_BITS: u16 = 10;
 /// The longest part before the key.
 pub(crate) const RECORD_HEAD_BYTES: usize = HEADER + 8 + 7;
 
-/// Shared and never changed; cloning is one reference count.
+/// An immutable key-value pair with its revision and owner. Cheap to clone.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Record(Arc<[u8]>);
 
-struct Shape {
+struct FieldLengths {
     revision: usize,
     owner: usize,
     key: usize,
 }
 
-impl Shape {
+impl FieldLengths {
     fn of(header: [u8; 2]) -> Self {
         let header = u16::from_le_bytes(header);
         Self {
@@ -79,20 +79,20 @@ impl Record {
     /// Parses the output of [`Record::as_bytes`]. Returns `None` if it is invalid or not in canonical form.
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let header = *bytes.first_chunk::<HEADER>()?;
-        let shape = Shape::of(header);
-        let body = HEADER + shape.revision + shape.owner;
-        if shape.key == 0 || bytes.len() < body + shape.key {
+        let lengths = FieldLengths::of(header);
+        let body = HEADER + lengths.revision + lengths.owner;
+        if lengths.key == 0 || bytes.len() < body + lengths.key {
             return None;
         }
-        let revision = number(&bytes[HEADER..HEADER + shape.revision]);
-        let owner = number(&bytes[HEADER + shape.revision..body]);
-        let shortest =
-            bytes_needed(revision).max(1) == shape.revision && bytes_needed(owner) == shape.owner;
+        let revision = number(&bytes[HEADER..HEADER + lengths.revision]);
+        let owner = number(&bytes[HEADER + lengths.revision..body]);
+        let shortest = bytes_needed(revision).max(1) == lengths.revision
+            && bytes_needed(owner) == lengths.owner;
         shortest.then(|| Self(Arc::from(bytes)))
     }
 
-    fn shape(&self) -> Shape {
-        Shape::of([self.0[0], self.0[1]])
+    fn lengths(&self) -> FieldLengths {
+        FieldLengths::of([self.0[0], self.0[1]])
     }
 
     /// The encoded record.
@@ -101,32 +101,32 @@ impl Record {
     }
 
     pub fn key(&self) -> &[u8] {
-        let shape = self.shape();
-        let at = HEADER + shape.revision + shape.owner;
-        &self.0[at..at + shape.key]
+        let lengths = self.lengths();
+        let at = HEADER + lengths.revision + lengths.owner;
+        &self.0[at..at + lengths.key]
     }
 
     pub fn value(&self) -> &[u8] {
-        let shape = self.shape();
-        &self.0[HEADER + shape.revision + shape.owner + shape.key..]
+        let lengths = self.lengths();
+        &self.0[HEADER + lengths.revision + lengths.owner + lengths.key..]
     }
 
     pub fn revision(&self) -> Revision {
-        Revision(number(&self.0[HEADER..HEADER + self.shape().revision]))
+        Revision(number(&self.0[HEADER..HEADER + self.lengths().revision]))
     }
 
     /// The run whose death orphans this key.
     pub fn owner(&self) -> Option<Incarnation> {
-        let shape = self.shape();
-        let at = HEADER + shape.revision;
-        let owner = number(&self.0[at..at + shape.owner]);
+        let lengths = self.lengths();
+        let at = HEADER + lengths.revision;
+        let owner = number(&self.0[at..at + lengths.owner]);
         (owner != 0).then_some(Incarnation(owner))
     }
 
     /// Bytes of key and value.
     pub fn payload_bytes(&self) -> usize {
-        let shape = self.shape();
-        self.0.len() - HEADER - shape.revision - shape.owner
+        let lengths = self.lengths();
+        self.0.len() - HEADER - lengths.revision - lengths.owner
     }
 
     /// Key and value without copying them.
@@ -148,7 +148,7 @@ impl Record {
         whole
     }
 
-    /// What it adds to the state hash.
+    /// This record's contribution to the state hash.
     pub(crate) fn hash(&self) -> u128 {
         hash::item(&self.0)
     }

@@ -41,7 +41,7 @@ impl State {
         }
     }
 
-    /// Live incarnations with their windows.
+    /// The live incarnations (member processes), each with its recent proposal results.
     pub(crate) fn windows(&self) -> impl Iterator<Item = (Incarnation, &Window)> {
         self.windows.iter().map(|(id, window)| (*id, &**window))
     }
@@ -127,7 +127,7 @@ impl Restore {
         check(self.state.map.append(records), "records out of order")
     }
 
-    /// A dead owner, after all records.
+    /// Adds a dead owner that still has keys. Call it after all records were added.
     pub(crate) fn orphan(&mut self, owner: Incarnation, upto: &[u8]) -> Checked {
         let live = self.state.windows.contains_key(&owner);
         let new = !live && self.state.owners.restore_orphan(owner, upto);

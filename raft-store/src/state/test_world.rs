@@ -20,7 +20,7 @@ pub(crate) struct World {
     keys: u64,
 }
 
-/// Small enough to be reached.
+/// Limits that are small enough for tests to reach.
 pub(crate) fn small_limits() -> Limits {
     Limits {
         key_bytes: 40,
@@ -54,7 +54,7 @@ impl World {
         Bytes::from(format!("{name}{number}"))
     }
 
-    /// Mostly a run that lives or lived.
+    /// A random incarnation, usually a registered one.
     fn run(&mut self) -> Incarnation {
         let rows: Vec<_> = self.state.members().iter().collect();
         match rows.len() as u64 {

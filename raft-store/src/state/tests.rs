@@ -108,7 +108,7 @@ fn alone() -> State {
 }
 
 #[test]
-fn it_is_the_model() {
+fn the_state_matches_the_model() {
     let mut seen = model::Seen::default();
     for seed in 0..60 {
         let mut world = World::new(seed, small_limits());
@@ -139,12 +139,12 @@ fn two_proposals_of_one_entry_have_two_revisions() {
     );
     let conflict = Outcome::Write(WriteOutcome::Conflict(Some(Revision(2))));
     assert_eq!(fates(&applied), [wrote(1), wrote(2), Fate::Known(conflict)]);
-    let told: Vec<_> = applied
+    let reported: Vec<_> = applied
         .events
         .iter()
         .map(|event| event.revision().0)
         .collect();
-    assert_eq!(told, [1, 2]);
+    assert_eq!(reported, [1, 2]);
     assert_eq!(state.get(b"k").expect("there").revision, Revision(2));
 }
 
@@ -167,14 +167,14 @@ fn a_proposal_is_applied_once_and_answered_alike() {
     );
     assert_eq!(fates(&apply(&mut state, 4, vec![one.clone()])), [wrote(1)]);
     assert_eq!(state.get(b"k").expect("there").value, "b");
-    // Its answer is no longer wanted: whatever comes of it now is Stale, and nothing is done.
+    // Once its result is dropped, a repeated proposal is `Stale` and has no effect.
     let stale = apply(&mut state, 5, vec![proposal(1, 3, 2, Op::Nop), one]);
     assert_eq!(fates(&stale), [Fate::Known(Outcome::Nop), Fate::Stale]);
     assert!(stale.events.is_empty());
 }
 
 #[test]
-fn a_nop_takes_the_place_of_the_lost() {
+fn a_nop_prevents_a_late_proposal_with_its_id() {
     let mut state = alone();
     let lost = proposal(1, 1, 1, Op::Write(put("k", "a", Expect::Any, None)));
     let nop = proposal(1, 1, 1, Op::Nop);
@@ -193,7 +193,7 @@ fn a_nop_takes_the_place_of_the_lost() {
 }
 
 #[test]
-fn the_dead_and_the_unknown_write_nothing() {
+fn dead_and_unknown_incarnations_cannot_write() {
     let mut state = alone();
     register(&mut state, 2, 2, 1);
     let write = |run| {
@@ -215,7 +215,7 @@ fn the_dead_and_the_unknown_write_nothing() {
         (again.closed, again.events.len()),
         (Some(Closed::Dead(false)), 0)
     );
-    // Nor does anybody write for them.
+    // A dead incarnation cannot be made the owner of a key either.
     let owned = Op::Write(put("k", "a", Expect::Any, Some(2)));
     let refused = apply(&mut state, 7, vec![proposal(1, 1, 1, owned)]);
     let refusal = WriteOutcome::Refused(WriteRefusal::OwnerDead);
@@ -231,7 +231,7 @@ fn registrations() {
         outcome: Registered::As(Incarnation(run)),
     };
     assert_eq!(register(&mut state, 3, 1, 10), registered(3, 1));
-    // Asked twice, told alike, whatever it knew; another run comes after it.
+    // A repeated registration gets the same incarnation. A new nonce gets a new one.
     assert_eq!(
         register_knowing(&mut state, 4, 1, 10, None),
         registered(3, 1)
@@ -249,7 +249,7 @@ fn registrations() {
         }
     );
     assert!(state.window(Incarnation(5)).is_some());
-    // The dead register anew, under the nonce that they had.
+    // A process that was declared dead can register again with the same nonce.
     closing(&mut state, 7, Close::Dead(Incarnation(5)));
     assert_eq!(register(&mut state, 8, 1, 11), registered(8, 1));
     for member in 2..=5 {
@@ -288,7 +288,7 @@ fn a_death_is_one_event_and_orphans_at_once() {
     assert_eq!(dead.events.len(), 1);
     assert!(state.get(b"k/00000").expect("there").orphaned);
     assert!(!state.get(b"k/00001").expect("there").orphaned);
-    // Taken over by the living: no longer orphaned, not removed.
+    // A key that a live owner takes over is no longer orphaned, and is not removed.
     let taken = Op::Write(put("k/00000", "mine", Expect::Any, Some(1)));
     apply(&mut state, 5001, vec![proposal(1, 9000, 9000, taken)]);
     let mut removed = Vec::new();
@@ -384,10 +384,10 @@ fn entries_out_of_order_and_formats_unknown_stop_it() {
         })
     );
     assert_eq!(state.pass(5), Ok(()));
-    // Nobody reads it: nothing is raised.
+    // No member supports format 2, so the format stays.
     let raised = closing(&mut state, 6, Close::Format(2)).closed;
     assert_eq!(raised, Some(Closed::Format(1)));
-    // All others do, this build does not.
+    // All registered members support it, but this build does not.
     let mut state = State::new(Limits::format_1());
     register_reading(&mut state, 1, 1, (1, 2));
     let close = Some(Close::Format(2));
@@ -430,11 +430,11 @@ fn usage_by_first_segment() {
         );
     }
     let (usage, all) = state.usage(100);
-    let told = |(prefix, usage): &(Bytes, Usage)| {
+    let reported = |(prefix, usage): &(Bytes, Usage)| {
         let prefix = String::from_utf8(prefix.to_vec()).expect("text");
         (prefix, usage.keys, usage.payload_bytes)
     };
-    let told: Vec<_> = usage.iter().map(told).collect();
+    let reported: Vec<_> = usage.iter().map(reported).collect();
     let expected = [
         ("a/", 2, 11),
         ("b", 1, 3),
@@ -443,7 +443,7 @@ fn usage_by_first_segment() {
         ("c\u{ff}/", 1, 7),
         ("lone", 1, 6),
     ];
-    assert_eq!(told, expected.map(|(p, k, b)| (p.to_owned(), k, b)));
+    assert_eq!(reported, expected.map(|(p, k, b)| (p.to_owned(), k, b)));
     assert!(all);
     assert_eq!(state.usage(2), (usage[..2].to_vec(), false));
 }

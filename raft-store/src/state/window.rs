@@ -1,5 +1,5 @@
-//! Results of one incarnation's proposals, so that each is applied at most once and answered again
-//! as before.
+//! A sliding window over the recent proposal results of one incarnation (one process of a member). A proposal that is resent gets
+//! its earlier result instead of being applied twice.
 //!
 //! A result takes 16 bytes per write, because a conflict stores only the key's revision. The caller reads the value
 //! from the local state, which has that revision or a later one.
@@ -17,14 +17,14 @@ pub(crate) const OUTCOME_BYTES: usize = 16 * 1024;
 /// The result of one write.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum WriteOutcome {
-    /// Done; the key's revision. A delete of what was not there changes nothing and gives the store's revision.
+    /// Applied at this revision. Deleting a missing key changes nothing and returns the store's current revision.
     Written(Revision),
-    /// The condition did not hold; the key's revision, if it is there. A local read now shows this or later.
+    /// The condition failed. Contains the key's revision, if it exists.
     Conflict(Option<Revision>),
     Refused(WriteRefusal),
 }
 
-/// Why a write was not even tried.
+/// Why a write was rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum WriteRefusal {
     /// No key, or one over `key_bytes`.
@@ -42,7 +42,7 @@ pub enum WriteRefusal {
 pub enum Outcome {
     Write(WriteOutcome),
     Batch(Arc<[WriteOutcome]>),
-    /// A `Nop` came first: whatever else has this id never was and never will be applied.
+    /// A no-op was applied under this id first, so the original proposal never was and never will be.
     Nop,
     /// A batch over `batch_writes` or `batch_bytes`: none of it was applied.
     TooLarge,
@@ -63,7 +63,7 @@ pub struct Window {
     member: MemberId,
     /// The lowest sequence that may still have, or get, a result.
     floor: u64,
-    /// From `floor` on.
+    /// Indexed by sequence number minus `floor`.
     results: VecDeque<Option<Outcome>>,
     /// The total number of writes in `results`.
     writes: usize,
@@ -158,7 +158,7 @@ impl Window {
         numbered.filter_map(|(at, outcome)| Some((self.floor + at as u64, outcome.as_ref()?)))
     }
 
-    /// What it adds to the state hash.
+    /// This window's contribution to the state hash.
     pub(crate) fn hash(&self, incarnation: Incarnation) -> u128 {
         let head = Item::new(b'w').number(incarnation.0).number(self.member.0);
         head.number(self.floor).hash().wrapping_add(self.sum)

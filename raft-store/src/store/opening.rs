@@ -1,4 +1,4 @@
-//! Opening a store: what is on disk, the link, the core, and all that runs on them, in this order.
+//! Opens a store: recovers its data, and then starts the peer connections, the Raft core and the background tasks.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -20,14 +20,13 @@ use crate::raft::compaction::Compaction;
 use crate::raft::core::{self, Core};
 use crate::raft::inbox::Inbox;
 use crate::rounds::Rounds;
-use crate::serve::{Running, Server, Who};
+use crate::serve::{LocalMember, Running, Server};
 use crate::state;
 use crate::waiters::Waiters;
 
-/// Opens the store in `settings.dir`: recovers what is there, or founds a cluster or joins one, as the founding record
-/// says. Reads files, so it blocks its thread for as long as that takes. The store serves local reads and writes when
-/// [`Store::ready`] says so; [`Store::belonging`] tells what is missing until then. All that belongs to it runs on the
-/// runtime that this is called on: in production one that nothing else runs on.
+/// Opens the store in `settings.dir`. It recovers existing data, or else founds or joins a cluster according to the founding
+/// record. Blocks the thread while it reads files. The store is usable once [`Store::ready`] returns; until then
+/// [`Store::belonging`] reports what it is waiting for. Its tasks run on the calling runtime, which should be dedicated to it.
 pub async fn open(mut settings: Settings, parts: Parts) -> Result<(Store, FatalWatch), Error> {
     let disk = parts.disk.clone();
     let mut identity = Identity::open(&*disk, &settings.dir, &*parts.random)?;
@@ -38,7 +37,7 @@ pub async fn open(mut settings: Settings, parts: Parts) -> Result<(Store, FatalW
     let nonce = BootNonce(parts.random.u64());
     let waiters = Waiters::new(nonce, &settings.limits);
     settings.info.formats = (CLUSTER_FORMAT_FIRST, settings.limits.format_known);
-    let who = Who {
+    let local = LocalMember {
         member,
         nonce,
         info: settings.info.clone(),
@@ -47,17 +46,17 @@ pub async fn open(mut settings: Settings, parts: Parts) -> Result<(Store, FatalW
     let belongs = identity.belongs.filter(|_| !log_empty);
     let cluster = belongs.map(|belongs| belongs.cluster);
     let standing = Standing::new(parts.clock.clone());
-    let server = Server::new(who, recovered.log.clone(), cluster, standing.clone());
+    let server = Server::new(local, recovered.log.clone(), cluster, standing.clone());
     // The core needs the link, and the link's hello needs the log.
     let book = AddressBook::default();
     let link = link::start(&parts, server.clone(), book.clone());
     let (peers, callers) = (link.clone(), waiters.clone());
     let started = core::start(&settings, &parts, recovered, member, peers, callers);
     let (core, fatal) = started.await?;
-    let (running, hand_over) = parts_of(core, &waiters, &settings);
+    let (running, hand_over) = build_components(core, &waiters, &settings);
     server.begin(&running);
-    let giving_way = hand_over.clone().give_way(waiters.clone());
-    parts.tasks.spawn(giving_way);
+    let stepping_down = hand_over.clone().step_down_when_full(waiters.clone());
+    parts.tasks.spawn(stepping_down);
     run(&settings, &parts, &running, &waiters, &link, member);
     let settling = Settling {
         search: Search::start(&parts, &book),
@@ -99,7 +98,11 @@ pub async fn open(mut settings: Settings, parts: Parts) -> Result<(Store, FatalW
 }
 
 /// Builds the components that depend on the core, without starting them.
-fn parts_of(core: Core, waiters: &Waiters, settings: &Settings) -> (Arc<Running>, HandOver) {
+fn build_components(
+    core: Core,
+    waiters: &Waiters,
+    settings: &Settings,
+) -> (Arc<Running>, HandOver) {
     let queue = Queue::default();
     let leases = Leases::new(core.clone(), waiters.clone(), queue.clone(), settings);
     let hand_over = HandOver::new(core.clone(), queue.clone());
@@ -142,7 +145,7 @@ async fn update_address_book(core: Core, book: AddressBook, link: Arc<dyn Link>)
     }
 }
 
-/// Starts what runs as long as the store is open.
+/// Spawns the tasks that run until the store closes.
 fn run(
     settings: &Settings,
     parts: &Parts,
@@ -181,10 +184,10 @@ fn run(
     tasks.spawn(running.reconciler.clone().run(waiters.clone()));
     tasks.spawn(running.removed.clone().run(core.clone()));
     tasks.spawn(hashes::run(core.clone(), waiters.clone()));
-    let (held, closed) = (running.clone(), waiters.clone());
+    let (keep_alive, closed) = (running.clone(), waiters.clone());
     tasks.spawn(async move {
         closed.closed().await;
-        drop(held);
+        drop(keep_alive);
     });
     let compaction = Compaction::new(core, settings.clone(), parts.spawner.clone());
     tasks.spawn(compaction.run(move || waiters.is_closed()));

@@ -31,11 +31,11 @@ impl Store {
             if self.0.waiters.is_closed() {
                 return Err(Error::Closed);
             }
-            let again = begun + self.0.core.clock().wait(RETRY_INTERVAL);
-            if again >= deadline {
+            let retry_at = begun + self.0.core.clock().wait(RETRY_INTERVAL);
+            if retry_at >= deadline {
                 return Err(Error::NotRemoved(member));
             }
-            sleep_until(again).await;
+            sleep_until(retry_at).await;
         }
     }
 

@@ -30,7 +30,7 @@ pub struct Status {
     pub quorum_age: Option<Duration>,
     /// All registered members and those of the membership, by id.
     pub members: Vec<MemberStatus>,
-    /// The number of tombstones.
+    /// The number of permanently removed members.
     pub removed: usize,
     /// Leader only: the next membership change and its reason, or what blocks it.
     pub next_step: Option<String>,
@@ -42,7 +42,7 @@ pub struct Status {
     pub applied_next: u64,
     pub revision: Revision,
     pub keys: usize,
-    /// As charged against the limit.
+    /// The size that counts towards the store's limit.
     pub store_bytes: u64,
     /// Usage for the first key prefixes. A prefix extends through the first `/`.
     pub prefixes: Vec<Prefix>,
@@ -67,7 +67,7 @@ pub struct Status {
 pub struct MemberStatus {
     pub member: MemberId,
     pub role: Role,
-    /// Its last run, and whether that was not declared dead. `None`: it has not registered.
+    /// The incarnation of its latest process, and whether that is live. `None` if it has not registered.
     pub run: Option<(Incarnation, bool)>,
     pub zone: String,
     pub addresses: Vec<String>,
@@ -77,13 +77,13 @@ pub struct MemberStatus {
     pub seen: Option<SeenByLeader>,
 }
 
-/// What a leader knows of a member by asking it.
+/// A member's replication status, as observed by the leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SeenByLeader {
     pub answering: bool,
-    /// Entries that it has not acknowledged; `None`: not known yet, or it is in no membership.
+    /// The number of entries that it has not acknowledged. `None` if unknown, or if it is neither a voter nor a learner.
     pub behind_entries: Option<u64>,
-    /// How long it has been answering and close behind.
+    /// How long it has been responding and caught up.
     pub steady: Duration,
     /// It has lost acknowledged data, and is no longer contacted.
     pub barred: bool,
@@ -95,11 +95,11 @@ pub enum Role {
     Leader,
     Voter,
     Learner,
-    /// Registered, and in no membership yet.
+    /// Registered, but not yet a learner or voter.
     Joining,
-    /// Its last run is dead, and it is in no membership.
+    /// Its latest process is dead, and it is neither a learner nor a voter.
     Dead,
-    /// It has a tombstone and waits for being taken out of the membership.
+    /// Permanently removed, but not yet taken out of the Raft membership.
     Removed,
 }
 
@@ -122,7 +122,7 @@ impl Store {
     /// Returns the current status. Fails in the same cases as [`Store::get`].
     pub fn status(&self) -> Result<Status, Error> {
         let core = &self.0.core;
-        let of_log = core.log().log_state();
+        let log_bounds = core.log().log_state();
         let progress = core.machine().progress();
         let leadership = core.leadership();
         let members = self.members();
@@ -159,8 +159,8 @@ impl Store {
             prefixes_complete,
             state_hash: state.hash(),
             snapshot: core.snapshots().published().map(|snapshot| snapshot.index),
-            log_purged: of_log.purged.map(|id| id.index),
-            log_last: of_log.last.map(|id| id.index),
+            log_purged: log_bounds.purged.map(|id| id.index),
+            log_last: log_bounds.last.map(|id| id.index),
             log_written: core.log().counters(),
             watches: core.machine().hub().watches(),
             frames_dropped: core.link().dropped_frames(),

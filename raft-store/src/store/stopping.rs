@@ -10,7 +10,7 @@ use crate::ids::MemberId;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// A connection that breaks is usually back within this time.
-const RECONNECT: Duration = Duration::from_secs(1);
+const RECONNECT_GRACE: Duration = Duration::from_secs(1);
 
 impl Store {
     /// If this member is the only voter, passes its vote to one of `candidates`, so that the cluster outlives it. Candidates must
@@ -33,7 +33,7 @@ impl Store {
     pub async fn majority_lost(&self) {
         let core = &self.0.core;
         let mut reached = Instant::now();
-        while reached.elapsed() < core.clock().wait(RECONNECT) {
+        while reached.elapsed() < core.clock().wait(RECONNECT_GRACE) {
             sleep(core.clock().wait(POLL_INTERVAL)).await;
             let peers: BTreeSet<_> = core.link().peers().iter().map(|peer| peer.member).collect();
             let is_reached = |voter| voter == core.member() || peers.contains(&voter);

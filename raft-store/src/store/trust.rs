@@ -1,4 +1,4 @@
-//! The data that all members' transports share under reserved keys: the sealed CA, and the key bound to each member id.
+//! Stores the TLS data that all members share under reserved store keys: the encrypted CA, and each member id's public key.
 //!
 //! An id never gets a certificate for a second key. Keys of removed ids are deleted, because the tombstone suffices. So
 //! are the keys of ids that never became members, except the newest. The join secret therefore cannot be used to fill
@@ -22,10 +22,10 @@ use crate::transport::BoxFuture;
 use crate::transport::registry::{Bound, RESERVED_PREFIX, Registry};
 
 const WRITE_TIMEOUT: Duration = Duration::from_secs(4);
-/// What the name of a member's key begins with.
+/// The prefix of the store keys that hold members' public keys.
 const KEY: &[u8] = b"key/";
 
-/// An id that has a key, and since which revision.
+/// A member id with a registered public key, and the revision at which that was stored.
 type Binding = (MemberId, Revision);
 
 /// Implements [`Registry`] without keeping the store alive.
@@ -50,7 +50,7 @@ fn member_of(key: &[u8]) -> Option<MemberId> {
     u64::from_str_radix(digits, 16).ok().map(MemberId)
 }
 
-fn not_now(error: Error) -> io::Error {
+fn would_block(error: Error) -> io::Error {
     io::Error::new(io::ErrorKind::WouldBlock, error)
 }
 
@@ -61,11 +61,11 @@ impl Trust {
 
     fn store(&self) -> io::Result<Store> {
         let inner = self.0.upgrade().ok_or(Error::Closed);
-        inner.map(Store).map_err(not_now)
+        inner.map(Store).map_err(would_block)
     }
 
     fn get(&self, key: &[u8]) -> io::Result<Option<Versioned>> {
-        Ok(self.store()?.get(key).map_err(not_now)?.0)
+        Ok(self.store()?.get(key).map_err(would_block)?.0)
     }
 
     async fn put(&self, key: &[u8], value: Bytes, expect: Expect) -> io::Result<WriteOutcome> {
@@ -80,14 +80,14 @@ impl Trust {
             action,
         };
         let store = self.store()?;
-        let put = store.write_own(write, Instant::now() + WRITE_TIMEOUT);
-        put.await.map_err(not_now)
+        let put = store.write_unchecked(write, Instant::now() + WRITE_TIMEOUT);
+        put.await.map_err(would_block)
     }
 
-    /// Ids that have a key: those of members that were removed, and those that never were members, oldest first.
-    fn without_rows(&self) -> io::Result<(Vec<Binding>, Vec<Binding>)> {
+    /// Returns the bindings of removed members, and those of ids that never became members (oldest first).
+    fn unused_bindings(&self) -> io::Result<(Vec<Binding>, Vec<Binding>)> {
         let store = self.store()?;
-        let state = store.state().map_err(not_now)?;
+        let state = store.state().map_err(would_block)?;
         let keys = state.scan(&reserved(KEY), None, usize::MAX).into_iter();
         let bindings =
             keys.filter_map(|item| Some((member_of(&item.key)?, item.versioned.revision)));
@@ -99,11 +99,11 @@ impl Trust {
         Ok((removed, unclaimed))
     }
 
-    async fn forget(&self) -> io::Result<()> {
+    async fn delete_unused_bindings(&self) -> io::Result<()> {
         if !self.store()?.0.core.is_leading() {
             return Ok(());
         }
-        let (removed, unclaimed) = self.without_rows()?;
+        let (removed, unclaimed) = self.unused_bindings()?;
         let too_many = unclaimed.len().saturating_sub(UNCLAIMED_IDS_KEPT);
         for (id, revision) in removed.iter().chain(&unclaimed[..too_many]) {
             // The id may have become a member meanwhile, and a member's key is never deleted.
@@ -118,7 +118,7 @@ impl Trust {
 
     fn is_removed(&self, member: MemberId) -> io::Result<bool> {
         let store = self.store()?;
-        let state = store.state().map_err(not_now)?;
+        let state = store.state().map_err(would_block)?;
         Ok(state.members().is_removed(member))
     }
 }
@@ -157,7 +157,7 @@ impl Registry for Trust {
             if let Some(found) = self.get(&name)? {
                 return Ok(compare(&found));
             }
-            if self.without_rows()?.1.len() >= UNCLAIMED_IDS {
+            if self.unused_bindings()?.1.len() >= UNCLAIMED_IDS {
                 // The leader's next cleanup makes room. Knowing the join secret must not allow filling the store.
                 tracing::warn!(%member, "refused a join request: too many keys are registered for ids that never became members");
                 return Err(io::ErrorKind::WouldBlock.into());
@@ -172,14 +172,14 @@ impl Registry for Trust {
     }
 
     fn forget_removed(&self) -> BoxFuture<'_, io::Result<()>> {
-        Box::pin(self.forget())
+        Box::pin(self.delete_unused_bindings())
     }
 
     fn addresses(&self) -> Vec<String> {
         let Ok(store) = self.store() else {
             return Vec::new();
         };
-        // Also before local reads are open: they wait for a leader, and a leader needs connections.
+        // This must work before local reads do, because they need a leader, and electing one needs connections.
         let members = store.0.core.machine().members();
         let others = members.iter();
         let others = others.filter(|(id, row)| *id != store.0.member && row.live);

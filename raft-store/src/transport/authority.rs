@@ -49,7 +49,7 @@ pub(crate) struct Signer {
 pub(crate) struct Opened {
     pub(crate) signer: Signer,
     /// Whether the first secret decrypted it. If not, it should be re-encrypted.
-    pub(crate) by_first: bool,
+    pub(crate) used_first_secret: bool,
 }
 
 impl Signer {
@@ -102,20 +102,24 @@ pub(crate) fn open(sealed: &[u8], secrets: &[JoinSecret]) -> Result<Opened, Erro
     let salt: [u8; SALT_BYTES] = from.array("salt")?;
     let nonce: [u8; NONCE_LEN] = from.array("nonce")?;
     let authority = from.bytes(CERTIFICATE_BYTES, "certificate")?;
-    let around = &sealed[..from.position()];
+    let associated_data = &sealed[..from.position()];
     let sealed_key = from.bytes(KEY_BYTES, "key")?;
     from.finish("the authority")?;
     for (at, secret) in secrets.iter().enumerate() {
         let mut key = sealed_key.to_vec();
         let nonce = Nonce::assume_unique_for_key(nonce);
-        let opened = sealing_key(secret, &salt).open_in_place(nonce, Aad::from(around), &mut key);
+        let opened =
+            sealing_key(secret, &salt).open_in_place(nonce, Aad::from(associated_data), &mut key);
         if let Ok(key) = opened {
             let signer = Signer {
                 authority: Authority::parse(authority)?,
                 key: certificate::read_key(key)?,
             };
-            let by_first = at == 0;
-            return Ok(Opened { signer, by_first });
+            let used_first_secret = at == 0;
+            return Ok(Opened {
+                signer,
+                used_first_secret,
+            });
         }
     }
     Err(Error::OtherSecret)
@@ -133,25 +137,25 @@ mod tests {
     }
 
     #[test]
-    fn who_knows_the_secret_opens_it() {
+    fn only_the_right_secret_decrypts_the_ca() {
         let [old, new, other] = &secrets(3)[..] else {
             unreachable!("three")
         };
         let signer = Signer::new(1_000_000, &SystemRandom).expect("made");
         let sealed = signer.seal(old, &SystemRandom).expect("sealed");
         let opened = open(&sealed, std::slice::from_ref(old)).expect("opened");
-        assert!(opened.by_first);
+        assert!(opened.used_first_secret);
         assert_eq!(opened.signer.authority.der, signer.authority.der);
         assert_eq!(
             opened.signer.key.serialized_der(),
             signer.key.serialized_der()
         );
-        // During the rotation whoever has both opens it, and sees that it is to be sealed anew.
+        // During a rotation, a member with both secrets can decrypt the CA, and learns that it must be re-encrypted.
         let both = [new.clone(), old.clone()];
         let opened = open(&sealed, &both).expect("opened");
-        assert!(!opened.by_first);
+        assert!(!opened.used_first_secret);
         let sealed = opened.signer.seal(new, &SystemRandom).expect("sealed");
-        assert!(open(&sealed, &both).expect("opened").by_first);
+        assert!(open(&sealed, &both).expect("opened").used_first_secret);
         let refused = |secrets: &[JoinSecret]| open(&sealed, secrets).err();
         for wrong in [old, other] {
             let error = refused(std::slice::from_ref(wrong));
@@ -161,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn every_bit_of_it_counts() {
+    fn any_damage_to_the_ca_is_detected() {
         let secrets = secrets(1);
         let signer = Signer::new(1_000_000, &SystemRandom).expect("made");
         let sealed = signer.seal(&secrets[0], &SystemRandom).expect("sealed");

@@ -24,7 +24,7 @@ pub(crate) const DAY_SECONDS: i64 = 24 * 60 * 60;
 /// How long a member's certificate is valid.
 pub(crate) const VALID_SECONDS: i64 = 90 * DAY_SECONDS;
 /// Certificates are backdated by this much to allow for clock skew.
-const EARLIER_SECONDS: i64 = DAY_SECONDS;
+const BACKDATE_SECONDS: i64 = DAY_SECONDS;
 /// Dates that are wrong by less are accepted, and reported.
 pub(crate) const TOLERATED_SECONDS: i64 = 30 * DAY_SECONDS;
 /// The CA's dates are never checked: replacing the CA would mean replacing the cluster.
@@ -42,7 +42,7 @@ pub enum Error {
     Foreign,
     #[error("the certificate does not name a member")]
     Name,
-    /// Its dates, or the clock here or there, are wrong by 30 days or more.
+    /// The certificate's dates, or the clock of either member, are wrong by 30 days or more.
     #[error(
         "the certificate's validity dates are off by {days} days; check the clocks of both members"
     )]
@@ -53,7 +53,7 @@ pub enum Error {
     Made(String),
 }
 
-fn made(error: impl std::fmt::Display) -> Error {
+fn failed(error: impl std::fmt::Display) -> Error {
     Error::Made(error.to_string())
 }
 
@@ -68,7 +68,7 @@ pub(crate) struct CertificateInfo {
 }
 
 impl CertificateInfo {
-    /// By how many seconds the dates are wrong at `now`; zero inside them.
+    /// How many seconds `now` is outside the validity period.
     pub(crate) fn wrong_by(&self, now: i64) -> i64 {
         let early = self.begins.saturating_sub(now);
         early.max(now.saturating_sub(self.ends)).max(0)
@@ -85,7 +85,7 @@ impl CertificateInfo {
     }
 
     /// Whether to renew it: a third of its lifetime has passed, or it is not valid yet.
-    pub(crate) fn is_due(&self, now: i64) -> bool {
+    pub(crate) fn needs_renewal(&self, now: i64) -> bool {
         now < self.begins || now - self.begins >= VALID_SECONDS / 3
     }
 }
@@ -124,18 +124,18 @@ impl Authority {
         if !ours || !is_signed_by(&certificate, &self.key) {
             return Err(Error::Foreign);
         }
-        facts(&certificate)
+        read_info(&certificate)
     }
 }
 
 /// Parses and verifies the self-signed certificate of a joining member.
 pub(crate) fn check_self_signed(der: &[u8]) -> Result<CertificateInfo, Error> {
     let certificate = parse(der)?;
-    let facts = facts(&certificate)?;
-    if !is_signed_by(&certificate, &facts.key) {
+    let info = read_info(&certificate)?;
+    if !is_signed_by(&certificate, &info.key) {
         return Err(Error::Foreign);
     }
-    Ok(facts)
+    Ok(info)
 }
 
 fn parse(der: &[u8]) -> Result<X509Certificate<'_>, Error> {
@@ -169,7 +169,7 @@ fn is_signed_by(certificate: &X509Certificate<'_>, key: &[u8; 32]) -> bool {
             .is_ok()
 }
 
-fn facts(certificate: &X509Certificate<'_>) -> Result<CertificateInfo, Error> {
+fn read_info(certificate: &X509Certificate<'_>) -> Result<CertificateInfo, Error> {
     let mut member = None;
     for extension in certificate.extensions() {
         match extension.parsed_extension() {
@@ -207,7 +207,9 @@ fn parse_name(name: &str) -> Option<MemberId> {
 }
 
 fn name_of(member: MemberId) -> Result<Vec<SanType>, Error> {
-    let name = format!("{NAME_PREFIX}{member}").try_into().map_err(made)?;
+    let name = format!("{NAME_PREFIX}{member}")
+        .try_into()
+        .map_err(failed)?;
     Ok(vec![SanType::URI(name)])
 }
 
@@ -220,7 +222,7 @@ fn serial(random: &dyn Random) -> SerialNumber {
 }
 
 fn date(unix_seconds: i64) -> Result<OffsetDateTime, Error> {
-    OffsetDateTime::from_unix_timestamp(unix_seconds).map_err(made)
+    OffsetDateTime::from_unix_timestamp(unix_seconds).map_err(failed)
 }
 
 fn params(
@@ -246,7 +248,7 @@ fn member_params(
     random: &dyn Random,
 ) -> Result<CertificateParams, Error> {
     let (begins, ends) = (
-        now.saturating_sub(EARLIER_SECONDS),
+        now.saturating_sub(BACKDATE_SECONDS),
         now.saturating_add(VALID_SECONDS),
     );
     let mut params = params(member.to_string(), serial(random), begins, ends)?;
@@ -256,7 +258,7 @@ fn member_params(
 }
 
 pub(crate) fn new_key() -> Result<KeyPair, Error> {
-    KeyPair::generate_for(&PKCS_ED25519).map_err(made)
+    KeyPair::generate_for(&PKCS_ED25519).map_err(failed)
 }
 
 /// Reads a key that [`KeyPair::serialized_der`] wrote.
@@ -283,7 +285,7 @@ pub(crate) fn new_authority(
     let mut params = params(name, serial(random), now, ends)?;
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
-    let certificate = params.self_signed(key).map_err(made)?;
+    let certificate = params.self_signed(key).map_err(failed)?;
     Authority::parse(certificate.der())
 }
 
@@ -295,7 +297,7 @@ pub(crate) fn self_signed(
     random: &dyn Random,
 ) -> Result<CertificateDer<'static>, Error> {
     let params = member_params(member, now, random)?;
-    Ok(params.self_signed(key).map_err(made)?.der().clone())
+    Ok(params.self_signed(key).map_err(failed)?.der().clone())
 }
 
 /// Creates a certificate signing request.
@@ -303,7 +305,7 @@ pub(crate) fn request(member: MemberId, key: &KeyPair) -> Result<Vec<u8>, Error>
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
     params.subject_alt_names = name_of(member)?;
-    let request = params.serialize_request(key).map_err(made)?;
+    let request = params.serialize_request(key).map_err(failed)?;
     Ok(request.der().to_vec())
 }
 
@@ -348,12 +350,14 @@ pub(crate) fn issue(
     now: i64,
     random: &dyn Random,
 ) -> Result<CertificateDer<'static>, Error> {
-    let issuer = Issuer::from_ca_cert_der(&authority.der, authority_key).map_err(made)?;
+    let issuer = Issuer::from_ca_cert_der(&authority.der, authority_key).map_err(failed)?;
     let params = member_params(requested.member, now, random)?;
-    let certificate = params.signed_by(&requested.public, &issuer).map_err(made)?;
+    let certificate = params
+        .signed_by(&requested.public, &issuer)
+        .map_err(failed)?;
     // Never issue a certificate that this member would reject.
-    let facts = authority.check(certificate.der())?;
-    if (facts.member, facts.key) != (requested.member, requested.key) {
+    let info = authority.check(certificate.der())?;
+    if (info.member, info.key) != (requested.member, requested.key) {
         return Err(Error::Request);
     }
     Ok(certificate.der().clone())

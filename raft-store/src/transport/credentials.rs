@@ -1,7 +1,7 @@
 //! A member's key and certificates. They share one atomically replaced file, so that they always match.
 //!
-//! `[magic 8][format 2][member 8][key][authority][certificate][sealed authority][CRC-32C 4]`; the last three are empty
-//! while there are none. The key is on disk before anybody hears of it: an id is tied to its key for ever.
+//! `[magic 8][format 2][member 8][key][CA][certificate][encrypted CA][CRC-32C 4]`. The CA and certificate fields may be empty.
+//! The key is saved before it is first used, because a member id is permanently bound to its first key.
 
 use std::io;
 use std::path::Path;
@@ -44,7 +44,7 @@ pub enum Error {
 pub(crate) struct Granted {
     pub(crate) authority: Authority,
     pub(crate) certificate: CertificateDer<'static>,
-    pub(crate) facts: CertificateInfo,
+    pub(crate) info: CertificateInfo,
 }
 
 impl Granted {
@@ -54,14 +54,14 @@ impl Granted {
         certificate: &[u8],
         owner: (MemberId, [u8; 32]),
     ) -> Result<Self, certificate::Error> {
-        let facts = authority.check(certificate)?;
-        if (facts.member, facts.key) != owner {
+        let info = authority.check(certificate)?;
+        if (info.member, info.key) != owner {
             return Err(certificate::Error::Request);
         }
         Ok(Self {
             authority,
             certificate: CertificateDer::from(certificate.to_vec()),
-            facts,
+            info,
         })
     }
 }
@@ -89,14 +89,14 @@ impl Credentials {
             read_exact_at(&*file, &mut read, 0)?;
             return Self::decode(&read, member);
         }
-        let begun = Self {
+        let created = Self {
             member,
             key: certificate::new_key()?,
             granted: None,
             sealed: None,
         };
-        begun.write(disk, dir)?;
-        Ok(begun)
+        created.write(disk, dir)?;
+        Ok(created)
     }
 
     /// Durable on return. Blocks its thread.
@@ -171,7 +171,7 @@ mod tests {
     const MEMBER: MemberId = MemberId(7);
 
     #[test]
-    fn credentials_survive_a_power_cut_and_damage_is_told() {
+    fn credentials_survive_a_power_cut_and_damage_is_detected() {
         let disk = SimDisk::new(Arc::new(Seeded::new(1, "credentials")));
         let dir = Path::new("member");
         disk.create_dir(dir).expect("made");
@@ -199,7 +199,7 @@ mod tests {
         first.write(&disk, dir).expect("written");
         disk.power_cut();
         let read = open().expect("read");
-        assert_eq!(read.granted.expect("granted").facts.member, MEMBER);
+        assert_eq!(read.granted.expect("granted").info.member, MEMBER);
         assert_eq!(read.sealed.as_deref(), Some(&b"sealed"[..]));
 
         let other = Credentials::open(&disk, dir, MemberId(8));

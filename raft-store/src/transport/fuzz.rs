@@ -53,7 +53,7 @@ impl World {
     }
 
     fn owner(&self) -> (MemberId, [u8; 32]) {
-        (MEMBER, self.granted.facts.key)
+        (MEMBER, self.granted.info.key)
     }
 
     fn secrets(&self) -> &[JoinSecret] {
@@ -71,16 +71,16 @@ fn fuzz_certificate() {
         ca.der.to_vec(),
     ];
     let own = certificate::check_self_signed(&examples[1]).expect("good");
-    fuzz::run("certificate", &examples, fuzz::BRIEFLY, |input| {
-        let same = |said: &CertificateInfo, known: &CertificateInfo| assert_eq!(said, known);
-        if let Ok(said) = ca.check(input) {
-            same(&said, &world.granted.facts);
+    fuzz::run("certificate", &examples, fuzz::SHORT_RUN, |input| {
+        let same = |output: &CertificateInfo, known: &CertificateInfo| assert_eq!(output, known);
+        if let Ok(output) = ca.check(input) {
+            same(&output, &world.granted.info);
         }
-        if let Ok(said) = certificate::check_self_signed(input) {
-            same(&said, &own);
+        if let Ok(output) = certificate::check_self_signed(input) {
+            same(&output, &own);
         }
-        if let Ok(said) = Authority::parse(input) {
-            assert_eq!(said.check(&examples[0]), Ok(world.granted.facts));
+        if let Ok(output) = Authority::parse(input) {
+            assert_eq!(output.check(&examples[0]), Ok(world.granted.info));
         }
     });
 }
@@ -89,9 +89,9 @@ fn fuzz_certificate() {
 fn fuzz_certificate_request() {
     let world = world();
     let examples = [world.request.clone()];
-    fuzz::run("certificate_request", &examples, fuzz::BRIEFLY, |input| {
-        if let Ok(said) = certificate::read_request(input) {
-            assert_eq!((said.member, said.key), world.owner());
+    fuzz::run("certificate_request", &examples, fuzz::SHORT_RUN, |input| {
+        if let Ok(output) = certificate::read_request(input) {
+            assert_eq!((output.member, output.key), world.owner());
         }
     });
 }
@@ -104,7 +104,7 @@ fn fuzz_sealed_authority() {
     fuzz::run(
         "sealed_authority",
         std::slice::from_ref(&sealed),
-        fuzz::BRIEFLY,
+        fuzz::SHORT_RUN,
         |input| {
             assert!(authority::open(input, world.secrets()).is_err() || input == sealed);
         },
@@ -124,14 +124,14 @@ fn fuzz_credentials() {
     let example = credentials.encode().expect("short");
     Credentials::decode(&example, MEMBER).expect("good");
     let examples = [fuzz::without_crc(&example)];
-    fuzz::run("credentials", &examples, fuzz::BRIEFLY, |input| {
+    fuzz::run("credentials", &examples, fuzz::SHORT_RUN, |input| {
         let Ok(read) = Credentials::decode(&fuzz::with_crc(input), MEMBER) else {
             return;
         };
-        // A certificate over another key than the one beside it is none.
+        // A certificate that does not match the stored key must be rejected.
         if let Some(granted) = &read.granted {
             assert_eq!(
-                (granted.facts.member, granted.facts.key),
+                (granted.info.member, granted.info.key),
                 (MEMBER, read.public_key())
             );
         }
@@ -157,7 +157,7 @@ fn fuzz_joining() {
         message(&world.request),
     ];
     let proof = &proofs[2..];
-    fuzz::run("joining", &examples, fuzz::BRIEFLY, |input| {
+    fuzz::run("joining", &examples, fuzz::SHORT_RUN, |input| {
         runtime.block_on(async {
             let (mut one, mut other) = duplex(1 << 17);
             one.write_all(input).await.expect("room");
@@ -165,23 +165,23 @@ fn fuzz_joining() {
             let checked = join::check_proofs(&mut other, &EXPORTED, world.secrets()).await;
             if checked.is_ok() {
                 assert!(input.windows(proof.len()).any(|part| part == proof));
-                let office = CertificateIssuer {
+                let issuer = CertificateIssuer {
                     registry: None,
                     secrets: world.secrets(),
                     now: NOW,
                     random: &world.random,
                 };
                 if let Ok(request) = join::receive(&mut other).await {
-                    let granted = office.grant(&request, &world.granted.facts).await;
+                    let granted = issuer.grant(&request, &world.granted.info).await;
                     assert!(granted.is_err(), "it has no cluster");
                     let answered = join::answer(&mut other, granted).await;
                     assert!(answered.is_err(), "it is refused");
                 }
             }
             drop(other);
-            let mut said = Vec::new();
-            one.read_to_end(&mut said).await.expect("ended");
-            assert!(said.len() <= 35 + 4, "a proof and a reason at most");
+            let mut output = Vec::new();
+            one.read_to_end(&mut output).await.expect("ended");
+            assert!(output.len() <= 35 + 4, "a proof and a reason at most");
         });
     });
 }
@@ -202,7 +202,7 @@ fn fuzz_join_answers() {
         message(&[1, 0]),
         [message(&[&[0], &proof[..]].concat()), message(&[1, 3])].concat(),
     ];
-    fuzz::run("join_answers", &examples, fuzz::BRIEFLY, |input| {
+    fuzz::run("join_answers", &examples, fuzz::SHORT_RUN, |input| {
         runtime.block_on(async {
             let (mut one, mut other) = duplex(1 << 17);
             other.write_all(input).await.expect("room");
@@ -213,10 +213,10 @@ fn fuzz_join_answers() {
             }
             assert!(input.windows(proof.len()).any(|part| part == proof));
             if let Ok(granted) = join::ask(&mut one, &world.request, world.owner()).await {
-                // What the signature does not cover, the tag before its algorithm, may be another: it means nothing else.
-                assert_eq!(granted.facts, world.granted.facts);
+                // Bytes outside the signed part may differ, so compare the contents instead of the encoding.
+                assert_eq!(granted.info, world.granted.info);
                 let again = granted.authority.check(&world.granted.certificate);
-                assert_eq!(again, Ok(world.granted.facts));
+                assert_eq!(again, Ok(world.granted.info));
             }
         });
     });

@@ -23,7 +23,7 @@ use crate::random::Random;
 /// Longest message.
 const MESSAGE_BYTES: usize = 4096;
 /// Maximum number of secrets that are valid at once.
-pub(crate) const SECRETS: usize = 2;
+pub(crate) const MAX_SECRETS: usize = 2;
 const FORMAT: u8 = 1;
 /// Label of the TLS exporter value that the proofs cover.
 pub(crate) const EXPORTER: &[u8] = b"EXPORTER-raft-store-join";
@@ -62,7 +62,7 @@ impl Refusal {
     }
 }
 
-/// How an exchange ended without a certificate.
+/// Why a certificate request failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
@@ -81,7 +81,6 @@ pub enum Error {
     Certificate(#[from] certificate::Error),
 }
 
-/// A stream that messages go over.
 pub(crate) trait Wire: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Wire for T {}
@@ -126,13 +125,13 @@ fn read_answer(body: &[u8]) -> Result<Reader<'_>, Error> {
         .into())
 }
 
-/// The joiner's side of the proofs.
+/// Proves to the contacted member that this joiner knows a join secret, and verifies the member's proof.
 pub(crate) async fn prove(
     wire: &mut impl Wire,
     exporter: &[u8; 32],
     secrets: &[JoinSecret],
 ) -> Result<(), Error> {
-    let secrets = &secrets[..secrets.len().min(SECRETS)];
+    let secrets = &secrets[..secrets.len().min(MAX_SECRETS)];
     let mut to = Writer::new(MESSAGE_BYTES);
     to.u8(FORMAT);
     to.u8(secrets.len() as u8);
@@ -144,21 +143,21 @@ pub(crate) async fn prove(
     let mut from = read_answer(&body)?;
     let proof: [u8; PROOF_BYTES] = from.array("proof")?;
     from.finish("proof")?;
-    let holds = |secret: &JoinSecret| secret.is_proof(Side::Member, exporter, &proof);
+    let verifies = |secret: &JoinSecret| secret.is_proof(Side::Member, exporter, &proof);
     // Check every secret to avoid a timing leak.
-    let holding = secrets.iter().filter(|secret| holds(secret)).count();
-    if holding == 0 {
+    let matching = secrets.iter().filter(|secret| verifies(secret)).count();
+    if matching == 0 {
         return Err(Error::Unproven);
     }
     Ok(())
 }
 
-/// The proofs of a joiner, as it sent them.
+/// Parses a joiner's first message.
 pub(crate) fn read_proofs(body: &[u8]) -> Result<Vec<[u8; PROOF_BYTES]>, Error> {
     let mut from = Reader::new(body);
     let format = from.u8("format")?;
     let count = usize::from(from.u8("count")?);
-    if format != FORMAT || count > SECRETS {
+    if format != FORMAT || count > MAX_SECRETS {
         return Err(Refusal::Request.into());
     }
     let proofs = (0..count).map(|_| from.array("proof"));
@@ -167,7 +166,7 @@ pub(crate) fn read_proofs(body: &[u8]) -> Result<Vec<[u8; PROOF_BYTES]>, Error> 
     Ok(proofs)
 }
 
-/// The member's side of the proofs.
+/// Verifies that a joiner knows a join secret, and replies with this member's proof.
 pub(crate) async fn check_proofs(
     wire: &mut impl Wire,
     exporter: &[u8; 32],
@@ -175,7 +174,7 @@ pub(crate) async fn check_proofs(
 ) -> Result<(), Error> {
     let proofs = read_proofs(&receive(wire).await?)?;
     let mut known = None;
-    for secret in secrets.iter().take(SECRETS) {
+    for secret in secrets.iter().take(MAX_SECRETS) {
         for proof in &proofs {
             if secret.is_proof(Side::Joiner, exporter, proof) {
                 known = Some(secret);
@@ -219,12 +218,12 @@ impl CertificateIssuer<'_> {
     pub(crate) async fn grant(
         &self,
         request: &[u8],
-        shown: &CertificateInfo,
+        presented: &CertificateInfo,
     ) -> Result<Granted, Refusal> {
         let registry = self.registry.ok_or(Refusal::NoCluster)?;
         let requested = certificate::read_request(request).map_err(|_| Refusal::Request)?;
         let owner = (requested.member, requested.key);
-        if owner != (shown.member, shown.key) {
+        if owner != (presented.member, presented.key) {
             return Err(Refusal::Request);
         }
         let not_now = |_| Refusal::NotNow;
@@ -252,7 +251,6 @@ impl CertificateIssuer<'_> {
     }
 }
 
-/// Answers a request.
 pub(crate) async fn answer(
     wire: &mut impl Wire,
     granted: Result<Granted, Refusal>,

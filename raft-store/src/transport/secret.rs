@@ -15,7 +15,6 @@ pub const MIN_BYTES: usize = 16;
 pub const MAX_BYTES: usize = 64;
 /// Length of a secret from [`JoinSecret::mint`].
 const MINTED_BYTES: usize = 32;
-/// A proof's length.
 pub(crate) const PROOF_BYTES: usize = 32;
 
 /// Why a join secret could not be parsed.

@@ -21,7 +21,7 @@ pub use stream::SimTransport;
 /// Events passed to the observer, in order. The observer must not call the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Seen<'a> {
-    /// `from` tries to open a stream; `to` is who has the address, whether it answers or not.
+    /// `from` tries to open a stream. `to` owns the dialled address, but may not answer.
     Dialled { from: MemberId, to: MemberId },
     Opened {
         from: MemberId,
@@ -59,7 +59,6 @@ impl Network {
         Arc::new(SimTransport::new(self.0.clone(), host))
     }
 
-    /// Sets the observer.
     pub fn observe(&self, observer: Observer) {
         self.0.lock().observer = Some(observer);
     }
@@ -71,15 +70,15 @@ impl Network {
 
     /// Latency of one direction.
     pub fn set_latency_of(&self, from: MemberId, to: MemberId, least: Duration, most: Duration) {
-        self.0.lock().road(from, to).latency = Some((least, most));
+        self.0.lock().route(from, to).latency = Some((least, most));
     }
 
     /// Sets how many writes per million in this direction reset their stream.
     pub fn set_loss(&self, from: MemberId, to: MemberId, writes_per_million: u32) {
         let mut world = self.0.lock();
-        let road = world.road(from, to);
-        road.loss = writes_per_million;
-        road.faults += 1;
+        let route = world.route(from, to);
+        route.loss = writes_per_million;
+        route.faults += 1;
     }
 
     /// Delays all traffic in this direction for `time`, including bytes in flight.
@@ -90,9 +89,9 @@ impl Network {
     /// What is sent in this direction from now on vanishes, while streams stay open: a one-way partition.
     pub fn black_hole(&self, from: MemberId, to: MemberId) {
         let mut world = self.0.lock();
-        let road = world.road(from, to);
-        road.hole = true;
-        road.faults += 1;
+        let route = world.route(from, to);
+        route.hole = true;
+        route.faults += 1;
     }
 
     /// Clears all faults in one direction. Lost bytes are retransmitted within about a second, but one affected stream in four
@@ -101,7 +100,7 @@ impl Network {
         self.0.lock().heal(from, to);
     }
 
-    /// Black holes both ways.
+    /// Drops all traffic between two members, in both directions.
     pub fn cut(&self, one: MemberId, other: MemberId) {
         self.black_hole(one, other);
         self.black_hole(other, one);
@@ -114,7 +113,7 @@ impl Network {
         }
     }
 
-    /// Ends all faults between two.
+    /// Clears all faults between two members.
     pub fn heal(&self, one: MemberId, other: MemberId) {
         self.heal_one(one, other);
         self.heal_one(other, one);
@@ -123,29 +122,28 @@ impl Network {
     /// Clears all faults. Latencies are unchanged.
     pub fn heal_all(&self) {
         let mut world = self.0.lock();
-        for (from, to) in world.roads_known() {
+        for (from, to) in world.known_routes() {
             world.heal(from, to);
         }
     }
 
-    /// Resets all streams between two, at both ends, at once.
+    /// Immediately resets all streams between two members, at both ends.
     pub fn reset(&self, one: MemberId, other: MemberId) {
         self.0.lock().reset_between(one, other);
     }
 
-    /// The member's process is gone: its streams are reset, and dials are refused. To be called before its tasks are
-    /// dropped.
+    /// The member's process is gone: its streams are reset, and dials are refused. To be called before its tasks are dropped.
     pub fn crash(&self, member: MemberId) {
         self.0.lock().stop_hosts(member, true);
     }
 
-    /// The member's machine is gone: its streams stay open at their other ends, in silence, and dials get no answer.
-    /// Once another host is at its address, that one resets them. To be called before its tasks are dropped.
+    /// Simulates a power failure: the member's streams go silent without closing, and dials get no answer. The next host at its
+    /// address resets those streams. Call this before dropping the member's tasks.
     pub fn power_off(&self, member: MemberId) {
         self.0.lock().stop_hosts(member, false);
     }
 
-    /// Whoever dials `address` gets to the host started as `host` from now on.
+    /// Redirects future dials of `address` to the host that was started at the address `host`.
     pub fn move_address(&self, address: &str, host: &str) {
         let mut world = self.0.lock();
         world.addresses.insert(address.to_owned(), host.into());
@@ -165,13 +163,13 @@ impl Network {
     /// Number of faults injected from `from` to `to`, or `None` while one is active.
     pub fn faults(&self, from: MemberId, to: MemberId) -> Option<u64> {
         let mut world = self.0.lock();
-        let road = world.road(from, to);
-        road.is_well().then_some(road.faults)
+        let route = world.route(from, to);
+        route.is_fault_free().then_some(route.faults)
     }
 
     /// Whether `from` reaches `to`, as far as the network is concerned.
     pub fn is_open(&self, from: MemberId, to: MemberId) -> bool {
-        !self.0.lock().road(from, to).hole
+        !self.0.lock().route(from, to).hole
     }
 }
 

@@ -23,7 +23,7 @@ use tokio::task::AbortHandle;
 use super::authority::{self, Signer};
 use super::credentials::{self, Credentials, Granted};
 use super::registry::Registry;
-use super::tls::{Judge, Seen, Setup};
+use super::tls::{CertificateChecker, Setup, Stats};
 use super::unfinished::Unfinished;
 use super::{BoxFuture, Connected, JoinSecret, Transport, certificate};
 use crate::clock::{Clock, WallClock};
@@ -93,13 +93,13 @@ impl From<Error> for io::Error {
 pub struct Counters {
     /// Connections that failed to authenticate, including the refusals counted below.
     pub failed: u64,
-    /// Unfinished connections that were closed because newer ones came.
+    /// Unauthenticated connections that were closed to make room for newer ones.
     pub displaced: u64,
     /// Certificates not issued by this cluster.
     pub foreign: u64,
-    /// Certificates, or clocks, wrong by less than 30 days: accepted.
+    /// Certificates that were accepted although their dates were off, by less than 30 days.
     pub dates_tolerated: u64,
-    /// Wrong by more: refused.
+    /// Certificates that were refused because their dates were off by 30 days or more.
     pub dates_refused: u64,
     /// Joiners that did not know the secret.
     pub wrong_secret: u64,
@@ -119,8 +119,8 @@ struct Shared {
     parts: TcpParts,
     dir: PathBuf,
     member: MemberId,
-    judge: Arc<Judge>,
-    seen: Arc<Seen>,
+    checker: Arc<CertificateChecker>,
+    stats: Arc<Stats>,
     secrets: RwLock<Vec<JoinSecret>>,
     /// Held while the credentials change, including the disk write.
     credentials: Mutex<Credentials>,
@@ -138,19 +138,18 @@ struct Shared {
 }
 
 impl TcpTransport {
-    /// Opens the port. The member's id and key are minted if its directory has none. Reads and writes files, so it
-    /// blocks its thread for as long as that takes.
+    /// Opens the port, and generates the member's id and key if its directory has none. Blocks the thread on file I/O.
     pub async fn bind(settings: TcpSettings, parts: TcpParts) -> Result<Self, Error> {
         let (disk, dir) = (&*parts.disk, &settings.dir);
         let member = Identity::open(disk, dir, &*parts.random)?.member;
         let credentials = Credentials::open(disk, dir, member)?;
-        let seen = Arc::new(Seen::default());
-        let judge = Arc::new(Judge {
+        let stats = Arc::new(Stats::default());
+        let checker = Arc::new(CertificateChecker {
             wall: parts.wall.clone(),
             clock: parts.clock.clone(),
-            seen: seen.clone(),
+            stats: stats.clone(),
         });
-        let setup = Setup::new(&credentials, &judge, &*parts.random)?;
+        let setup = Setup::new(&credentials, &checker, &*parts.random)?;
         let socket = match settings.listen {
             SocketAddr::V4(_) => TcpSocket::new_v4()?,
             SocketAddr::V6(_) => TcpSocket::new_v6()?,
@@ -166,8 +165,8 @@ impl TcpTransport {
             parts,
             dir: settings.dir,
             member,
-            judge,
-            seen,
+            checker,
+            stats,
             secrets: RwLock::new(settings.secrets),
             credentials: Mutex::new(credentials),
             setup: RwLock::new(Arc::new(setup)),
@@ -189,7 +188,6 @@ impl TcpTransport {
         })
     }
 
-    /// Where it listens.
     pub fn local_address(&self) -> SocketAddr {
         self.address
     }
@@ -199,14 +197,13 @@ impl TcpTransport {
         self.shared.member
     }
 
-    /// Whether this member has a certificate.
     pub fn has_certificate(&self) -> bool {
-        self.shared.setup().facts.is_some()
+        self.shared.setup().info.is_some()
     }
 
     /// When its certificate expires, in seconds since 1970.
     pub fn certificate_ends(&self) -> Option<i64> {
-        Some(self.shared.setup().facts?.ends)
+        Some(self.shared.setup().info?.ends)
     }
 
     /// Replaces [`TcpSettings::secrets`]. A rotation has three steps, each on all members: old and new secret; new and old
@@ -223,14 +220,14 @@ impl TcpTransport {
         let read = |counter: &std::sync::atomic::AtomicU64| {
             counter.load(std::sync::atomic::Ordering::Relaxed)
         };
-        let seen = &self.shared.seen;
+        let stats = &self.shared.stats;
         Counters {
-            failed: read(&seen.failed),
-            displaced: read(&seen.displaced),
-            foreign: read(&seen.foreign),
-            dates_tolerated: read(&seen.dates_tolerated),
-            dates_refused: read(&seen.dates_refused),
-            wrong_secret: read(&seen.wrong_secret),
+            failed: read(&stats.failed),
+            displaced: read(&stats.displaced),
+            foreign: read(&stats.foreign),
+            dates_tolerated: read(&stats.dates_tolerated),
+            dates_refused: read(&stats.dates_refused),
+            wrong_secret: read(&stats.wrong_secret),
         }
     }
 }
@@ -262,8 +259,8 @@ impl Transport for TcpTransport {
         })
     }
 
-    fn found(&self, goes_on: bool) -> BoxFuture<'_, io::Result<()>> {
-        Box::pin(async move { Ok(self.shared.found(goes_on).await?) })
+    fn found(&self, resuming: bool) -> BoxFuture<'_, io::Result<()>> {
+        Box::pin(async move { Ok(self.shared.found(resuming).await?) })
     }
 
     fn attach(&self, registry: Arc<dyn Registry>) {
@@ -293,30 +290,34 @@ impl Shared {
     }
 
     /// Saves and activates changed credentials.
-    fn take(&self, credentials: &Credentials) -> Result<(), Error> {
+    fn save_credentials(&self, credentials: &Credentials) -> Result<(), Error> {
         credentials.write(&*self.parts.disk, &self.dir)?;
-        let setup = Setup::new(credentials, &self.judge, &*self.parts.random)?;
+        let setup = Setup::new(credentials, &self.checker, &*self.parts.random)?;
         *self.setup.write() = Arc::new(setup);
         Ok(())
     }
 
     /// Saves a new certificate and uses it for future connections.
-    fn take_granted(&self, credentials: &mut Credentials, granted: Granted) -> Result<(), Error> {
+    fn install_certificate(
+        &self,
+        credentials: &mut Credentials,
+        granted: Granted,
+    ) -> Result<(), Error> {
         let before = credentials.granted.replace(granted);
-        self.take(credentials)
+        self.save_credentials(credentials)
             .inspect_err(|_| credentials.granted = before)
     }
 
     /// Creates the CA and this member's certificate. The CA is added to the store once that is open.
-    async fn found(&self, goes_on: bool) -> Result<(), Error> {
+    async fn found(&self, resuming: bool) -> Result<(), Error> {
         let mut credentials = self.credentials.lock().await;
         // An existing certificate may come from an unfinished join of another cluster, whose CA key this member lacks.
-        let made = if goes_on {
+        let already_created = if resuming {
             credentials.granted.is_some()
         } else {
             credentials.sealed.is_some()
         };
-        if made {
+        if already_created {
             return Ok(());
         }
         let secrets = self.secrets();
@@ -329,7 +330,7 @@ impl Shared {
         let owner = (self.member, credentials.public_key());
         let granted = Granted::new(signer.authority.clone(), &issued, owner)?;
         credentials.sealed = Some(signer.seal(secret, random)?);
-        let taken = self.take_granted(&mut credentials, granted);
+        let taken = self.install_certificate(&mut credentials, granted);
         taken.inspect_err(|_| credentials.sealed = None)?;
         self.wake_upkeep.notify_one();
         Ok(())

@@ -55,20 +55,20 @@ impl Purpose {
 
 /// Connection counters since startup, for monitoring.
 #[derive(Default)]
-pub(crate) struct Seen {
+pub(crate) struct Stats {
     /// Failed handshakes and certificate requests.
     pub(crate) failed: AtomicU64,
-    /// Connections that were closed because newer ones came.
+    /// Unauthenticated connections that were closed to make room for newer ones.
     pub(crate) displaced: AtomicU64,
     /// Certificates not issued by this cluster.
     pub(crate) foreign: AtomicU64,
     /// Certificates whose dates are wrong by less than 30 days: accepted.
     pub(crate) dates_tolerated: AtomicU64,
-    /// Wrong by more: refused.
+    /// Certificates that were refused because their dates were off by 30 days or more.
     pub(crate) dates_refused: AtomicU64,
     /// Joiners that did not know the secret.
     pub(crate) wrong_secret: AtomicU64,
-    pub(crate) said: LogLimits,
+    pub(crate) log_limits: LogLimits,
 }
 
 /// Rate limits for log messages that a peer can trigger.
@@ -87,47 +87,45 @@ pub(crate) fn count(counter: &AtomicU64) {
 }
 
 /// Verifies peer certificates, and counts and logs problems.
-pub(crate) struct Judge {
+pub(crate) struct CertificateChecker {
     pub(crate) wall: Arc<dyn WallClock>,
     pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) seen: Arc<Seen>,
+    pub(crate) stats: Arc<Stats>,
 }
 
-impl Judge {
+impl CertificateChecker {
     /// Verifies a member's certificate, including its dates.
     pub(crate) fn member(
         &self,
         authority: &Authority,
         der: &[u8],
     ) -> Result<CertificateInfo, certificate::Error> {
-        let checked = authority.check(der).and_then(|facts| {
+        let checked = authority.check(der).and_then(|info| {
             let now = self.wall.unix_seconds();
-            facts
-                .check_dates(now)
-                .map(|()| (facts, facts.wrong_by(now)))
+            info.check_dates(now).map(|()| (info, info.wrong_by(now)))
         });
         match checked {
-            Ok((facts, 0)) => Ok(facts),
-            Ok((facts, seconds)) => {
-                count(&self.seen.dates_tolerated);
-                if self.seen.said.dates_tolerated.may(self.clock.now()) {
+            Ok((info, 0)) => Ok(info),
+            Ok((info, seconds)) => {
+                count(&self.stats.dates_tolerated);
+                if self.stats.log_limits.dates_tolerated.may(self.clock.now()) {
                     let days = seconds / certificate::DAY_SECONDS;
                     tracing::warn!(
-                        member = %facts.member, days,
+                        member = %info.member, days,
                         "a member's certificate is expired or not yet valid; check the clocks of both members"
                     );
                 }
-                Ok(facts)
+                Ok(info)
             }
             Err(error @ certificate::Error::ClockOrCertificate { .. }) => {
-                count(&self.seen.dates_refused);
-                if self.seen.said.dates_refused.may(self.clock.now()) {
+                count(&self.stats.dates_refused);
+                if self.stats.log_limits.dates_refused.may(self.clock.now()) {
                     tracing::error!(%error, "refused the certificate of a member");
                 }
                 Err(error)
             }
             Err(error) => {
-                count(&self.seen.foreign);
+                count(&self.stats.foreign);
                 Err(error)
             }
         }
@@ -146,7 +144,7 @@ enum Trust {
 
 struct Verifier {
     trust: Trust,
-    judge: Arc<Judge>,
+    checker: Arc<CertificateChecker>,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
@@ -159,7 +157,7 @@ impl fmt::Debug for Verifier {
 impl Verifier {
     fn check(&self, der: &[u8]) -> Result<(), rustls::Error> {
         let checked = match &self.trust {
-            Trust::Members(authority) => self.judge.member(authority, der),
+            Trust::Members(authority) => self.checker.member(authority, der),
             Trust::SelfSigned => certificate::check_self_signed(der),
             Trust::Any => return Ok(()),
         };
@@ -174,7 +172,7 @@ impl Verifier {
         })
     }
 
-    fn refuse_old(&self) -> Result<HandshakeSignatureValid, rustls::Error> {
+    fn refuse_tls12(&self) -> Result<HandshakeSignatureValid, rustls::Error> {
         // Unreachable, because only TLS 1.3 is offered.
         Err(rustls::Error::General("only TLS 1.3 is supported".into()))
     }
@@ -208,7 +206,7 @@ impl ServerCertVerifier for Verifier {
         _: &CertificateDer<'_>,
         _: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.refuse_old()
+        self.refuse_tls12()
     }
 
     fn verify_tls13_signature(
@@ -246,7 +244,7 @@ impl ClientCertVerifier for Verifier {
         _: &CertificateDer<'_>,
         _: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.refuse_old()
+        self.refuse_tls12()
     }
 
     fn verify_tls13_signature(
@@ -268,8 +266,8 @@ pub(crate) struct Setup {
     /// `None` until this member has a certificate.
     members: Option<Pair>,
     joining: Pair,
-    /// The certificate as it was granted.
-    pub(crate) facts: Option<CertificateInfo>,
+    /// Describes this member's CA-issued certificate, if it has one.
+    pub(crate) info: Option<CertificateInfo>,
     pub(crate) authority: Option<Authority>,
 }
 
@@ -281,35 +279,42 @@ struct Pair {
 impl Setup {
     pub(crate) fn new(
         credentials: &Credentials,
-        judge: &Arc<Judge>,
+        checker: &Arc<CertificateChecker>,
         random: &dyn Random,
     ) -> Result<Self, super::tcp::Error> {
         let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let key = credentials.key.serialized_der();
-        let now = judge.wall.unix_seconds();
+        let now = checker.wall.unix_seconds();
         let own = certificate::self_signed(credentials.member, &credentials.key, now, random)?;
         let granted = credentials.granted.as_ref();
-        let shown = granted.map_or(&own, |granted| &granted.certificate);
+        let presented = granted.map_or(&own, |granted| &granted.certificate);
         let members = match granted {
             None => None,
             Some(granted) => {
                 let trust = || Trust::Members(granted.authority.clone());
                 let purposes = [Purpose::Talk, Purpose::Renew];
                 Some(Pair {
-                    server: server(&provider, judge, trust(), shown, key, &purposes)?,
-                    client: client(&provider, judge, trust(), shown, key)?,
+                    server: server(&provider, checker, trust(), presented, key, &purposes)?,
+                    client: client(&provider, checker, trust(), presented, key)?,
                 })
             }
         };
         let purposes = [Purpose::Join];
         let joining = Pair {
-            server: server(&provider, judge, Trust::SelfSigned, shown, key, &purposes)?,
-            client: client(&provider, judge, Trust::Any, &own, key)?,
+            server: server(
+                &provider,
+                checker,
+                Trust::SelfSigned,
+                presented,
+                key,
+                &purposes,
+            )?,
+            client: client(&provider, checker, Trust::Any, &own, key)?,
         };
         Ok(Self {
             members,
             joining,
-            facts: granted.map(|granted| granted.facts),
+            info: granted.map(|granted| granted.info),
             authority: granted.map(|granted| granted.authority.clone()),
         })
     }
@@ -321,12 +326,12 @@ impl Setup {
         }
     }
 
-    /// For a connection that was accepted. `None`: this member has no certificate.
+    /// The configuration for an incoming connection, or `None` if it needs a certificate that this member lacks.
     pub(crate) fn server(&self, purpose: Purpose) -> Option<Arc<ServerConfig>> {
         Some(self.pair(purpose)?.server.clone())
     }
 
-    /// For a connection that is opened.
+    /// Like [`Setup::server`], but for an outgoing connection.
     pub(crate) fn client(&self, purpose: Purpose) -> Option<ClientConfig> {
         let mut config = ClientConfig::clone(&self.pair(purpose)?.client);
         config.alpn_protocols = vec![purpose.protocol().to_vec()];
@@ -334,10 +339,14 @@ impl Setup {
     }
 }
 
-fn verifier(provider: &CryptoProvider, judge: &Arc<Judge>, trust: Trust) -> Arc<Verifier> {
+fn verifier(
+    provider: &CryptoProvider,
+    checker: &Arc<CertificateChecker>,
+    trust: Trust,
+) -> Arc<Verifier> {
     Arc::new(Verifier {
         trust,
-        judge: judge.clone(),
+        checker: checker.clone(),
         algorithms: provider.signature_verification_algorithms,
     })
 }
@@ -348,16 +357,16 @@ fn private(key: &[u8]) -> PrivateKeyDer<'static> {
 
 fn server(
     provider: &Arc<CryptoProvider>,
-    judge: &Arc<Judge>,
+    checker: &Arc<CertificateChecker>,
     trust: Trust,
-    shown: &CertificateDer<'static>,
+    presented: &CertificateDer<'static>,
     key: &[u8],
     purposes: &[Purpose],
 ) -> Result<Arc<ServerConfig>, rustls::Error> {
     let mut config = ServerConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&[&TLS13])?
-        .with_client_cert_verifier(verifier(provider, judge, trust))
-        .with_single_cert(vec![shown.clone()], private(key))?;
+        .with_client_cert_verifier(verifier(provider, checker, trust))
+        .with_single_cert(vec![presented.clone()], private(key))?;
     let protocols = purposes.iter().map(|purpose| purpose.protocol().to_vec());
     config.alpn_protocols = protocols.collect();
     config.session_storage = Arc::new(NoServerSessionStorage {});
@@ -367,22 +376,22 @@ fn server(
 
 fn client(
     provider: &Arc<CryptoProvider>,
-    judge: &Arc<Judge>,
+    checker: &Arc<CertificateChecker>,
     trust: Trust,
-    shown: &CertificateDer<'static>,
+    presented: &CertificateDer<'static>,
     key: &[u8],
 ) -> Result<Arc<ClientConfig>, rustls::Error> {
     let mut config = ClientConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&[&TLS13])?
         .dangerous()
-        .with_custom_certificate_verifier(verifier(provider, judge, trust))
-        .with_client_auth_cert(vec![shown.clone()], private(key))?;
+        .with_custom_certificate_verifier(verifier(provider, checker, trust))
+        .with_client_auth_cert(vec![presented.clone()], private(key))?;
     config.resumption = Resumption::disabled();
     config.enable_sni = false;
     Ok(Arc::new(config))
 }
 
 /// A placeholder for the server name that rustls requires.
-pub(crate) fn no_name() -> ServerName<'static> {
+pub(crate) fn placeholder_name() -> ServerName<'static> {
     ServerName::try_from("member.invalid").expect("a name")
 }

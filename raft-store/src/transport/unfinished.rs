@@ -11,21 +11,21 @@ use parking_lot::Mutex;
 use tokio::task::AbortHandle;
 
 use crate::limits::{
-    HANDSHAKES_A_SECOND, STRANGERS_HANDSHAKES_A_SECOND, UNFINISHED, UNFINISHED_AN_ADDRESS,
+    HANDSHAKES_PER_SECOND, UNFINISHED, UNFINISHED_PER_ADDRESS, UNKNOWN_HANDSHAKES_PER_SECOND,
 };
 
 /// Average interval between handshakes from one address.
-const STEP: Duration = Duration::from_micros(1_000_000 / HANDSHAKES_A_SECOND);
+const STEP: Duration = Duration::from_micros(1_000_000 / HANDSHAKES_PER_SECOND);
 /// Average interval between handshakes from all unknown addresses together.
-const STRANGERS_STEP: Duration = Duration::from_micros(1_000_000 / STRANGERS_HANDSHAKES_A_SECOND);
+const UNKNOWN_STEP: Duration = Duration::from_micros(1_000_000 / UNKNOWN_HANDSHAKES_PER_SECOND);
 /// Allows a burst of one second's worth of handshakes.
-const AHEAD: Duration = Duration::from_secs(1);
-/// Longest wait for a turn.
+const BURST: Duration = Duration::from_secs(1);
+/// A handshake that the rate limit would delay for longer is refused.
 const LONGEST_WAIT: Duration = Duration::from_secs(1);
 /// Idle rate limiters are removed when there are this many.
 const SWEEP_AT: usize = 1_024;
 /// Maximum number of remembered member addresses. Allows several per member in the largest cluster.
-const MEMBERS: usize = 256;
+const MAX_MEMBER_ADDRESSES: usize = 256;
 
 /// Limits the number and rate of connections whose peer has not authenticated yet.
 #[derive(Default)]
@@ -37,8 +37,8 @@ struct Table {
     /// In the order in which they came.
     open: BTreeMap<u64, Entry>,
     /// Rate limiters by address.
-    turns: BTreeMap<IpAddr, Turns>,
-    strangers: Turns,
+    limiters: BTreeMap<IpAddr, RateLimiter>,
+    unknown_limiter: RateLimiter,
     /// Member addresses, oldest first.
     members: VecDeque<IpAddr>,
     closed: bool,
@@ -46,11 +46,11 @@ struct Table {
 
 /// A rate limiter: the time at which the admitted handshakes would finish at a steady rate.
 #[derive(Clone, Copy, Default)]
-struct Turns(Duration);
+struct RateLimiter(Duration);
 
-impl Turns {
+impl RateLimiter {
     fn wait(self, now: Duration) -> Duration {
-        self.0.saturating_sub(now + AHEAD)
+        self.0.saturating_sub(now + BURST)
     }
 
     fn take(&mut self, step: Duration, now: Duration) {
@@ -63,7 +63,7 @@ struct Entry {
     /// Whether it comes from a member address.
     member: bool,
     /// Whether its TLS ClientHello has arrived.
-    speaks: bool,
+    sent_hello: bool,
     /// `None`: it is being started.
     task: Option<AbortHandle>,
 }
@@ -104,9 +104,9 @@ impl Unfinished {
     }
 
     /// Records that the TLS ClientHello has arrived.
-    pub(crate) fn speaks(&self, number: u64) {
+    pub(crate) fn sent_hello(&self, number: u64) {
         if let Some(entry) = self.0.lock().open.get_mut(&number) {
-            entry.speaks = true;
+            entry.sent_hello = true;
         }
     }
 
@@ -115,7 +115,7 @@ impl Unfinished {
         let (mut table, address) = (self.0.lock(), origin(address));
         // Evict the least recently seen address.
         table.members.retain(|known| *known != address);
-        if table.members.len() == MEMBERS {
+        if table.members.len() == MAX_MEMBER_ADDRESSES {
             table.members.pop_front();
         }
         table.members.push_back(address);
@@ -124,23 +124,23 @@ impl Unfinished {
     /// How long a handshake must wait. `None` if the wait would be too long.
     pub(crate) fn turn(&self, address: SocketAddr, now: Duration) -> Option<Duration> {
         let (mut table, from) = (self.0.lock(), origin(address.ip()));
-        if table.turns.len() >= SWEEP_AT {
-            table.turns.retain(|_, turns| turns.0 > now);
+        if table.limiters.len() >= SWEEP_AT {
+            table.limiters.retain(|_, limiter| limiter.0 > now);
         }
-        let mut own = table.turns.get(&from).copied().unwrap_or_default();
+        let mut own = table.limiters.get(&from).copied().unwrap_or_default();
         let mut wait = own.wait(now);
-        let stranger = !table.members.contains(&from);
-        if stranger {
-            wait = wait.max(table.strangers.wait(now));
+        let is_unknown = !table.members.contains(&from);
+        if is_unknown {
+            wait = wait.max(table.unknown_limiter.wait(now));
         }
         if wait > LONGEST_WAIT {
             return None;
         }
-        if stranger {
-            table.strangers.take(STRANGERS_STEP, now);
+        if is_unknown {
+            table.unknown_limiter.take(UNKNOWN_STEP, now);
         }
         own.take(STEP, now);
-        table.turns.insert(from, own);
+        table.limiters.insert(from, own);
         Some(wait)
     }
 
@@ -187,7 +187,7 @@ impl Table {
             return None;
         }
         let mut displaced = Vec::new();
-        while self.of(from) >= UNFINISHED_AN_ADDRESS {
+        while self.count_from(from) >= UNFINISHED_PER_ADDRESS {
             displaced.extend(self.displace(|entry| entry.from == from));
         }
         while self.open.len() >= UNFINISHED {
@@ -198,7 +198,7 @@ impl Table {
         let entry = Entry {
             from,
             member: self.members.contains(&from),
-            speaks: false,
+            sent_hello: false,
             task: None,
         };
         self.open.insert(number, entry);
@@ -211,15 +211,15 @@ impl Table {
         entry.map(|entry| entry.task = Some(task.clone())).is_some()
     }
 
-    fn of(&self, from: IpAddr) -> usize {
-        let of = self.open.values().filter(|entry| entry.from == from);
-        of.count()
+    fn count_from(&self, from: IpAddr) -> usize {
+        let matching = self.open.values().filter(|entry| entry.from == from);
+        matching.count()
     }
 
-    /// Strangers go first, then the silent, then the oldest.
+    /// Removes a connection, preferring unknown addresses, then those that have sent no ClientHello, then the oldest.
     fn displace(&mut self, among: impl Fn(&Entry) -> bool) -> Option<Entry> {
         let open = self.open.iter().filter(|(_, entry)| among(entry));
-        let rank = |(number, entry): &(&u64, &Entry)| (entry.member, entry.speaks, **number);
+        let rank = |(number, entry): &(&u64, &Entry)| (entry.member, entry.sent_hello, **number);
         let number = *open.min_by_key(rank)?.0;
         self.open.remove(&number)
     }
@@ -229,7 +229,7 @@ impl Table {
 mod tests {
     use super::*;
 
-    /// Keeps tasks that never end.
+    /// Registers a connection whose task never finishes.
     fn begin(unfinished: &Unfinished, address: &str) -> (u64, tokio::task::JoinHandle<()>, usize) {
         let mut begun = None;
         let displaced = unfinished.begin(address.parse().expect("an address"), |number| {
@@ -243,26 +243,26 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_silent_go_first_and_of_one_address() {
+    async fn a_flood_displaces_silent_connections_from_its_own_address() {
         let unfinished = Unfinished::default();
         let speaker = begin(&unfinished, "10.0.0.1:1");
-        unfinished.speaks(speaker.0);
+        unfinished.sent_hello(speaker.0);
         let other = begin(&unfinished, "10.0.0.2:1");
         let mut flood = Vec::new();
         for _ in 0..100 {
             flood.push(begin(&unfinished, "10.0.0.1:2"));
         }
-        assert_eq!(unfinished.len(), UNFINISHED_AN_ADDRESS + 1);
+        assert_eq!(unfinished.len(), UNFINISHED_PER_ADDRESS + 1);
         for _ in 0..200 {
             tokio::task::yield_now().await;
         }
         assert!(!speaker.1.is_finished() && !other.1.is_finished());
         let ended = flood.iter().filter(|(_, task, _)| task.is_finished());
-        assert_eq!(ended.count(), 100 - (UNFINISHED_AN_ADDRESS - 1));
-        let told: usize = flood.iter().map(|(.., displaced)| displaced).sum();
-        assert_eq!(told, 100 - (UNFINISHED_AN_ADDRESS - 1));
+        assert_eq!(ended.count(), 100 - (UNFINISHED_PER_ADDRESS - 1));
+        let reported: usize = flood.iter().map(|(.., displaced)| displaced).sum();
+        assert_eq!(reported, 100 - (UNFINISHED_PER_ADDRESS - 1));
         unfinished.end(other.0);
-        assert_eq!(unfinished.len(), UNFINISHED_AN_ADDRESS);
+        assert_eq!(unfinished.len(), UNFINISHED_PER_ADDRESS);
         unfinished.close();
         assert_eq!(unfinished.len(), 0);
     }
@@ -272,45 +272,45 @@ mod tests {
         let unfinished = Unfinished::default();
         let (flood, other) = ("10.0.0.1:1", "10.0.0.2:1");
         let turn = |address: &str, now| unfinished.turn(address.parse().expect("an address"), now);
-        let (mut had, mut refused) = (Vec::new(), 0);
+        let (mut admitted, mut refused) = (Vec::new(), 0);
         for at in 0..10_000 {
             let now = Duration::from_millis(at);
             match turn(flood, now) {
-                Some(wait) => had.push(now + wait),
+                Some(wait) => admitted.push(now + wait),
                 None => refused += 1,
             }
             if at % 100 == 0 {
                 assert_eq!(turn(other, now), Some(Duration::ZERO), "{at}");
             }
         }
-        assert!(had.is_sorted() && refused > 9_000);
+        assert!(admitted.is_sorted() && refused > 9_000);
         let within = |from: u64, to: u64| {
             let times = Duration::from_secs(from)..Duration::from_secs(to);
-            had.iter().filter(|at| times.contains(*at)).count() as u64
+            admitted.iter().filter(|at| times.contains(*at)).count() as u64
         };
-        assert!(within(0, 1) <= 2 * HANDSHAKES_A_SECOND + 1);
+        assert!(within(0, 1) <= 2 * HANDSHAKES_PER_SECOND + 1);
         for second in 1..10 {
             let count = within(second, second + 1);
-            assert!(count.abs_diff(HANDSHAKES_A_SECOND) <= 1, "{count}");
+            assert!(count.abs_diff(HANDSHAKES_PER_SECOND) <= 1, "{count}");
         }
         assert_eq!(turn(flood, Duration::from_secs(20)), Some(Duration::ZERO));
     }
 
-    /// One of many.
+    /// A distinct address for each number.
     fn host(number: u32) -> SocketAddr {
         let [_, b, c, d] = number.to_be_bytes();
         SocketAddr::from(([10, 1 + b, c, d], 1))
     }
 
     #[test]
-    fn strangers_share_a_pace_and_members_do_not_wait_for_them() {
+    fn unknown_addresses_share_a_rate_limit_that_spares_members() {
         let unfinished = Unfinished::default();
         let member: SocketAddr = "192.0.2.1:1".parse().expect("an address");
-        let (mut had, mut turns_of_member) = (0, 0);
+        let (mut admitted, mut turns_of_member) = (0, 0);
         for number in 0..100_000_u32 {
             // Ten a millisecond, each from somewhere else.
             let now = Duration::from_micros(u64::from(number) * 100);
-            had += u64::from(unfinished.turn(host(number), now).is_some());
+            admitted += u64::from(unfinished.turn(host(number), now).is_some());
             if number == 50_000 {
                 assert_eq!(unfinished.turn(member, now), None, "nobody knows it");
                 unfinished.add_member_address(member.ip());
@@ -320,22 +320,25 @@ mod tests {
                 turns_of_member += 1;
             }
         }
-        // Ten seconds, one ahead and one that waits.
-        assert!(had <= 12 * STRANGERS_HANDSHAKES_A_SECOND + 1, "{had}");
-        assert!(had >= 10 * STRANGERS_HANDSHAKES_A_SECOND, "{had}");
+        // Ten seconds at the rate limit, plus one second of burst and one of waiting.
+        assert!(
+            admitted <= 12 * UNKNOWN_HANDSHAKES_PER_SECOND + 1,
+            "{admitted}"
+        );
+        assert!(admitted >= 10 * UNKNOWN_HANDSHAKES_PER_SECOND, "{admitted}");
         assert_eq!(turns_of_member, 49);
-        assert!(unfinished.0.lock().turns.len() <= SWEEP_AT);
+        assert!(unfinished.0.lock().limiters.len() <= SWEEP_AT);
     }
 
     #[tokio::test]
-    async fn a_member_s_connection_does_not_go_for_strangers() {
+    async fn unknown_addresses_do_not_displace_a_member() {
         let unfinished = Unfinished::default();
         let member = "192.0.2.1:1";
         unfinished.add_member_address(member.parse::<SocketAddr>().expect("an address").ip());
         let kept = begin(&unfinished, member);
         for number in 0..1_000 {
             let other = begin(&unfinished, &host(number).to_string());
-            unfinished.speaks(other.0);
+            unfinished.sent_hello(other.0);
         }
         for _ in 0..2_000 {
             tokio::task::yield_now().await;
@@ -345,22 +348,22 @@ mod tests {
         for number in 0..1_000 {
             unfinished.add_member_address(host(number).ip());
         }
-        assert_eq!(unfinished.0.lock().members.len(), MEMBERS);
+        assert_eq!(unfinished.0.lock().members.len(), MAX_MEMBER_ADDRESSES);
     }
 
-    /// Ends a place when it is dropped, as a connection does.
-    struct Place(std::sync::Arc<Unfinished>, u64);
+    /// Unregisters a connection when dropped, as the real task does.
+    struct ConnectionGuard(std::sync::Arc<Unfinished>, u64);
 
-    impl Drop for Place {
+    impl Drop for ConnectionGuard {
         fn drop(&mut self) {
             self.0.end(self.1);
         }
     }
 
     #[test]
-    fn a_runtime_that_ends_drops_what_is_begun_there_and_then() {
-        let (tell, told) = std::sync::mpsc::channel();
-        // A thread of its own: what waits for itself would wait for ever.
+    fn spawning_on_a_stopped_runtime_does_not_deadlock() {
+        let (sender, reported) = std::sync::mpsc::channel();
+        // Use a separate thread, so that a deadlock fails the test instead of hanging it.
         std::thread::spawn(move || {
             let mut runtime = tokio::runtime::Builder::new_multi_thread();
             let runtime = runtime.worker_threads(1).build().expect("a runtime");
@@ -369,16 +372,16 @@ mod tests {
             let unfinished = std::sync::Arc::new(Unfinished::default());
             let address = "10.0.0.1:1".parse().expect("an address");
             unfinished.begin(address, |number| {
-                let place = Place(unfinished.clone(), number);
+                let place = ConnectionGuard(unfinished.clone(), number);
                 let task = async move {
                     let _place = place;
                     std::future::pending::<()>().await;
                 };
                 handle.spawn(task).abort_handle()
             });
-            tell.send(unfinished.len()).expect("somebody waits");
+            sender.send(unfinished.len()).expect("somebody waits");
         });
-        let left = told.recv_timeout(std::time::Duration::from_secs(10));
+        let left = reported.recv_timeout(std::time::Duration::from_secs(10));
         assert_eq!(left, Ok(0));
     }
 
@@ -396,6 +399,6 @@ mod tests {
         for host in 0..100 {
             begin(&unfinished, &format!("[2001:db8::{host}]:1"));
         }
-        assert_eq!(unfinished.len(), UNFINISHED_AN_ADDRESS);
+        assert_eq!(unfinished.len(), UNFINISHED_PER_ADDRESS);
     }
 }

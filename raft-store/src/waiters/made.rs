@@ -1,12 +1,12 @@
-//! Predicts which results the window will still hold once all of this run's proposals are applied. The window drops the
-//! oldest when it has too many results or writes.
+//! The state keeps a limited window of recent proposal results per process, and drops the oldest first. This module predicts
+//! which results the window will still hold once all of this process's proposals are applied.
 
 use std::collections::VecDeque;
 
 use crate::limits::Limits;
 
 /// Counts this run's proposals and their writes.
-pub(super) struct Made {
+pub(super) struct WindowForecast {
     window_results: usize,
     window_writes: u64,
     /// The next sequence number.
@@ -17,7 +17,7 @@ pub(super) struct Made {
     before: VecDeque<u64>,
 }
 
-impl Made {
+impl WindowForecast {
     pub(super) fn new(limits: &Limits) -> Self {
         Self {
             window_results: limits.window_results,

@@ -11,12 +11,12 @@ fn registered() -> Waiters {
     registered_with(Limits::format_1()).0
 }
 
-/// With the state that registered them.
+/// Returns registered waiters, and the state that contains their registration.
 fn registered_with(limits: Limits) -> (Waiters, State) {
     let waiters = Waiters::new(BootNonce(3), &limits);
     assert!(matches!(waiters.begin(1), Err(Error::NotReady)));
     let mut state = State::new(limits);
-    let asked = Registration {
+    let request = Registration {
         member: MemberId(1),
         nonce: BootNonce(3),
         latest: None,
@@ -24,7 +24,7 @@ fn registered_with(limits: Limits) -> (Waiters, State) {
     };
     let body = EntryBody {
         proposals: Vec::new(),
-        close: Some(Close::Register(asked)),
+        close: Some(Close::Register(request)),
     };
     let applied = state.apply(4, &body).expect("applied");
     waiters.applied(&body, applied);
@@ -50,7 +50,7 @@ async fn each_is_answered_once_and_the_lowest_is_known() {
     let id = first.id;
     let mut other = waiters.again(id).expect("a place");
     answer(&waiters, id);
-    let nop = Some(Told::Fate(Fate::Known(Outcome::Nop)));
+    let nop = Some(Notice::Fate(Fate::Known(Outcome::Nop)));
     assert_eq!(first.fate().await, nop);
     assert_eq!(other.fate().await, nop);
     assert_eq!(waiters.lowest_unanswered(), 2);
@@ -59,9 +59,9 @@ async fn each_is_answered_once_and_the_lowest_is_known() {
     assert_eq!(waiters.lowest_unanswered(), 2, "somebody may still ask");
     answer(&waiters, id);
     assert_eq!(waiters.lowest_unanswered(), 2, "nobody was told");
-    let mut asked = waiters.again(id).expect("a place");
+    let mut request = waiters.again(id).expect("a place");
     answer(&waiters, id);
-    assert!(asked.fate().await.is_some());
+    assert!(request.fate().await.is_some());
     assert_eq!(waiters.lowest_unanswered(), 3);
     let mut third = waiters.begin(1).expect("a place");
     waiters.close();
@@ -69,22 +69,22 @@ async fn each_is_answered_once_and_the_lowest_is_known() {
     assert!(matches!(waiters.begin(1), Err(Error::Closed)));
 }
 
-/// Whoever gave a call up and asks while there is no quorum asks again later: the window must have it then.
+/// If resolving an abandoned proposal fails for lack of a quorum, its result must be kept for a later attempt.
 #[tokio::test]
-async fn who_is_told_of_no_quorum_may_ask_again() {
+async fn a_result_is_kept_after_resolving_fails_without_a_quorum() {
     let waiters = registered();
     let given_up = waiters.begin(1).expect("a place");
     let id = given_up.id;
     drop(given_up);
-    let mut asked = waiters.again(id).expect("a place");
+    let mut request = waiters.again(id).expect("a place");
     waiters.refuse(&[id.sequence]);
-    assert_eq!(asked.fate().await, Some(Told::NoQuorum));
-    drop(asked);
+    assert_eq!(request.fate().await, Some(Notice::NoQuorum));
+    drop(request);
     assert_eq!(waiters.lowest_unanswered(), id.sequence);
-    // A call that nobody ever took is over with that.
+    // A proposal that no leader ever accepted needs no result.
     let mut never = waiters.begin(1).expect("a place");
     waiters.refuse(&[never.id.sequence]);
-    assert_eq!(never.fate().await, Some(Told::NoQuorum));
+    assert_eq!(never.fate().await, Some(Notice::NoQuorum));
     never.forget();
     let mut again = waiters.again(id).expect("a place");
     answer(&waiters, id);
@@ -92,9 +92,9 @@ async fn who_is_told_of_no_quorum_may_ask_again() {
     assert_eq!(waiters.lowest_unanswered(), id.sequence + 2);
 }
 
-/// Entries that a snapshot jumps over are never applied here: who waits for them is answered from its window.
+/// Entries that a snapshot replaces are never applied here, so their waiters get the results stored in the snapshot.
 #[tokio::test]
-async fn an_install_answers_as_its_window_says() {
+async fn installing_a_snapshot_delivers_its_stored_results() {
     let (waiters, mut state) = registered_with(Limits::format_1());
     let mut tickets: Vec<_> = (0..4).map(|_| waiters.begin(1).expect("a place")).collect();
     let mut apply = |index, sequence, lowest_unanswered, close| {
@@ -114,23 +114,23 @@ async fn an_install_answers_as_its_window_says() {
         state.apply(index, &body).expect("in order");
         state.clone()
     };
-    let told = |ticket: &mut Ticket| ticket.told.try_recv().ok();
-    let nop = Some(Told::Fate(Fate::Known(Outcome::Nop)));
+    let notice = |ticket: &mut Ticket| ticket.receiver.try_recv().ok();
+    let nop = Some(Notice::Fate(Fate::Known(Outcome::Nop)));
     waiters.installed(&apply(5, 1, 1, None));
-    assert_eq!(told(&mut tickets[0]), nop);
-    assert_eq!(told(&mut tickets[1]), None);
+    assert_eq!(notice(&mut tickets[0]), nop);
+    assert_eq!(notice(&mut tickets[1]), None);
     waiters.installed(&apply(6, 3, 3, None));
-    assert_eq!(told(&mut tickets[1]), Some(Told::Fate(Fate::Stale)));
-    assert_eq!(told(&mut tickets[2]), nop);
-    assert!(!waiters.is_dead() && told(&mut tickets[3]).is_none());
+    assert_eq!(notice(&mut tickets[1]), Some(Notice::Fate(Fate::Stale)));
+    assert_eq!(notice(&mut tickets[2]), nop);
+    assert!(!waiters.is_dead() && notice(&mut tickets[3]).is_none());
     let dead = Some(Close::Dead(Incarnation(4)));
     waiters.installed(&apply(7, 9, 3, dead));
     assert!(waiters.is_dead());
-    assert_eq!(told(&mut tickets[3]), Some(Told::Fate(Fate::Dead)));
+    assert_eq!(notice(&mut tickets[3]), Some(Notice::Fate(Fate::Dead)));
 }
 
 #[test]
-fn what_waits_is_bounded_in_number_and_span() {
+fn waiters_are_limited_in_number_and_sequence_range() {
     let waiters = registered();
     let mut tickets: Vec<_> = (0..PROPOSALS_IN_FLIGHT)
         .map(|_| waiters.begin(1).expect("a place"))
@@ -154,12 +154,12 @@ fn large_batches_leave_room_for_fewer() {
         .map(|_| waiters.begin(limits.batch_writes).expect("a place"))
         .collect();
     assert!(matches!(waiters.begin(1), Err(Error::Busy)));
-    // Given up it may go.
+    // The result of an abandoned proposal may be dropped.
     let first = tickets.remove(0).id;
     assert_eq!(waiters.lowest_unanswered(), first.sequence);
     tickets.push(waiters.begin(1).expect("a place"));
     assert_eq!(waiters.lowest_unanswered(), first.sequence + 1);
-    // Who asks for it all the same holds nobody up.
+    // Waiting for a dropped result does not block new proposals.
     let _late = waiters.again(first).expect("a place");
     assert!(waiters.begin(limits.batch_writes).is_err());
     assert!(waiters.begin(limits.batch_writes - 1).is_ok());
@@ -172,10 +172,10 @@ struct Calls {
     state: State,
     /// Sent, and perhaps applied.
     sent: Vec<Proposal>,
-    /// With whether the window must have what it asks for.
+    /// Each ticket, and whether its result must still be in the window.
     waiting: Vec<(Ticket, bool)>,
     given_up: Vec<ProposalId>,
-    /// By sequence, the entry that did its writes.
+    /// The index of the entry that applied each sequence number.
     done: BTreeMap<u64, u64>,
     busy: u32,
     stale: u32,
@@ -270,19 +270,19 @@ impl Calls {
             0 => self.waiters.installed(&self.state),
             _ => self.waiters.applied(&body, applied),
         }
-        self.look();
+        self.check_notices();
     }
 
-    fn look(&mut self) {
-        for (mut ticket, kept) in std::mem::take(&mut self.waiting) {
-            match ticket.told.try_recv() {
-                Ok(Told::Fate(Fate::Known(_))) => self.known += 1,
-                Ok(Told::Fate(Fate::Stale)) => {
-                    assert!(!kept, "{} waits and is stale", ticket.id);
+    fn check_notices(&mut self) {
+        for (mut ticket, must_be_kept) in std::mem::take(&mut self.waiting) {
+            match ticket.receiver.try_recv() {
+                Ok(Notice::Fate(Fate::Known(_))) => self.known += 1,
+                Ok(Notice::Fate(Fate::Stale)) => {
+                    assert!(!must_be_kept, "{} waits and is stale", ticket.id);
                     self.stale += 1;
                 }
                 Ok(other) => panic!("{other:?}"),
-                Err(_) => self.waiting.push((ticket, kept)),
+                Err(_) => self.waiting.push((ticket, must_be_kept)),
             }
         }
     }
@@ -311,7 +311,7 @@ fn nobody_who_waits_loses_a_result_and_nothing_is_applied_twice() {
     );
 }
 
-/// The deadline passes in the moment in which the answer comes.
+/// The deadline passes just as the result arrives.
 #[test]
 fn an_answer_that_nobody_read_is_kept() {
     let waiters = registered();
@@ -323,8 +323,8 @@ fn an_answer_that_nobody_read_is_kept() {
     let never = waiters.begin(1).expect("a place");
     waiters.refuse(&[never.id.sequence]);
     never.forget();
-    let asked = waiters.again(id).expect("a place");
+    let request = waiters.again(id).expect("a place");
     answer(&waiters, id);
-    asked.forget();
+    request.forget();
     assert_eq!(waiters.lowest_unanswered(), 3);
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use std::collections::VecDeque;
 use std::task::Waker;
 
-/// What a waiting event is charged over its key and value, in bytes.
+/// The bytes that a queued event counts in addition to its key and value.
 const EVENT_OVERHEAD_BYTES: usize = 64;
 
 /// Events (`start`, `last`], without gaps.
@@ -93,7 +93,7 @@ impl Queue {
         }
     }
 
-    pub(super) fn begin_anew(&mut self) {
+    pub(super) fn reset(&mut self) {
         self.events.clear();
         self.bytes = 0;
         self.resync = None;
@@ -110,13 +110,13 @@ impl Queue {
         }
         self.bytes += cost(event);
         if self.bytes > limit_bytes {
-            return self.give_up(event.revision(), wake);
+            return self.require_resync(event.revision(), wake);
         }
         self.events.push_back(event.clone());
         wake.extend(self.waker.take());
     }
 
-    pub(super) fn give_up(&mut self, at: Revision, wake: &mut Vec<Waker>) {
+    pub(super) fn require_resync(&mut self, at: Revision, wake: &mut Vec<Waker>) {
         if self.dormant || self.resync.is_some() {
             // A pending `Resync` must not name an outdated state.
             self.resync = self.resync.map(|waiting| waiting.max(at));

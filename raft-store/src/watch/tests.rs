@@ -18,8 +18,11 @@ type Rows = BTreeMap<Bytes, (Bytes, Revision, Option<Incarnation>, bool)>;
 fn scan(state: &State, prefix: &[u8]) -> Rows {
     let items = state.scan(prefix, None, usize::MAX).into_iter();
     let row = |item: state::Item| {
-        let is = item.versioned;
-        (item.key, (is.value, is.revision, is.owner, is.orphaned))
+        let found = item.versioned;
+        (
+            item.key,
+            (found.value, found.revision, found.owner, found.orphaned),
+        )
     };
     items.map(row).collect()
 }
@@ -97,7 +100,7 @@ fn restored(state: &State) -> State {
         .state
 }
 
-/// Follows a world, installing a snapshot of its leader now and then instead of the entries between.
+/// Checks watchers against random entries, some of which arrive as snapshots. Returns the number of resyncs.
 fn run(seed: u64, limits: HubLimits, difference_changes: usize) -> u32 {
     let mut world = World::new(seed, small_limits());
     let mut random = Random::new(seed ^ 0xff);
@@ -139,7 +142,7 @@ fn run(seed: u64, limits: HubLimits, difference_changes: usize) -> u32 {
 }
 
 #[test]
-fn what_is_told_over_a_scan_is_a_scan() {
+fn a_scan_plus_its_events_equals_a_new_scan() {
     for seed in 0..seed_count(40) {
         let resyncs = run(seed, HubLimits::default(), 10_000);
         assert_eq!(resyncs, 0, "nothing had to be given up");
@@ -147,7 +150,7 @@ fn what_is_told_over_a_scan_is_a_scan() {
 }
 
 #[test]
-fn also_when_backlogs_overflow_and_differences_are_too_large() {
+fn watchers_recover_from_overflows_by_resyncing() {
     let limits = HubLimits {
         watches: 10,
         backlog_bytes: 900,
@@ -194,14 +197,14 @@ fn a_watch_begins_behind_its_scan() {
     assert_eq!(from(Some(10)), [1014], "11 is gone");
     assert_eq!(from(Some(14)), [0u64; 0]);
     assert_eq!(from(None), [0u64; 0]);
-    // A caller that scanned ahead, on another member, is told nothing twice.
+    // A caller that scanned a newer state on another member receives no event twice.
     let mut ahead = hub.watch(b"a", Some(Revision(15))).expect("room");
     hub.publish(&[put("a5", 15), put("a6", 16)]);
     assert_eq!(revisions(&mut ahead), [16]);
 }
 
 #[test]
-fn resync_comes_once_and_ends_the_telling() {
+fn no_events_follow_a_resync_until_the_watch_resumes() {
     let limits = HubLimits {
         backlog_bytes: 2 * 67,
         ..HubLimits::default()
@@ -221,7 +224,7 @@ fn resync_comes_once_and_ends_the_telling() {
     hub.publish(&[put("k", 10)]);
     assert_eq!(revisions(&mut slow), [10]);
     assert_eq!(revisions(&mut quick), [1009]);
-    // A resync that waits while a snapshot is installed leads behind it.
+    // A pending resync advances to the revision of an installed snapshot.
     slow.resume(Revision(3));
     hub.install(Some(&[put("k", 20)]), Revision(20));
     assert_eq!(revisions(&mut slow), [1020]);
@@ -232,7 +235,7 @@ fn resync_comes_once_and_ends_the_telling() {
 }
 
 #[test]
-fn nothing_is_told_from_before_an_install() {
+fn watching_from_before_an_install_needs_a_resync() {
     let hub = Hub::new(Revision(0), HubLimits::default());
     hub.publish(&[put("k", 1), put("k", 2)]);
     hub.install(Some(&[put("k", 7)]), Revision(9));

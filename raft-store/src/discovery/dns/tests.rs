@@ -7,7 +7,7 @@ use tokio::net::UdpSocket;
 
 use super::*;
 
-/// What the server has: a name, the kind of record, its data.
+/// The server's records: name, type and data.
 type Zone = Vec<(&'static str, u16, Vec<u8>)>;
 
 /// A name as it is written on the wire (RFC 1035 §3.1).
@@ -19,7 +19,7 @@ fn wire(name: &str) -> Vec<u8> {
     labels.chain([0]).collect()
 }
 
-/// The header, the question as asked, and every record of its name and kind; a name without any does not exist.
+/// Builds the response to a query. A name without any records gets NXDOMAIN.
 fn answer(zone: &Zone, question: &[u8]) -> Vec<u8> {
     let end = 12 + question[12..].iter().position(|b| *b == 0).expect("a name") + 1;
     let kind = u16::from_be_bytes([question[end], question[end + 1]]);
@@ -73,7 +73,7 @@ fn service(port: u16, target: &str) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn addresses_of_both_kinds_in_one_order() {
+async fn a_and_aaaa_records_are_returned_sorted() {
     let mut six = [0; 16];
     six[15] = 1;
     let zone = vec![
@@ -81,26 +81,26 @@ async fn addresses_of_both_kinds_in_one_order() {
         ("members.raft", 1, vec![192, 0, 2, 7]),
         ("members.raft", 28, six.to_vec()),
     ];
-    let way = Dns::new(resolver(Some(zone)).await, "members.raft", Some(53));
-    let found = way.search().await.expect("answered");
+    let source = Dns::new(resolver(Some(zone)).await, "members.raft", Some(53));
+    let found = source.search().await.expect("answered");
     assert_eq!(found, ["192.0.2.7:53", "192.0.2.9:53", "[::1]:53"]);
 }
 
 #[tokio::test]
-async fn services_say_their_ports_in_one_order() {
+async fn srv_targets_are_returned_sorted_with_their_ports() {
     let name = "_raft._tcp.members.raft";
     let zone = vec![
         (name, 33, service(5301, "b.members.raft")),
         (name, 33, service(5300, "a.members.raft")),
     ];
-    let way = Dns::new(resolver(Some(zone)).await, name, None);
-    let found = way.search().await.expect("answered");
+    let source = Dns::new(resolver(Some(zone)).await, name, None);
+    let found = source.search().await.expect("answered");
     assert_eq!(found, ["a.members.raft:5300", "b.members.raft:5301"]);
 }
 
 #[tokio::test]
 async fn a_name_that_does_not_exist_has_no_addresses() {
     let resolver = resolver(Some(Vec::new())).await;
-    let way = Dns::new(resolver, "members.raft", Some(53));
-    assert_eq!(way.search().await, Ok(Vec::new()));
+    let source = Dns::new(resolver, "members.raft", Some(53));
+    assert_eq!(source.search().await, Ok(Vec::new()));
 }

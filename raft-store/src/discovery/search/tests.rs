@@ -28,7 +28,7 @@ fn an_address_is_a_host_and_a_port() {
 }
 
 #[test]
-fn what_is_passed_on_is_bounded() {
+fn discovered_addresses_are_limited() {
     let found: Vec<String> = (0..1000).map(|n| format!("host-{}:1", n / 2)).collect();
     let usable = usable(&found);
     assert_eq!(usable.len(), DISCOVERED_ADDRESSES);
@@ -56,14 +56,16 @@ impl Discovery for Slow {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_way_that_fails_is_asked_again_more_and_more_rarely() {
+async fn a_failing_source_is_retried_with_backoff() {
     let calls = Arc::new(AtomicU32::new(0));
     let search = Search(Arc::new(Mutex::new(vec![Source::default()])));
-    let (of_task, way, book) = (search.clone(), Slow(calls.clone()), AddressBook::default());
+    let (task_search, source, book) = (search.clone(), Slow(calls.clone()), AddressBook::default());
     let hints = book.clone();
     let task = tokio::spawn(async move {
         let (clock, random) = (RuntimeClock::new(0), Seeded::new(1, "search"));
-        of_task.follow(0, &way, &book, &clock, &random).await;
+        task_search
+            .poll_source(0, &source, &book, &clock, &random)
+            .await;
     });
     sleep(LIMIT).await;
     assert_eq!(search.found(), (vec![], false));
@@ -75,21 +77,26 @@ async fn a_way_that_fails_is_asked_again_more_and_more_rarely() {
     task.abort();
 }
 
-/// What is taken for an address can be dialled: a host, a colon, a port.
+/// Every accepted address has a valid host and port.
 #[test]
 fn fuzz_addresses() {
     let text = "one:1 # first\n[2001:db8::1]:5269\r\n192.0.2.7:65535\n\n# none\nxn--bcher-kva.example.:7\n";
-    crate::fuzz::run("addresses", &[text.into()], crate::fuzz::BRIEFLY, |input| {
-        let Ok(found) = crate::discovery::file::lines(&String::from_utf8_lossy(input)) else {
-            return;
-        };
-        let usable = usable(&found);
-        assert!(usable.len() <= DISCOVERED_ADDRESSES);
-        for address in usable {
-            let (host, port) = address.rsplit_once(':').expect("a port");
-            assert!(port.parse::<u16>().is_ok_and(|port| port > 0) && !host.is_empty());
-            assert!(address.len() <= ADDRESS_BYTES && address.is_ascii());
-            assert!(!address.contains(char::is_whitespace));
-        }
-    });
+    crate::fuzz::run(
+        "addresses",
+        &[text.into()],
+        crate::fuzz::SHORT_RUN,
+        |input| {
+            let Ok(found) = crate::discovery::file::lines(&String::from_utf8_lossy(input)) else {
+                return;
+            };
+            let usable = usable(&found);
+            assert!(usable.len() <= DISCOVERED_ADDRESSES);
+            for address in usable {
+                let (host, port) = address.rsplit_once(':').expect("a port");
+                assert!(port.parse::<u16>().is_ok_and(|port| port > 0) && !host.is_empty());
+                assert!(address.len() <= ADDRESS_BYTES && address.is_ascii());
+                assert!(!address.contains(char::is_whitespace));
+            }
+        },
+    );
 }

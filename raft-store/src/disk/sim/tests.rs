@@ -25,7 +25,7 @@ fn with_file(disk: &SimDisk) -> Box<dyn File> {
 }
 
 #[test]
-fn a_power_cut_keeps_what_it_is_told() {
+fn a_power_cut_keeps_the_selected_changes() {
     let disk = new();
     let mut file = with_file(&disk);
     file.write_at(b"BA", 0).expect("written");
@@ -47,7 +47,7 @@ fn a_power_cut_keeps_what_it_is_told() {
 }
 
 #[test]
-fn names_are_lost_from_the_last_on() {
+fn a_power_cut_keeps_a_prefix_of_the_name_changes() {
     let disk = new();
     with_file(&disk);
     disk.rename(Path::new("a"), Path::new("b"))
@@ -90,9 +90,9 @@ fn faults_come_when_they_are_due() {
     assert_eq!(disk.free_bytes().expect("known"), 6);
 }
 
-/// After a failed sync what can be read is not what a power cut leaves, and another sync does not help.
+/// After a failed sync, readable data may be lost in a power cut, even if a later sync succeeds.
 #[test]
-fn a_failed_sync_is_not_made_good() {
+fn a_later_sync_does_not_repair_a_failed_one() {
     let lost = (0..20).filter(|seed| {
         let disk = SimDisk::new(Arc::new(Seeded::new(*seed, "disk")));
         let mut file = with_file(&disk);
@@ -136,7 +136,7 @@ async fn a_sync_is_durable_between_its_beginning_and_its_end() {
 
 /// A pending sync survives a kill but not a power cut. Waiting for it makes it durable.
 #[tokio::test(start_paused = true)]
-async fn a_sync_under_way_meets_a_kill_a_failing_power_and_who_waits() {
+async fn a_pending_sync_survives_a_kill_but_not_a_power_cut() {
     let time = Duration::from_millis(100);
     let begun = |seed| {
         let disk = SimDisk::new(Arc::new(Seeded::new(seed, "disk")));

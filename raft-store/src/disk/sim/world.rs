@@ -1,4 +1,4 @@
-//! What a simulated disk holds: images of files, changes since their last sync, names, faults to come.
+//! The state of a simulated disk: file contents, unsynced changes, file names and scheduled faults.
 
 use crate::clock::Clock;
 use crate::random::Random;
@@ -15,7 +15,7 @@ pub enum Fault {
     Refused,
     /// A write stops in the middle, then an error.
     ShortWrite,
-    /// A sync fails; half of what it was to write is on the disk, the rest never will be, though it can be read.
+    /// A sync fails. About half of its changes become durable. The rest remain readable, but will never be durable.
     FailedSync,
     /// The power goes before this operation: it and all later ones fail.
     PowerCut,
@@ -85,13 +85,13 @@ impl Node {
 pub type Names = BTreeMap<PathBuf, usize>;
 
 #[derive(Debug, Clone)]
-pub enum Naming {
+pub enum NameChange {
     Link(PathBuf, usize),
     Rename(PathBuf, PathBuf),
     Remove(PathBuf),
 }
 
-impl Naming {
+impl NameChange {
     pub fn apply(&self, names: &mut Names) {
         match self {
             Self::Link(path, node) => drop(names.insert(path.clone(), *node)),
@@ -110,9 +110,9 @@ pub struct World {
     pub nodes: Vec<Node>,
     pub names: Names,
     pub durable_names: Names,
-    pub unsynced_names: Vec<Naming>,
+    pub unsynced_names: Vec<NameChange>,
     /// Incremented by each kill or power cut, which invalidates the files opened earlier.
-    pub life: u64,
+    pub generation: u64,
     pub operations: u64,
     pub faults: BTreeMap<u64, Fault>,
     pub power_is_off: bool,
@@ -131,7 +131,7 @@ impl World {
             names: Names::new(),
             durable_names: Names::new(),
             unsynced_names: Vec::new(),
-            life: 0,
+            generation: 0,
             operations: 0,
             faults: BTreeMap::new(),
             power_is_off: false,
@@ -142,7 +142,7 @@ impl World {
         }
     }
 
-    /// Counts an operation that changes something; its fault, if one is due.
+    /// Counts a modifying operation, and returns the fault scheduled for it, if any.
     pub fn operation(&mut self) -> io::Result<Option<Fault>> {
         let fault = self.faults.remove(&self.operations);
         self.operations += 1;
@@ -182,12 +182,12 @@ impl World {
         Ok(())
     }
 
-    pub fn name(&mut self, naming: Naming) {
+    pub fn name(&mut self, naming: NameChange) {
         naming.apply(&mut self.names);
         self.unsynced_names.push(naming);
     }
 
-    pub fn keep_by_chance(&self, length: usize) -> Keep {
+    pub fn random_keep(&self, length: usize) -> Keep {
         let cut = self.random.below(length as u64 + 1) as usize;
         // Half of the cuts fall on sectors.
         let cut = if self.random.below(2) == 0 {
@@ -253,7 +253,7 @@ impl World {
             }
             self.nodes[at].seen = self.nodes[at].durable.clone();
         }
-        self.life += 1;
+        self.generation += 1;
         self.power_is_off = false;
     }
 }

@@ -1,4 +1,4 @@
-//! All views of a small world: three clusters, this member and another.
+//! Checks the founding decision for every combination of inputs with three clusters and two members.
 
 use super::*;
 
@@ -11,7 +11,7 @@ fn rows() -> Vec<Row> {
     for uuid in CLUSTERS {
         for founder in [ME, OTHER] {
             rows.push(Row::Read(Founding { uuid, founder }));
-            rows.push(Row::Sure(Founding { uuid, founder }));
+            rows.push(Row::Confirmed(Founding { uuid, founder }));
         }
     }
     rows
@@ -62,19 +62,19 @@ fn views() -> Vec<View> {
 
 fn row_of(view: &View) -> Option<Founding> {
     match view.row {
-        Row::Read(row) | Row::Sure(row) => Some(row),
+        Row::Read(row) | Row::Confirmed(row) => Some(row),
         Row::Unknown | Row::Missing => None,
     }
 }
 
-fn holds(view: &View, decision: &Decision) -> bool {
+fn is_safe(view: &View, decision: &Decision) -> bool {
     let row = row_of(view);
     match decision {
         Decision::Resume(cluster) => {
-            !view.log_empty && view.belongs.map(|is| is.cluster) == Some(*cluster)
+            !view.log_empty && view.belongs.map(|saved| saved.cluster) == Some(*cluster)
         }
         Decision::Found(uuid) => {
-            let named = Row::Sure(Founding {
+            let named = Row::Confirmed(Founding {
                 uuid: *uuid,
                 founder: ME,
             });
@@ -87,20 +87,20 @@ fn holds(view: &View, decision: &Decision) -> bool {
                     let mut belongs = view.belongs.iter();
                     view.row == Row::Missing
                         && view.may_found
-                        && belongs.all(|is| is.founder && *uuid == Some(is.cluster))
+                        && belongs.all(|saved| saved.founder && *uuid == Some(saved.cluster))
                 }
             };
             view.log_empty && view.held.is_empty() && view.looked && allowed
         }
         Decision::Join(uuid) => {
             let named = row.is_none_or(|row| row.uuid == *uuid && row.founder != ME);
-            let meant = view.belongs.map(|is| is.cluster) == Some(*uuid);
+            let meant = view.belongs.map(|saved| saved.cluster) == Some(*uuid);
             let sure = view.row != Row::Unknown || meant;
             view.log_empty && view.held.contains(uuid) && named && sure
         }
         Decision::Wait(_) => view.log_empty,
         Decision::Refuse(Reason::NoIdentity) => !view.log_empty && view.belongs.is_none(),
-        Decision::Refuse(Reason::SetBack(uuid)) => view.log_empty && view.held.contains(uuid),
+        Decision::Refuse(Reason::RolledBack(uuid)) => view.log_empty && view.held.contains(uuid),
         Decision::Refuse(_) => false,
     }
 }
@@ -111,7 +111,7 @@ fn no_view_leads_to_a_second_cluster() {
     assert_eq!(views.len(), 14 * 7 * 8 * 8);
     for view in views {
         let decision = decide(&view);
-        assert!(holds(&view, &decision), "{view:?}: {decision:?}");
+        assert!(is_safe(&view, &decision), "{view:?}: {decision:?}");
     }
 }
 
@@ -140,7 +140,7 @@ fn an_empty_directory_founds_through_a_claim() {
     let row = Founding { uuid, founder: ME };
     view.row = Row::Read(row);
     assert_eq!(decide(&view), Decision::Claim(Some(uuid)), "it may be old");
-    view.row = Row::Sure(row);
+    view.row = Row::Confirmed(row);
     assert_eq!(decide(&view), Decision::Found(uuid));
     view.log_empty = false;
     assert_eq!(decide(&view), Decision::Resume(uuid));
@@ -149,7 +149,7 @@ fn an_empty_directory_founds_through_a_claim() {
 }
 
 #[test]
-fn whoever_lost_joins_when_the_founder_answers() {
+fn the_loser_of_a_claim_joins_when_the_founder_responds() {
     let (uuid, mine) = (CLUSTERS[0], CLUSTERS[1]);
     let row = Founding {
         uuid,
@@ -160,14 +160,14 @@ fn whoever_lost_joins_when_the_founder_answers() {
         cluster: mine,
         founder: true,
     });
-    view.row = Row::Sure(row);
+    view.row = Row::Confirmed(row);
     assert_eq!(decide(&view), Decision::Wait(Reason::Members(row)));
     view.held.insert(uuid);
     assert_eq!(decide(&view), Decision::Join(uuid));
 }
 
 #[test]
-fn a_record_that_has_forgotten_founds_nothing_where_a_peer_answers() {
+fn a_lost_row_does_not_cause_a_second_cluster() {
     let mut view = empty();
     view.held.insert(CLUSTERS[0]);
     assert_eq!(decide(&view), Decision::Join(CLUSTERS[0]));
@@ -194,18 +194,21 @@ fn a_log_never_changes_its_cluster() {
         assert_eq!(decide(&view), Decision::Resume(uuid));
     }
     let row = |uuid, founder| Some(Founding { uuid, founder });
-    let over = Founding {
+    let completed = Founding {
         uuid,
         founder: NOBODY,
     };
     for leading in [false, true] {
         let assessed = assess(uuid, row(other, ME), leading);
         assert_eq!(assessed, Assessment::Other(other));
-        assert_eq!(assess(uuid, Some(over), leading), Assessment::Fine);
+        assert_eq!(assess(uuid, Some(completed), leading), Assessment::Fine);
     }
-    assert_eq!(assess(uuid, None, true), Assessment::Create(over));
+    assert_eq!(assess(uuid, None, true), Assessment::Create(completed));
     assert_eq!(assess(uuid, None, false), Assessment::Fine);
-    assert_eq!(assess(uuid, row(uuid, ME), true), Assessment::Retire(over));
+    assert_eq!(
+        assess(uuid, row(uuid, ME), true),
+        Assessment::Retire(completed)
+    );
     assert_eq!(assess(uuid, row(uuid, ME), false), Assessment::Fine);
 }
 
@@ -222,7 +225,7 @@ fn a_directory_set_back_founds_nothing_again() {
         if row_of(&view).is_none_or(|row| row.uuid == CLUSTERS[0] && row.founder == ME) {
             let decision = decide(&view);
             let waits = row == Row::Unknown && decision == Decision::Wait(Reason::Record);
-            let refused = decision == Decision::Refuse(Reason::SetBack(CLUSTERS[0]));
+            let refused = decision == Decision::Refuse(Reason::RolledBack(CLUSTERS[0]));
             assert!(waits || refused, "{row:?}: {decision:?}");
         }
     }

@@ -52,7 +52,7 @@ async fn both_kinds_behave() {
 }
 
 #[test]
-fn of_many_processes_at_once_one_creates() {
+fn only_one_concurrent_create_succeeds() {
     let directory = Directory::new();
     let path = directory.0.join("record");
     let created: Vec<_> = std::thread::scope(|scope| {
@@ -79,7 +79,7 @@ fn of_many_processes_at_once_one_creates() {
 }
 
 #[tokio::test]
-async fn who_has_the_lock_and_is_stopped_stops_no_other() {
+async fn a_paused_lock_holder_does_not_block_the_thread() {
     let directory = Directory::new();
     let record = FileRecord::new(directory.0.join("record"));
     let stopped = record.lock().await.expect("free");
@@ -93,7 +93,7 @@ async fn who_has_the_lock_and_is_stopped_stops_no_other() {
 }
 
 #[tokio::test]
-async fn a_damaged_file_is_no_row_and_not_nothing() {
+async fn a_damaged_file_is_an_error_and_not_a_missing_row() {
     let directory = Directory::new();
     let record = FileRecord::new(directory.0.join("record"));
     record.create(founding(1)).await.expect("created");
@@ -134,7 +134,7 @@ async fn a_power_cut_leaves_the_row_or_none() {
 #[test]
 fn fuzz_founding_record() {
     let example = fuzz::without_crc(&encode(founding(3)));
-    fuzz::run("founding_record", &[example], fuzz::BRIEFLY, |input| {
+    fuzz::run("founding_record", &[example], fuzz::SHORT_RUN, |input| {
         let bytes = fuzz::with_crc(input);
         if let Ok(read) = decode(&bytes) {
             assert_eq!(encode(read), bytes);

@@ -21,25 +21,25 @@ use crate::transport::{BoxFuture, Nowhere};
 const MEMBERS: usize = 10;
 const DIR: &str = "member";
 
-/// What goes wrong with one call in how many; 0: nothing.
+/// Fault rates: each affects one call in this many, or none if 0.
 #[derive(Clone, Copy, Default)]
 struct Faults {
     /// The reply is lost, before or after it took effect.
     lost: u64,
-    /// A reading shows an earlier row.
+    /// A read returns an earlier row.
     stale: u64,
-    /// The row goes.
+    /// The row is deleted.
     forgets: u64,
 }
 
 /// A record with faults by seed.
-struct Shaky {
+struct FaultyRecord {
     rows: Mutex<Vec<Option<Founding>>>,
     random: Seeded,
     faults: Faults,
 }
 
-impl Shaky {
+impl FaultyRecord {
     fn new(seed: u64, faults: Faults) -> Arc<Self> {
         Arc::new(Self {
             rows: Mutex::new(vec![None]),
@@ -76,7 +76,7 @@ impl Shaky {
     }
 }
 
-impl FoundingRecord for Shaky {
+impl FoundingRecord for FaultyRecord {
     fn read(&self) -> BoxFuture<'_, Result<Option<Founding>, RecordError>> {
         Box::pin(self.call(|| {
             if self.happens(self.faults.forgets) {
@@ -104,16 +104,16 @@ impl FoundingRecord for Shaky {
 
     fn replace(&self, old: ClusterId, new: Founding) -> BoxFuture<'_, Result<bool, RecordError>> {
         Box::pin(self.call(move || {
-            let is = self.now().is_some_and(|row| row.uuid == old);
-            if is {
+            let names_old = self.now().is_some_and(|row| row.uuid == old);
+            if names_old {
                 self.put(Some(new));
             }
-            is
+            names_old
         }))
     }
 }
 
-/// Who answers where, and why they do not let anybody in.
+/// The hello of the peer at each address, and an optional reason for which all peers refuse connections.
 #[derive(Default)]
 struct Net(Mutex<BTreeMap<String, Hello>>, Mutex<Option<Refused>>);
 
@@ -193,14 +193,14 @@ impl Machine {
     fn settling(&self) -> Settling {
         let gate = Gate::new(Box::new(Seeded::new(self.random.u64(), "gate")));
         let tasks = Tasks::gated(gate);
-        let ways: Vec<Box<dyn Discovery>> = vec![Box::new(Fixed(addresses()))];
+        let sources: Vec<Box<dyn Discovery>> = vec![Box::new(Fixed(addresses()))];
         let parts = Parts {
             disk: Arc::new(self.disk.clone()),
             random: self.random.clone(),
             clock: Arc::new(RuntimeClock::new(0)),
             transport: Arc::new(Nowhere),
             founding: self.record.clone(),
-            discovery: ways.into(),
+            discovery: sources.into(),
             spawner: Arc::new(tasks.clone()),
             tasks,
         };
@@ -218,7 +218,7 @@ impl Machine {
         }
     }
 
-    /// Lives until it belongs somewhere; the first few lives may end in a power cut at any moment.
+    /// Restarts until it has a cluster, with power cuts during the first starts. Also returns whether it founded the cluster.
     async fn live(mut self) -> (ClusterId, bool) {
         loop {
             self.lives += 1;
@@ -260,10 +260,10 @@ impl Machine {
     }
 }
 
-/// What became of all, and the record behind it.
-async fn ten(seed: u64, faults: Faults) -> (Vec<(ClusterId, bool)>, Arc<Shaky>) {
-    let (net, shaky) = (Arc::new(Net::default()), Shaky::new(seed, faults));
-    let record: Arc<dyn FoundingRecord> = shaky.clone();
+/// Starts ten machines at once. Returns the result of each, and the founding record.
+async fn ten(seed: u64, faults: Faults) -> (Vec<(ClusterId, bool)>, Arc<FaultyRecord>) {
+    let (net, faulty) = (Arc::new(Net::default()), FaultyRecord::new(seed, faults));
+    let record: Arc<dyn FoundingRecord> = faulty.clone();
     let machines = (0..MEMBERS).map(|at| Machine::new(seed, at, &net, &record));
     let lives: Vec<_> = machines.map(|one| tokio::spawn(one.live())).collect();
     let mut ends = Vec::new();
@@ -272,17 +272,17 @@ async fn ten(seed: u64, faults: Faults) -> (Vec<(ClusterId, bool)>, Arc<Shaky>) 
         let ended = ended.unwrap_or_else(|_| panic!("seed {seed}: somebody waits for ever"));
         ends.push(ended.expect("it does not panic"));
     }
-    (ends, shaky)
+    (ends, faulty)
 }
 
 async fn one_cluster(seeds: std::ops::Range<u64>, faults: Faults) {
     for seed in seeds.start..seeds.start + seed_count(seeds.end - seeds.start) {
-        let (ends, shaky) = ten(seed, faults).await;
+        let (ends, faulty) = ten(seed, faults).await;
         let founded = ends.iter().filter(|(_, founded)| *founded).count();
         assert_eq!(founded, 1, "seed {seed}");
         let clusters: BTreeSet<_> = ends.iter().map(|(cluster, _)| *cluster).collect();
         assert_eq!(clusters.len(), 1, "seed {seed}: {clusters:?}");
-        let row = shaky.now().map(|row| row.uuid);
+        let row = faulty.now().map(|row| row.uuid);
         assert_eq!(row, clusters.first().copied(), "seed {seed}");
     }
 }
@@ -315,37 +315,40 @@ async fn ten_at_once_with_everything_but_forgetting() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn where_a_peer_answers_a_record_that_forgets_founds_nothing() {
+async fn a_responding_peer_prevents_founding_after_the_row_is_lost() {
     for seed in 400..450 {
-        let (net, shaky) = (
+        let (net, faulty) = (
             Arc::new(Net::default()),
-            Shaky::new(seed, Faults::default()),
+            FaultyRecord::new(seed, Faults::default()),
         );
-        let record: Arc<dyn FoundingRecord> = shaky.clone();
+        let record: Arc<dyn FoundingRecord> = faulty.clone();
         let (cluster, founded) = Machine::new(seed, 0, &net, &record).live().await;
         assert!(founded);
         for at in 1..MEMBERS {
-            shaky.put(None);
+            faulty.put(None);
             let end = Machine::new(seed, at, &net, &record).live().await;
             assert_eq!(end, (cluster, false), "seed {seed}");
-            assert_eq!(shaky.now(), None, "nobody but a leader puts it again");
+            assert_eq!(faulty.now(), None, "nobody but a leader puts it again");
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn where_a_peer_answers_and_says_nothing_a_record_that_forgets_founds_nothing() {
-    let (net, shaky) = (Arc::new(Net::default()), Shaky::new(1, Faults::default()));
-    let record: Arc<dyn FoundingRecord> = shaky.clone();
+async fn a_refusing_peer_prevents_founding_after_the_row_is_lost() {
+    let (net, faulty) = (
+        Arc::new(Net::default()),
+        FaultyRecord::new(1, Faults::default()),
+    );
+    let record: Arc<dyn FoundingRecord> = faulty.clone();
     let (cluster, _) = Machine::new(1, 0, &net, &record).live().await;
     // Its leader is gone, the joiner's secret is wrong, its build is too old.
     for refused in [Refused::Busy, Refused::Certificate, Refused::Format] {
-        shaky.put(None);
+        faulty.put(None);
         *net.1.lock() = Some(refused);
         let joiner = Machine::new(2, 1, &net, &record);
         let waits = timeout(Duration::from_secs(600), joiner.settling().run()).await;
         assert!(waits.is_err(), "{refused:?}: {waits:?}");
-        assert_eq!(shaky.now(), None);
+        assert_eq!(faulty.now(), None);
         *net.1.lock() = None;
         let settled = joiner.settling().run().await;
         assert_eq!(settled.expect("it joins"), Settled::Join(cluster));
@@ -354,8 +357,11 @@ async fn where_a_peer_answers_and_says_nothing_a_record_that_forgets_founds_noth
 
 #[tokio::test(start_paused = true)]
 async fn a_wiped_disk_joins_and_a_lone_one_waits_until_it_is_replaced() {
-    let (net, shaky) = (Arc::new(Net::default()), Shaky::new(1, Faults::default()));
-    let record: Arc<dyn FoundingRecord> = shaky.clone();
+    let (net, faulty) = (
+        Arc::new(Net::default()),
+        FaultyRecord::new(1, Faults::default()),
+    );
+    let record: Arc<dyn FoundingRecord> = faulty.clone();
     let (cluster, _) = Machine::new(1, 0, &net, &record).live().await;
     let joins = Machine::new(2, 0, &net, &record).live().await;
     assert_eq!(joins, (cluster, false), "its row names who it was");
@@ -372,15 +378,18 @@ async fn a_wiped_disk_joins_and_a_lone_one_waits_until_it_is_replaced() {
 
 #[tokio::test(start_paused = true)]
 async fn a_founder_set_back_to_before_its_first_entry_is_refused() {
-    let (net, shaky) = (Arc::new(Net::default()), Shaky::new(1, Faults::default()));
-    let record: Arc<dyn FoundingRecord> = shaky.clone();
+    let (net, faulty) = (
+        Arc::new(Net::default()),
+        FaultyRecord::new(1, Faults::default()),
+    );
+    let record: Arc<dyn FoundingRecord> = faulty.clone();
     let machine = Machine::new(1, 0, &net, &record);
     let settled = machine.settling().run().await.expect("it founds");
     let backup = machine.disk.copy();
     let Settled::Found(cluster) = settled else {
         panic!("{settled:?}");
     };
-    // Others go on with what it has founded.
+    // Another member keeps running the founded cluster.
     let other = Machine::new(2, 1, &net, &record);
     other.answer(MemberId(99), cluster);
     let restored = Machine {
@@ -388,10 +397,13 @@ async fn a_founder_set_back_to_before_its_first_entry_is_refused() {
         ..Machine::new(3, 0, &net, &record)
     };
     let refused = restored.settling().run().await;
-    assert!(matches!(refused, Err(Unsettled::Refused(_))), "{refused:?}");
-    // Nobody answers, and a leader has put the row that names nobody: it waits.
+    assert!(
+        matches!(refused, Err(SettleError::Refused(_))),
+        "{refused:?}"
+    );
+    // If no peer responds and the row no longer names a founder, the restored member waits.
     net.0.lock().clear();
-    shaky.put(Some(super::super::decide::over(cluster)));
+    faulty.put(Some(super::super::decide::completed_row(cluster)));
     let waits = timeout(Duration::from_secs(600), restored.settling().run()).await;
     assert!(waits.is_err());
 }

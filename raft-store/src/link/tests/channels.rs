@@ -1,4 +1,4 @@
-//! Channels: order, credit, runs that are over.
+//! Tests the ordering and flow control of channels, and the dropping of frames from dead runs (member processes).
 
 use super::*;
 use crate::limits::CHANNEL_BYTES;
@@ -50,7 +50,7 @@ async fn frames_come_in_order_in_both_directions_of_all_channels() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_comes_before_the_other_side_opens_waits() {
+async fn sending_waits_until_the_peer_opens_the_channel() {
     let (_network, a, b) = two(1);
     let near = open(&a, "stanzas", B, RUN).await;
     assert_eq!(near.sender.try_send(b"early"), Err(SendError::Full));
@@ -112,7 +112,7 @@ async fn a_slow_reader_stops_its_own_channel_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_end_is_told_at_once_at_both_ends() {
+async fn a_reset_is_reported_immediately_at_both_ends() {
     let (network, a, b) = two(1);
     let (mut near, mut far) = both(&a, &b, "stanzas").await;
     near.sender.send(b"arrives").await.expect("sent");
@@ -148,11 +148,11 @@ async fn another_run_ends_the_channels_of_the_one_before() {
     let begin = Instant::now();
     let b = Node::start(&network, B, 21, "b:1");
     b.knows(&[(A, "a:1")]);
-    let told = timeout(3 * SECOND, near.receiver.receive())
+    let received = timeout(3 * SECOND, near.receiver.receive())
         .await
         .expect("in time");
     assert_eq!(
-        told,
+        received,
         Err(Gone {
             incarnation: Some(OTHER)
         })
@@ -161,7 +161,7 @@ async fn another_run_ends_the_channels_of_the_one_before() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_a_run_sends_that_is_over_is_dropped_and_counted() {
+async fn frames_from_a_dead_run_are_dropped_and_counted() {
     let (_network, a, b) = two(1);
     let (mut near, far) = both(&a, &b, "stanzas").await;
     far.sender.send(b"unread").await.expect("sent");
@@ -171,7 +171,7 @@ async fn what_a_run_sends_that_is_over_is_dropped_and_counted() {
     assert!(near.receiver.receive().await.is_err());
     assert!(near.sender.send(b"x").await.is_err());
     assert_eq!(a.link.dropped_frames(), 1);
-    // The run over there does not know yet.
+    // The peer does not know yet that it was declared dead.
     far.sender.send(b"late").await.expect("sent");
     sleep(SECOND).await;
     assert_eq!(a.link.dropped_frames(), 2);
@@ -208,7 +208,7 @@ async fn channels_of_one_peer_are_bounded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_the_other_side_names_takes_no_name_away_here() {
+async fn the_peers_channels_do_not_count_towards_the_local_limit() {
     let (_network, a, b) = two(1);
     let mut channels = Vec::new();
     for number in 0..64 {
@@ -224,7 +224,7 @@ async fn what_the_other_side_names_takes_no_name_away_here() {
 
 /// A slow reader's frames arrive one by one between others that are read at once.
 #[tokio::test(start_paused = true)]
-async fn few_frames_keep_little_alive() {
+async fn small_frames_do_not_keep_their_read_buffer_allocated() {
     let inbox = super::super::channel::Inbox::default();
     let few = |bytes: u8| {
         let mut frame = super::super::frame::head(16, 1).to_vec();

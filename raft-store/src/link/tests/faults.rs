@@ -1,11 +1,11 @@
-//! A network that loses, delays and resets.
+//! Tests links over a network with losses, delays and resets.
 
 use super::*;
 use crate::random::Random;
 use crate::simulation::seed_count;
 
 #[tokio::test(start_paused = true)]
-async fn one_way_holes_are_found_and_left() {
+async fn links_recover_from_one_way_partitions() {
     for seed in 0..seed_count(30) {
         let (network, a, b) = two(seed);
         assert_eq!(a.ask(B, SECOND).await, pong());
@@ -118,7 +118,7 @@ async fn a_cut_in_the_middle_of_a_frame() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_is_stopped_for_long_comes_back() {
+async fn a_member_reconnects_after_a_long_pause() {
     let (_network, a, b) = two(1);
     assert_eq!(a.ask(B, SECOND).await, pong());
     b.gate.close();
@@ -231,14 +231,14 @@ impl Storm {
         }
     }
 
-    async fn rages(&mut self) {
+    async fn inject_faults(&mut self) {
         for _ in 0..150 {
             self.fault();
             let (one, other) = (self.pick(), self.pick());
             let call = self.nodes[one]
                 .link
                 .call(member(other), ping(9), SECOND / 5);
-            // A stopped member's own calls end when it goes on.
+            // A paused member's calls do not finish until it resumes.
             let _ = timeout(SECOND / 5, call).await;
         }
         self.network.heal_all();
@@ -250,7 +250,7 @@ impl Storm {
 async fn after_any_storm_all_are_connected_soon() {
     for seed in 0..seed_count(40) {
         let mut storm = Storm::new(seed);
-        storm.rages().await;
+        storm.inject_faults().await;
         sleep(4 * SECOND).await;
         for (one, node) in storm.nodes.iter().enumerate() {
             for other in (0..FIVE.len()).filter(|other| *other != one) {

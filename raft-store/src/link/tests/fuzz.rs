@@ -27,24 +27,24 @@ fn data(channel: u16, bytes: usize) -> Vec<u8> {
 }
 
 fn conversations() -> Vec<Vec<u8>> {
-    // Without addresses: it is not dialled, so that no dial crosses what is fed.
+    // The hello has no addresses, so that no outgoing dial competes with the fuzzed connection.
     let hello = Hello {
         addresses: Vec::new(),
         ..hello(C, 30, "")
     };
-    let says = |lane| Control::Hello(lane, hello.clone()).frame();
+    let hello_frame = |lane| Control::Hello(lane, hello.clone()).frame();
     let (number, bytes) = (16, 1 << 20);
     let credit = Control::Credit { number, bytes };
     let raft = [
-        says(Lane::Raft),
+        hello_frame(Lane::Raft),
         request(1, &ping(9)),
         Control::Ping(1).frame(),
         request(2, &append(300)),
-        says(Lane::Raft),
+        hello_frame(Lane::Raft),
         Control::Pong(1).frame(),
     ];
     let calls = [
-        says(Lane::Calls),
+        hello_frame(Lane::Calls),
         open(16, "stanzas"),
         open(17, "other"),
         data(16, 10),
@@ -55,11 +55,11 @@ fn conversations() -> Vec<Vec<u8>> {
         credit.frame(),
         reply(1, &Reply::ReadIndex(Ok(1))),
     ];
-    let refused = [says(Lane::Snapshot), Control::Refused(4).frame()];
+    let refused = [hello_frame(Lane::Snapshot), Control::Refused(4).frame()];
     vec![raft.concat(), calls.concat(), refused.concat()]
 }
 
-/// Other members are served as before; what is received on a channel is whole frames, and no more than its credit.
+/// Sends `input` on a new connection. Checks that no more is delivered than was sent, and that other peers still work.
 async fn converse(network: &Network, a: &Node, c: &dyn Transport, input: &[u8]) {
     let mut stream = c.connect("a:1").await.expect("it listens").stream;
     let channel = timeout(SECOND, a.link.channel("stanzas", C, Incarnation(9)));
@@ -95,7 +95,12 @@ fn fuzz_connection() {
         assert_eq!(a.ask(B, SECOND).await, pong());
         (network, a, b, c)
     });
-    fuzz::run("connection", &conversations(), fuzz::BRIEFLY / 4, |input| {
-        runtime.block_on(converse(&network, &a, &*c, input));
-    });
+    fuzz::run(
+        "connection",
+        &conversations(),
+        fuzz::SHORT_RUN / 4,
+        |input| {
+            runtime.block_on(converse(&network, &a, &*c, input));
+        },
+    );
 }

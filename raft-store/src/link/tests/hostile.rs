@@ -22,20 +22,20 @@ async fn dial(from: &SimTransport) -> Box<dyn Stream> {
     from.connect("a:1").await.expect("it listens").stream
 }
 
-fn says(lane: Lane, hello: Hello) -> Vec<u8> {
+fn hello_frame(lane: Lane, hello: Hello) -> Vec<u8> {
     Control::Hello(lane, hello).frame()
 }
 
 /// A connection on which `c` has sent its hello.
 async fn greeted(c: &SimTransport, lane: Lane) -> Box<dyn Stream> {
     let mut stream = dial(c).await;
-    let said = says(lane, hello(C, 30, "c:1"));
-    stream.write_all(&said).await.expect("written");
+    let data = hello_frame(lane, hello(C, 30, "c:1"));
+    stream.write_all(&data).await.expect("written");
     stream
 }
 
-/// All that the stream still gives within `limit`, and whether it has ended.
-async fn rest(stream: &mut Box<dyn Stream>, limit: Duration) -> (Vec<u8>, bool) {
+/// Reads for up to `limit`. Returns the data, and whether the stream has closed.
+async fn read_rest(stream: &mut Box<dyn Stream>, limit: Duration) -> (Vec<u8>, bool) {
     let mut all = Vec::new();
     let ended = timeout(limit, async {
         let mut part = [0; 4096];
@@ -52,14 +52,14 @@ async fn silence_and_trickles_are_cut_off() {
     let (_network, _a, c) = hostile(1);
     let mut silent = dial(&c).await;
     let mut trickle = dial(&c).await;
-    let whole = says(Lane::Raft, hello(C, 30, "c:1"));
+    let whole = hello_frame(Lane::Raft, hello(C, 30, "c:1"));
     trickle
         .write_all(&whole[..whole.len() - 1])
         .await
         .expect("written");
-    assert_eq!(rest(&mut silent, 4 * SECOND).await, (vec![], false));
-    assert_eq!(rest(&mut silent, 2 * SECOND).await, (vec![], true));
-    assert_eq!(rest(&mut trickle, SECOND).await, (vec![], true));
+    assert_eq!(read_rest(&mut silent, 4 * SECOND).await, (vec![], false));
+    assert_eq!(read_rest(&mut silent, 2 * SECOND).await, (vec![], true));
+    assert_eq!(read_rest(&mut trickle, SECOND).await, (vec![], true));
 }
 
 #[tokio::test(start_paused = true)]
@@ -71,17 +71,17 @@ async fn garbage_ends_its_connection_alone() {
         let mut behind_hello = false;
         if seed % 2 == 1 {
             behind_hello = true;
-            let said = says(Lane::Raft, hello(C, 30, "c:1"));
-            stream.write_all(&said).await.expect("written");
+            let data = hello_frame(Lane::Raft, hello(C, 30, "c:1"));
+            stream.write_all(&data).await.expect("written");
         }
         let mut garbage = vec![0; 8 << 10];
         random.fill(&mut garbage);
         // Use a valid length, so that the body is parsed too.
         garbage[..6].copy_from_slice(&[100, 0, 0, 0, (seed % 5) as u8, 0]);
         let _ = stream.write_all(&garbage).await;
-        let (said, ended) = rest(&mut stream, 6 * SECOND).await;
+        let (data, ended) = read_rest(&mut stream, 6 * SECOND).await;
         assert!(ended, "seed {seed}");
-        assert!(behind_hello || said.is_empty(), "seed {seed}");
+        assert!(behind_hello || data.is_empty(), "seed {seed}");
         assert!(a.serve.served.lock().is_empty());
         assert!(a.link.peers().is_empty());
     }
@@ -96,7 +96,7 @@ async fn giant_frames_are_not_waited_for() {
         .await
         .expect("written");
     assert_eq!(
-        rest(&mut before, SECOND).await,
+        read_rest(&mut before, SECOND).await,
         (vec![], true),
         "over 4 KiB"
     );
@@ -107,7 +107,7 @@ async fn giant_frames_are_not_waited_for() {
         .write_all(&[0, 0, 0x10, 0, 1, 0])
         .await
         .expect("written");
-    assert!(rest(&mut behind, SECOND).await.1, "over 1 MiB");
+    assert!(read_rest(&mut behind, SECOND).await.1, "over 1 MiB");
     assert!(a.link.peers().is_empty());
 }
 
@@ -117,14 +117,14 @@ async fn the_hello_of_another_is_refused() {
     let b = Node::start(&network, B, 20, "b:1");
     a.knows(&[(B, "b:1")]);
     assert_eq!(a.ask(B, SECOND).await, pong());
-    // Replayed word for word; a nonce of its own would be two runs, to b's harm.
+    // Replay B's hello, and then use another nonce, which would get B refused as a duplicate if it were believed.
     for nonce in [20, 99] {
         let mut stream = dial(&c).await;
-        let replay = says(Lane::Raft, hello(B, nonce, "b:1"));
+        let replay = hello_frame(Lane::Raft, hello(B, nonce, "b:1"));
         stream.write_all(&replay).await.expect("written");
-        let (told, ended) = rest(&mut stream, 2 * SECOND).await;
+        let (response, ended) = read_rest(&mut stream, 2 * SECOND).await;
         let reason = wire::reason_byte(Refused::Certificate);
-        assert_eq!((told, ended), (Control::Refused(reason).frame(), true));
+        assert_eq!((response, ended), (Control::Refused(reason).frame(), true));
     }
     assert_eq!(a.ask(B, SECOND).await, pong());
     assert_eq!(a.link.peers(), [b.serve.hello()]);
@@ -141,7 +141,7 @@ async fn floods_are_bounded_for_a_member_and_in_all() {
     }
     let mut cut = 0;
     for stream in &mut idle {
-        cut += usize::from(rest(stream, SECOND / 100).await.1);
+        cut += usize::from(read_rest(stream, SECOND / 100).await.1);
     }
     assert_eq!(cut, 100 - 16);
     assert_eq!(b.ask(A, SECOND).await, pong(), "another member is let in");
@@ -152,7 +152,7 @@ async fn floods_are_bounded_for_a_member_and_in_all() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_belongs_elsewhere_ends_the_connection() {
+async fn a_misplaced_frame_closes_the_connection() {
     let request = |request: &Request| {
         let mut frame = wire::encode_request(request, begin(1, Some(1))).expect("small");
         close(&mut frame);
@@ -164,20 +164,20 @@ async fn what_belongs_elsewhere_ends_the_connection() {
         request(&Request::ReadIndex),
         reply,
         Control::Pong(1000).frame(),
-        says(Lane::Raft, hello(C, 31, "c:1")),
-        says(Lane::Calls, hello(C, 30, "c:1")),
+        hello_frame(Lane::Raft, hello(C, 31, "c:1")),
+        hello_frame(Lane::Calls, hello(C, 30, "c:1")),
     ];
     for frame in misplaced {
         let (_network, a, c) = hostile(1);
         let mut stream = greeted(&c, Lane::Raft).await;
         stream.write_all(&frame).await.expect("written");
-        assert!(rest(&mut stream, SECOND).await.1, "{frame:?}");
+        assert!(read_rest(&mut stream, SECOND).await.1, "{frame:?}");
         assert!(a.serve.served.lock().is_empty());
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_no_channel_was_opened_for_ends_the_connection() {
+async fn a_frame_for_an_unopened_channel_closes_the_connection() {
     let (_network, a, c) = hostile(1);
     let mut frame = begin(16, None);
     frame.push(7);
@@ -187,13 +187,16 @@ async fn what_no_channel_was_opened_for_ends_the_connection() {
     sleep(SECOND / 4).await;
     assert_eq!(a.link.peers().len(), 1);
     stream.write_all(&frame).await.expect("written");
-    assert!(rest(&mut stream, SECOND).await.1, "nobody reads it here");
+    assert!(
+        read_rest(&mut stream, SECOND).await.1,
+        "nobody reads it here"
+    );
     let mut stream = greeted(&c, Lane::Calls).await;
     for number in 0..65 {
         let open = open(16 + number, &format!("channel-{number}"));
         let _ = stream.write_all(&open).await;
     }
-    assert!(rest(&mut stream, SECOND).await.1, "too many");
+    assert!(read_rest(&mut stream, SECOND).await.1, "too many");
     let mut stream = greeted(&c, Lane::Calls).await;
     sleep(SECOND / 4).await;
     let opened = a.link.channel("x", C, Incarnation(9));
@@ -208,7 +211,7 @@ async fn what_no_channel_was_opened_for_ends_the_connection() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_does_not_read_is_cut_off() {
+async fn a_peer_that_does_not_read_is_disconnected() {
     let (_network, a, c) = hostile(1);
     let _stream = greeted(&c, Lane::Raft).await;
     sleep(SECOND / 10).await;
@@ -222,7 +225,7 @@ async fn who_does_not_read_is_cut_off() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_asks_and_reads_no_answer_is_cut_off() {
+async fn a_peer_that_pings_without_reading_is_disconnected() {
     let (_network, a, c) = hostile(1);
     let mut stream = greeted(&c, Lane::Raft).await;
     let pings = Control::Ping(1).frame().repeat(10_000);
@@ -233,7 +236,7 @@ async fn who_asks_and_reads_no_answer_is_cut_off() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_served_at_once_is_bounded_in_bytes() {
+async fn concurrent_requests_are_limited_in_bytes() {
     let (_network, a, c) = hostile(1);
     let mut stream = greeted(&c, Lane::Raft).await;
     let mut frame = wire::encode_request(&append(500_000), begin(1, Some(1))).expect("small");

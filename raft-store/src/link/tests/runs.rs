@@ -1,13 +1,13 @@
-//! Restarts, copied disks, refusals.
+//! Tests how links handle several runs (processes) of one member, after a restart or from a copied disk, and refusals.
 
 use super::*;
 
 #[tokio::test(start_paused = true)]
 async fn a_restart_is_let_in_at_once() {
-    for (seed, says_so) in (0..20).flat_map(|seed| [(seed, true), (seed, false)]) {
+    for (seed, sends_reset) in (0..20).flat_map(|seed| [(seed, true), (seed, false)]) {
         let (network, a, b) = two(seed);
         assert_eq!(a.ask(B, SECOND).await, pong());
-        if says_so {
+        if sends_reset {
             network.crash(B);
         } else {
             network.power_off(B);
@@ -38,7 +38,7 @@ async fn two_live_runs_are_both_refused_until_one_is_gone() {
             assert!(a.link.peers().is_empty());
             sleep(SECOND).await;
         }
-        // Which of both is to be kept is not for us to say.
+        // Either of the two may be the one that remains.
         let (gone, stays) = match seed % 2 {
             0 => (&b, &copy),
             _ => (&copy, &b),
@@ -50,7 +50,7 @@ async fn two_live_runs_are_both_refused_until_one_is_gone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_was_stopped_and_replaced_finds_the_other_there() {
+async fn a_resumed_run_conflicts_with_its_replacement() {
     let (network, a, b) = two(1);
     assert_eq!(a.ask(B, SECOND).await, pong());
     b.gate.close();
@@ -94,28 +94,33 @@ async fn another_cluster_is_refused_with_a_reason() {
     assert_eq!(b.ask(A, SECOND).await, refused);
     assert!(a.link.peers().is_empty() && b.link.peers().is_empty());
     sleep(3 * SECOND).await;
-    let told = |node: &Node, by| {
+    let refusal = |node: &Node, by| {
         node.serve
-            .told
+            .refused_by
             .lock()
             .contains(&(by, Refused::Cluster as u8))
     };
-    assert!(told(&a, B) || told(&b, A));
+    assert!(refusal(&a, B) || refusal(&b, A));
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_is_judged_otherwise_is_told_so() {
+async fn a_newly_refused_peer_receives_the_reason() {
     let (network, a, b) = two(1);
     assert_eq!(a.ask(B, SECOND).await, pong());
     b.serve.refuses.lock().insert(A, Refused::Removed);
     let waits = a.link.call(B, append(10), SECOND);
-    let told = async {
+    let refusal = async {
         sleep(SECOND / 10).await;
         b.link.renew();
     };
-    let (reply, ()) = tokio::join!(waits, told);
+    let (reply, ()) = tokio::join!(waits, refusal);
     let refused = Err(LinkError::Refused(Refused::Removed));
-    assert!(a.serve.told.lock().contains(&(B, Refused::Removed as u8)));
+    assert!(
+        a.serve
+            .refused_by
+            .lock()
+            .contains(&(B, Refused::Removed as u8))
+    );
     assert_eq!(reply, refused.clone());
     assert_eq!(a.ask(B, SECOND).await, refused);
     sleep(2 * SECOND).await;
@@ -130,7 +135,7 @@ async fn who_is_judged_otherwise_is_told_so() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_address_of_another_is_no_harm() {
+async fn requests_never_reach_the_wrong_member_at_an_address() {
     let network = network(1);
     let a = Node::start(&network, A, 10, "a:1");
     let b = Node::start(&network, B, 20, "b:1");
@@ -139,7 +144,7 @@ async fn an_address_of_another_is_no_harm() {
     a.knows(&[(B, "c:1"), (C, "b:1")]);
     assert_eq!(a.ask(B, SECOND).await, Err(LinkError::Unreachable));
     assert!(b.serve.served.lock().is_empty() && c.serve.served.lock().is_empty());
-    // A hint helps, once it is nobody's.
+    // A hint is used once no other member claims that address.
     a.knows(&[(C, "c:1")]);
     a.book.hint("b:1");
     assert_eq!(a.ask(B, SECOND).await, pong());

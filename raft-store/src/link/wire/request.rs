@@ -1,8 +1,8 @@
-//! Requests as bytes.
+//! Encodes and decodes requests between members.
 
 use bytes::Bytes;
 
-use super::{counted, maybe_id, part, put_id, put_option, put_vote, unknown, vote};
+use super::{maybe_id, part, put_id, put_option, put_vote, term_or_index, unknown, vote};
 use crate::codec::{Error, Reader, Writer};
 use crate::entry::{self, Proposal, Registration};
 use crate::ids::MemberId;
@@ -12,8 +12,8 @@ use crate::log::Entry;
 use crate::snapshot::file::META_BYTES;
 
 /// Minimum encoded sizes.
-const ENTRY_LEAST: usize = 11;
-const PROPOSAL_LEAST: usize = 4;
+const MIN_ENTRY_BYTES: usize = 11;
+const MIN_PROPOSAL_BYTES: usize = 4;
 
 /// Appends the encoded request to `head`. Fails with `TooLarge` if it does not fit in a frame.
 pub(in crate::link) fn encode_request(request: &Request, head: Vec<u8>) -> Result<Vec<u8>, Error> {
@@ -131,7 +131,7 @@ pub(in crate::link) fn decode_request(whole: &Bytes) -> Result<Request, Error> {
             last: maybe_id(from)?,
         },
         3 => Request::PreVote {
-            term: counted(from, "term")?,
+            term: term_or_index(from, "term")?,
             last: maybe_id(from)?,
         },
         4 => Request::Ping { vote: vote(from)? },
@@ -144,7 +144,7 @@ pub(in crate::link) fn decode_request(whole: &Bytes) -> Result<Request, Error> {
             vote: vote(from)?,
         },
         7 => {
-            let count = from.count(ENTRY_PROPOSALS, PROPOSAL_LEAST, "proposals")?;
+            let count = from.count(ENTRY_PROPOSALS, MIN_PROPOSAL_BYTES, "proposals")?;
             let proposals = (0..count).map(|_| Proposal::decode(from, whole));
             Request::Forward(proposals.collect::<Result<_, _>>()?)
         }
@@ -156,13 +156,13 @@ pub(in crate::link) fn decode_request(whole: &Bytes) -> Result<Request, Error> {
         11 => Request::SnapshotOffer {
             vote: vote(from)?,
             id: from.array("snapshot id")?,
-            bytes: counted(from, "snapshot length")?,
+            bytes: term_or_index(from, "snapshot length")?,
             meta: part(from, whole, META_BYTES, "what lies beside a state")?,
         },
         12 => Request::SnapshotChunk {
             vote: vote(from)?,
             id: from.array("snapshot id")?,
-            offset: counted(from, "offset")?,
+            offset: term_or_index(from, "offset")?,
             crc: from.u32("checksum")?,
             chunk: part(from, whole, SNAPSHOT_BLOCK_BYTES, "chunk")?,
         },
@@ -171,7 +171,7 @@ pub(in crate::link) fn decode_request(whole: &Bytes) -> Result<Request, Error> {
             id: from.array("snapshot id")?,
         },
         14 => Request::StateHash {
-            index: counted(from, "index")?,
+            index: term_or_index(from, "index")?,
             hash: from.u128("state hash")?,
         },
         15 => Request::Remove {
@@ -187,7 +187,7 @@ fn append(from: &mut Reader<'_>, whole: &Bytes) -> Result<Request, Error> {
     let vote = vote(from)?;
     let previous = maybe_id(from)?;
     let committed = maybe_id(from)?;
-    let count = from.count(FRAME_BYTES, ENTRY_LEAST, "entries")?;
+    let count = from.count(FRAME_BYTES, MIN_ENTRY_BYTES, "entries")?;
     let mut entries = Vec::with_capacity(count);
     for _ in 0..count {
         let id = super::id(from)?;

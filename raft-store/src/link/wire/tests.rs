@@ -222,7 +222,7 @@ fn reply(bytes: &[u8]) -> Option<Vec<u8>> {
 }
 
 #[test]
-fn all_come_back_and_damage_is_seen() {
+fn messages_round_trip_and_damage_is_detected() {
     for one in requests() {
         let bytes = encode_request(&one, Vec::new()).expect("small");
         assert_eq!(decode_request(&bytes.clone().into()), Ok(one));
@@ -266,7 +266,7 @@ fn fuzz_request() {
     fuzz::run(
         "request",
         &examples,
-        10 * fuzz::BRIEFLY,
+        10 * fuzz::SHORT_RUN,
         one_encoding(request),
     );
 }
@@ -276,7 +276,12 @@ fn fuzz_reply() {
     let examples = replies();
     let encode = |one| encode_reply(one, Vec::new()).expect("small");
     let examples: Vec<_> = examples.iter().map(encode).collect();
-    fuzz::run("reply", &examples, 10 * fuzz::BRIEFLY, one_encoding(reply));
+    fuzz::run(
+        "reply",
+        &examples,
+        10 * fuzz::SHORT_RUN,
+        one_encoding(reply),
+    );
 }
 
 fn controls() -> Vec<Control> {
@@ -306,12 +311,12 @@ fn fuzz_control() {
     fuzz::run(
         "control",
         &examples,
-        10 * fuzz::BRIEFLY,
+        10 * fuzz::SHORT_RUN,
         one_encoding(decodes),
     );
 }
 
-/// However the bytes come in pieces, the frames and the end are the same.
+/// The decoded frames and errors do not depend on how the input is split.
 #[test]
 fn fuzz_frames() {
     type Frames = (Vec<(u16, Vec<u8>)>, Option<Error>);
@@ -350,7 +355,7 @@ fn fuzz_frames() {
     let mut examples: Vec<Vec<u8>> = controls().iter().map(Control::frame).collect();
     examples.push([channel(5), channel(0), channel(900)].concat());
     examples.push(examples.concat());
-    fuzz::run("frames", &examples, fuzz::BRIEFLY, |input| {
+    fuzz::run("frames", &examples, fuzz::SHORT_RUN, |input| {
         let whole = frames(input, 1);
         assert_eq!(frames(input, 7), whole);
         assert_eq!(frames(input, 600), whole);

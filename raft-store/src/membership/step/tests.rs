@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::super::view::{Rules, Seen, View};
-use super::{Next, Step, Worth, majority, next_step, worth};
+use super::{Fitness, Next, Step, fitness, majority, next_step};
 use crate::ids::MemberId;
 use crate::state::test_random::Random;
 
@@ -23,7 +23,6 @@ fn ready(zone: &str) -> Seen {
     }
 }
 
-/// Voters first, then learners; all are well.
 fn view(voters: u64, learners: u64) -> View {
     let all = 1..=voters + learners;
     View {
@@ -59,7 +58,6 @@ impl View {
         }
     }
 
-    /// What the cluster is after a step was carried out.
     fn after(&self, step: &Step) -> Self {
         let mut view = self.clone();
         match step {
@@ -88,15 +86,15 @@ impl View {
         view
     }
 
-    /// What no step may do, whatever was seen.
+    /// Asserts the safety rules that every step must obey.
     fn check(&self, step: &Step) {
         let rules = Rules::default();
-        let going = |id: &MemberId| self.is_going(*id, &rules);
+        let going = |id: &MemberId| self.is_departing(*id, &rules);
         if let [_, .., last] = self.voters.as_slice() {
             assert_eq!(*step, Step::Finish(last.clone()), "{self:?}");
             return;
         }
-        let now = self.resting();
+        let now = self.current();
         match step {
             Step::Finish(_) => panic!("nothing to finish: {self:?}"),
             Step::Voters(next) => {
@@ -128,7 +126,6 @@ impl View {
         }
     }
 
-    /// Carries out step after step while nothing else happens.
     fn settle(&self) -> Self {
         let mut view = self.clone();
         for _ in 0..64 {
@@ -137,7 +134,7 @@ impl View {
                     view.check(&step);
                     view = view.after(&step);
                 }
-                Next::Waits(_) | Next::Rests => {
+                Next::Waits(_) | Next::Idle => {
                     let ending: Vec<_> = view.ending(&Rules::default()).collect();
                     if ending.is_empty() {
                         return view;
@@ -152,7 +149,7 @@ impl View {
     }
 }
 
-/// What can be the matter with a member.
+/// The number of member conditions that `condition` can produce.
 const CONDITIONS: usize = 8;
 
 fn condition(which: usize, zone: &str) -> Seen {
@@ -187,7 +184,7 @@ fn condition(which: usize, zone: &str) -> Seen {
     seen
 }
 
-/// A quorum answers, or nobody leads.
+/// Whether the view is possible: its leader is a healthy voter with a responding quorum.
 fn leads(view: &View) -> bool {
     let led = |voters: &BTreeSet<MemberId>| view.alive(voters) >= majority(voters.len());
     let leader = &view.members[&view.leader];
@@ -234,24 +231,24 @@ fn every_view_of_four_members_settles() {
             looked_at += 1;
             let settled = view.settle();
             moved += usize::from(settled != view);
-            assert!(settled.resting().len() % 2 == 1);
-            assert!(settled.resting().len() >= view.resting().len().min(3));
+            assert!(settled.current().len() % 2 == 1);
+            assert!(settled.current().len() >= view.current().len().min(3));
             let rules = Rules::default();
-            let out = |id: &MemberId| worth(&settled, &rules, *id) >= Some(Worth::Lost);
-            let fit = |id: &MemberId| worth(&settled, &rules, *id) == Some(Worth::Fit);
-            let in_vain = settled.resting().iter().any(out) && settled.learners.iter().any(fit);
+            let out = |id: &MemberId| fitness(&settled, &rules, *id) >= Some(Fitness::Lost);
+            let fit = |id: &MemberId| fitness(&settled, &rules, *id) == Some(Fitness::Fit);
+            let in_vain = settled.current().iter().any(out) && settled.learners.iter().any(fit);
             assert!(!in_vain, "a lost voter stays: {settled:?}");
         }
     }
     assert!(looked_at > 50_000 && moved > 10_000, "{looked_at}, {moved}");
 }
 
-/// A cluster whose members come, go, are cut off and are removed, seen every ten seconds by whoever leads.
+/// A simulated cluster whose members randomly join, fail and leave. The leader observes it every ten seconds.
 struct Life {
     random: Random,
     view: View,
     next_id: u64,
-    /// Members there may be.
+    /// The maximum number of members.
     most: usize,
     /// Changes that ended between their two entries.
     joint: usize,
@@ -332,7 +329,7 @@ impl Life {
         };
     }
 
-    /// The leader, if one can be, takes a step; a change of voters may end in its middle.
+    /// Takes one step if there is a leader. A voter change may be interrupted in its joint configuration.
     fn step(&mut self) {
         if !leads(&self.view) {
             let voters: Vec<_> = self.view.members.keys().copied().collect();
@@ -361,7 +358,7 @@ impl Life {
 }
 
 #[test]
-fn lives_of_clusters_come_to_rest() {
+fn random_histories_converge() {
     let (mut threes, mut fives, mut joints) = (0, 0, 0);
     for seed in 0..400 {
         let mut life = Life::new(seed);
@@ -379,11 +376,11 @@ fn lives_of_clusters_come_to_rest() {
             }
         }
         view.few = Duration::ZERO;
-        view.leader = *view.resting().first().expect("a voter");
+        view.leader = *view.current().first().expect("a voter");
         let mut rested = view.settle();
-        assert_eq!(rested.next(), Next::Rests, "seed {seed}");
+        assert_eq!(rested.next(), Next::Idle, "seed {seed}");
         let present = rested.present(Duration::ZERO, &Rules::default());
-        let voters = rested.resting().len();
+        let voters = rested.current().len();
         match present {
             0..=2 => assert!(voters == 1 || voters == 3, "seed {seed}"),
             3..=7 => assert!(voters == 3 || voters == 5, "seed {seed}: {rested:?}"),
@@ -392,15 +389,15 @@ fn lives_of_clusters_come_to_rest() {
         rested.few = Duration::from_secs(600);
         if present < super::THREE_BELOW {
             rested = rested.settle();
-            assert!(rested.resting().len() <= 3, "seed {seed}");
+            assert!(rested.current().len() <= 3, "seed {seed}");
         }
         threes += usize::from(voters == 3);
         fives += usize::from(voters == 5);
-        let zones = rested.resting().iter().map(|id| &rested.members[id].zone);
+        let zones = rested.current().iter().map(|id| &rested.members[id].zone);
         let zones: BTreeSet<_> = zones.collect();
         let there = rested.members.values().map(|seen| &seen.zone);
         let there: BTreeSet<_> = there.collect();
-        let most = there.len().min(rested.resting().len());
+        let most = there.len().min(rested.current().len());
         assert!(zones.len() >= most, "seed {seed}: {rested:?}");
     }
     assert!(
@@ -411,16 +408,16 @@ fn lives_of_clusters_come_to_rest() {
 
 #[test]
 fn one_becomes_three_and_three_five() {
-    assert_eq!(view(1, 1).next(), Next::Rests);
+    assert_eq!(view(1, 1).next(), Next::Idle);
     assert_eq!(view(1, 2).voters_next(), Some(ids(1..=3)));
-    assert_eq!(view(3, 4).next(), Next::Rests);
+    assert_eq!(view(3, 4).next(), Next::Idle);
     assert_eq!(view(3, 5).voters_next(), Some(ids(1..=5)));
-    // One that has gone may not be missed yet when its successor is there.
+    // A new member does not count yet: it may be replacing one whose failure is still undetected.
     let mut one_fresh = view(3, 5);
     one_fresh.seen(8).steady = Duration::ZERO;
-    assert_eq!(one_fresh.next(), Next::Rests);
+    assert_eq!(one_fresh.next(), Next::Idle);
     let mut fewer = view(5, 0);
-    assert_eq!(fewer.next(), Next::Rests);
+    assert_eq!(fewer.next(), Next::Idle);
     fewer.few = Duration::from_secs(600);
     assert_eq!(fewer.voters_next(), Some(ids(1..=3)));
 }
@@ -431,7 +428,7 @@ fn of_two_voters_the_leader_keeps_the_vote() {
     assert_eq!(view(2, 1).voters_next(), Some(ids(1..=3)));
 }
 
-/// A leader that has just begun has seen nobody for ten seconds: five do not become three because of that.
+/// A new leader has not yet observed any learner for ten seconds. That must not reduce five voters to three.
 #[test]
 fn a_new_leader_waits_for_learners_to_be_steady() {
     let mut view = view(5, 4);
@@ -440,16 +437,16 @@ fn a_new_leader_waits_for_learners_to_be_steady() {
     assert!(matches!(view.next(), Next::Waits(_)), "{}", view.next());
     view.seen(7).steady = Duration::from_secs(10);
     assert_eq!(view.voters_next(), Some(ids([1, 3, 4, 5, 7])));
-    // Where there is nobody to wait for, three are better than one that leaves.
+    // With no replacement in sight, the cluster shrinks to three voters.
     (6..=9).for_each(|id| view.lose(id));
     assert_eq!(view.voters_next(), Some(ids([1, 3, 4])));
 }
 
 #[test]
-fn a_majority_of_the_last_resting_number_answers() {
+fn responding_new_voters_must_be_a_majority_of_the_old() {
     let mut view = view(5, 0);
     view.few = Duration::from_secs(600);
-    // Of three voters two would answer: enough for three, too few after five.
+    // Only two of the three new voters would respond, which is less than a majority of the old five.
     view.seen(2).answering = false;
     view.seen(2).silent = Duration::from_secs(3);
     assert!(matches!(view.next(), Next::Waits(_)));
@@ -461,7 +458,7 @@ fn a_majority_of_the_last_resting_number_answers() {
 fn a_learner_behind_is_no_voter() {
     let mut view = view(1, 2);
     view.seen(3).steady = Duration::from_secs(9);
-    assert_eq!(view.next(), Next::Rests);
+    assert_eq!(view.next(), Next::Idle);
 }
 
 #[test]
@@ -478,7 +475,7 @@ fn a_voter_that_was_heard_a_moment_ago_keeps_its_place() {
     let mut view = view(3, 1);
     view.seen(2).answering = false;
     view.seen(2).silent = Duration::from_secs(6);
-    assert_eq!(view.next(), Next::Rests);
+    assert_eq!(view.next(), Next::Idle);
 }
 
 #[test]
@@ -494,19 +491,19 @@ fn the_leader_hands_over_before_it_leaves() {
     leaves.seen(2).steady = Duration::from_secs(60);
     leaves.leader = to;
     assert_eq!(leaves.voters_next(), Some(ids(2..=4)));
-    // A lone one has nobody to hand over to: it stays until there are three others.
+    // A sole voter cannot leave until three other members can vote.
     let mut alone = view(1, 1);
     alone.seen(1).leaving = true;
     assert!(matches!(alone.next(), Next::Waits(_)));
     let mut alone = view(1, 3);
     alone.seen(1).leaving = true;
     let settled = alone.settle();
-    assert_eq!(settled.resting(), &ids(2..=4));
+    assert_eq!(settled.current(), &ids(2..=4));
     assert!(!settled.members.contains_key(&MemberId(1)));
 }
 
 #[test]
-fn who_leaves_does_not_come_in() {
+fn a_leaving_member_is_not_added() {
     let mut view = view(3, 0);
     view.members.insert(MemberId(4), ready(""));
     assert_eq!(
@@ -514,7 +511,7 @@ fn who_leaves_does_not_come_in() {
         Next::Do(Step::AddLearner(MemberId(4)), "it has registered")
     );
     view.seen(4).leaving = true;
-    assert_eq!(view.settle().resting(), &ids(1..=3));
+    assert_eq!(view.settle().current(), &ids(1..=3));
     assert!(matches!(view.next(), Next::Waits(_)), "its run has to end");
     view.seen(4).live = Some(false);
     assert!(matches!(view.next(), Next::Do(Step::Remove(_), _)));
@@ -528,7 +525,7 @@ fn a_voter_of_three_is_not_removed_without_another() {
 }
 
 #[test]
-fn who_is_barred_gets_a_tombstone_when_its_run_is_over() {
+fn a_barred_member_is_removed_once_its_run_is_dead() {
     let mut view = view(3, 0);
     view.seen(3).barred = true;
     assert!(matches!(view.next(), Next::Waits(_)), "{}", view.next());
@@ -539,7 +536,7 @@ fn who_is_barred_gets_a_tombstone_when_its_run_is_over() {
     ));
     let settled = view.settle();
     assert!(settled.members[&MemberId(3)].removed);
-    assert_eq!(settled.resting(), &ids(1..=3), "nobody can take its place");
+    assert_eq!(settled.current(), &ids(1..=3), "nobody can take its place");
 }
 
 #[test]
@@ -559,7 +556,7 @@ fn five_are_spread_over_three_zones() {
         for id in 1..=8 {
             view.seen(id).zone = format!("zone {}", (id * 3 + turn) % 8 % 3);
         }
-        let voters = view.settle().resting().clone();
+        let voters = view.settle().current().clone();
         let mut zones: BTreeMap<&str, usize> = BTreeMap::new();
         for voter in &voters {
             *zones.entry(&view.members[voter].zone).or_default() += 1;
@@ -582,10 +579,10 @@ fn churn_is_bounded() {
 }
 
 #[test]
-fn the_dead_go_after_long() {
+fn long_dead_members_are_removed() {
     let mut view = view(3, 1);
     view.lose(4);
-    assert_eq!(view.next(), Next::Rests);
+    assert_eq!(view.next(), Next::Idle);
     view.seen(4).silent = Rules::default().remove_dead;
     assert!(!view.settle().members.contains_key(&MemberId(4)));
 }

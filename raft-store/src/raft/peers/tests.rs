@@ -1,4 +1,4 @@
-//! Quorum clock, mute, pace, stuck streams.
+//! Tests the leader's tracking of its quorum, retry delays and stuck replication streams.
 
 use super::*;
 use crate::clock::RuntimeClock;
@@ -69,7 +69,7 @@ async fn without_a_quorum_a_leader_is_mute_until_one_answers_pings() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_does_not_answer_is_tried_ten_times_a_second() {
+async fn an_unresponsive_peer_is_retried_ten_times_a_second() {
     let peers = peers(&[&[1, 2]]);
     let to = MemberId(2);
     assert!(peers.pause(to).is_zero());
@@ -91,7 +91,7 @@ async fn a_stream_that_asks_for_nothing_is_stuck() {
     let peers = peers(&[&[1, 2]]);
     let members = [1, 2, 3].map(MemberId);
     for _ in 0..STUCK_BEATS {
-        peers.asking(MemberId(2), OURS);
+        peers.mark_active(MemberId(2), OURS);
         assert_eq!(peers.beat(members.into_iter(), OURS), None);
     }
     assert_eq!(peers.beat(members.into_iter(), OURS), Some(MemberId(3)));

@@ -1,4 +1,4 @@
-//! A snapshot that is installed takes the place of a state that may be large.
+//! Installing a snapshot must not block on freeing the old state, which may be large.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -9,8 +9,8 @@ use crate::disk::SimDisk;
 use crate::ids::BootNonce;
 use crate::limits::Limits;
 use crate::log;
-use crate::raft::log_store::Opening;
-use crate::raft::machine::{Around, Machine};
+use crate::raft::log_store::ReadGate;
+use crate::raft::machine::{Machine, MachineDeps};
 use crate::raft::types::{SnapshotFile, SnapshotMeta, from_log_id};
 use crate::random::Seeded;
 use crate::snapshot::publish::Snapshots;
@@ -20,22 +20,22 @@ use crate::waiters::Waiters;
 use crate::watch::{Hub, HubLimits};
 
 #[tokio::test]
-async fn what_it_replaces_is_freed_by_a_job() {
+async fn the_replaced_state_is_freed_in_the_background() {
     let (jobs, limits) = (Arc::new(Inline::default()), Limits::format_1());
     let disk = Arc::new(SimDisk::new(Arc::new(Seeded::new(1, "disk"))));
     let opened = Snapshots::open(disk, Path::new("snapshots"), limits);
     let (snapshots, _) = opened.expect("an empty disk");
     let state = State::new(limits);
-    let around = Around {
+    let deps = MachineDeps {
         hub: Hub::new(state.revision(), HubLimits::default()),
         waiters: Waiters::new(BootNonce(1), &limits),
         snapshots,
         pacing: Arc::default(),
-        opening: Arc::new(Opening::at(None)),
+        read_gate: Arc::new(ReadGate::at(None)),
         observer: Default::default(),
         spawner: jobs.clone(),
     };
-    let mut machine = Machine::new(state, None, around).expect("no meta");
+    let mut machine = Machine::new(state, None, deps).expect("no meta");
     let part_of_old = Arc::downgrade(&machine.members());
     let node = 1;
     let meta = SnapshotMeta {

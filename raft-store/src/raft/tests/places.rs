@@ -52,7 +52,7 @@ async fn while_the_disk_hangs_the_newest_append_waits_and_older_ones_are_superse
         let superseded = Reply::Append(Appended::Superseded);
         assert_eq!(ended(calls).await, vec![superseded; 4]);
     }
-    // Given up by whoever asked, it still has its place.
+    // A cancelled append must not block later ones.
     let last = send(true);
     last.abort();
     pass(100_000).await;
@@ -62,7 +62,7 @@ async fn while_the_disk_hangs_the_newest_append_waits_and_older_ones_are_superse
 }
 
 #[tokio::test(start_paused = true)]
-async fn nobody_speaks_for_another() {
+async fn requests_with_another_members_vote_are_rejected() {
     let mut world = World::new(2);
     world.start(2).await;
     let inbox = world.inbox(2);

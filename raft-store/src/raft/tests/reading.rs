@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use crate::disk::SimDisk;
 use crate::log::{self, Log, Settings};
-use crate::raft::log_store::{LogStore, Opening};
+use crate::raft::log_store::{LogStore, ReadGate};
 use crate::raft::types::{Entry, from_log_id, to_logged};
 use crate::random::Seeded;
 use crate::spawner::Inline;
@@ -21,7 +21,7 @@ use crate::spawner::Inline;
 /// Longer than a stream waits for a disk before it sends a heartbeat.
 const SLICE: Duration = Duration::from_millis(300);
 
-/// A log that keeps hardly anything in memory, whose jobs run when they are told to.
+/// A log with a tiny cache, whose jobs the test runs by hand.
 struct World {
     jobs: Inline,
     log: Log,
@@ -43,12 +43,12 @@ impl World {
         settings.frame_bytes = 1 << 10;
         settings.tail_cache_bytes = 500;
         let log = Log::open(settings, disk, random, &jobs).expect("an empty disk");
-        let (pacing, opening) = (Arc::default(), Arc::new(Opening::at(None)));
-        let store = LogStore::new(log.clone(), pacing, opening, Default::default());
+        let (pacing, read_gate) = (Arc::default(), Arc::new(ReadGate::at(None)));
+        let store = LogStore::new(log.clone(), pacing, read_gate, Default::default());
         Self { jobs, log, store }
     }
 
-    /// Durably, an entry a frame.
+    /// Appends entries durably, one per frame.
     fn append(&self, term: u64, indexes: std::ops::Range<u64>) {
         for index in indexes {
             let entry = Entry::new_blank(from_log_id(id(term, index)));
@@ -103,7 +103,7 @@ async fn old_entries_are_read_by_a_job() {
 }
 
 #[tokio::test]
-async fn what_is_purged_meanwhile_is_nothing() {
+async fn a_range_purged_during_a_read_is_empty() {
     let mut world = World::new();
     world.append(1, 0..300);
     let mut stream = world.store.get_log_reader().await;
@@ -121,10 +121,10 @@ async fn what_is_purged_meanwhile_is_nothing() {
     assert_eq!(ids(&left.await.expect("readable")), [(1, 151), (1, 152)]);
 }
 
-/// Behind entries that a peer has of one leader, and the next leader has not, that peer must not get what the next one
-/// wrote: it would match there and keep the others.
+/// A deposed leader must not send its successor's entries. The peer would append them after conflicting older entries, and its
+/// log would then wrongly appear to match.
 #[tokio::test]
-async fn a_stream_whose_reign_is_over_reads_nothing_of_the_next() {
+async fn a_deposed_leaders_stream_reads_no_newer_entries() {
     let mut world = World::new();
     world.append(1, 0..50);
     let mut stream = world.store.get_log_reader().await;
@@ -168,15 +168,15 @@ async fn a_slow_disk_holds_up_no_heartbeat_and_one_that_hangs_does() {
 }
 
 #[tokio::test]
-async fn nobody_waits_for_a_log_that_has_ended() {
+async fn reads_fail_once_the_log_has_stopped() {
     let mut world = World::new();
     world.append(1, 0..50);
     let mut stream = world.store.get_log_reader().await;
     let mut old = pin!(stream.limited_get_log_entries(3, 6));
     assert!(at_once(old.as_mut()).await.is_none());
     world.jobs.kill();
-    let told = at_once(old.as_mut()).await;
-    assert!(told.expect("told").is_err());
+    let result = at_once(old.as_mut()).await;
+    assert!(result.expect("told").is_err());
     let later = at_once(pin!(world.store.try_get_log_entries(0..5))).await;
     assert!(later.expect("told").is_err());
 }

@@ -53,15 +53,15 @@ async fn the_leader_is_killed_and_another_follows_within_two_seconds() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_vote_is_given_between_the_look_and_the_election() {
+async fn no_vote_is_granted_between_the_check_and_the_election() {
     let mut world = World::of(16, 3).await;
     world.put(100).await;
     let leader = world.leader(SOON).await;
-    let follows = (1..=3).find(|id| *id != leader).expect("three");
+    let follower = (1..=3).find(|id| *id != leader).expect("three");
     let other = (1..=3).rev().find(|id| *id != leader).expect("three");
     (1..=3).for_each(|id| world.cut_off(id));
     pass(950).await;
-    let core = world.member(follows).core.clone();
+    let core = world.member(follower).core.clone();
     let before = core.standing().await.expect("it runs").vote;
     let vote = Vote {
         term: before.term + 1,
@@ -69,8 +69,8 @@ async fn no_vote_is_given_between_the_look_and_the_election() {
         committed: false,
     };
     let last = core.last();
-    let inbox = world.inbox(follows);
-    // The request comes right behind the look.
+    let inbox = world.inbox(follower);
+    // The vote request arrives right after the precondition is checked.
     let (began, reply) = tokio::join!(
         core.elect_if(|now| now.vote == before),
         inbox.serve(MemberId(other), Request::Vote { vote, last })
@@ -82,7 +82,7 @@ async fn no_vote_is_given_between_the_look_and_the_election() {
     assert_eq!(again, Some(false));
 }
 
-/// How long after a leader is cut off, from one of the others a little later than from the rest, another one leads.
+/// Partitions the leader, from one follower slightly later than from the rest. Returns the time until there is a new leader.
 async fn cut_off_and_replaced(seed: u64, count: u64) -> Duration {
     let random = Seeded::new(seed, "cut off");
     let mut world = World::of(seed, count).await;
@@ -161,7 +161,7 @@ async fn a_slow_disk_changes_no_term() {
     }
 }
 
-/// What it gets at once it is to answer within a heartbeat.
+/// Appends shrink so that the peer can acknowledge each within a heartbeat.
 #[tokio::test(start_paused = true)]
 async fn a_peer_with_a_slow_disk_is_sent_less_at_once() {
     for millis in [150, 400] {
@@ -223,7 +223,7 @@ async fn a_leader_that_hears_nobody_goes_mute() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn when_nobody_hears_anybody_nothing_changes_but_leaders() {
+async fn a_total_partition_starts_no_election() {
     let mut world = World::of(7, 3).await;
     world.put(100).await;
     let (leader, terms) = (world.leader(SOON).await, world.terms());
@@ -367,7 +367,7 @@ async fn a_follower_without_space_holds_entries_back_and_stays_a_voter() {
     assert!(world.member(full).core.log().is_full());
     let state = world.member(full).core.machine().read().is_some();
     assert!(state, "it goes on");
-    // With the full one's answers alone there is still a quorum.
+    // The member with the full disk still counts towards the quorum.
     let other = (1..=3).find(|id| *id != leader && *id != full);
     world.cut_off(other.expect("three"));
     pass(3_000).await;
@@ -379,7 +379,7 @@ async fn a_follower_without_space_holds_entries_back_and_stays_a_voter() {
     assert_eq!(world.terms(), terms);
 }
 
-/// Its core waits for its disk, so it sends nothing any more; nobody has to find out why.
+/// The leader's core blocks on its disk and stops sending, so it is replaced as if it had crashed.
 #[tokio::test(start_paused = true)]
 async fn a_leader_whose_disk_hangs_is_replaced_and_follows() {
     let mut world = World::of(17, 3).await;
@@ -388,7 +388,7 @@ async fn a_leader_whose_disk_hangs_is_replaced_and_follows() {
     let disk = world.disks[&MemberId(leader)].clone();
     let ever = Duration::from_secs(60);
     disk.set_sync_time(ever, ever);
-    // As long as it writes nothing, it leads; the first put is appended by it, and again by the next leader.
+    // It keeps leading until this write blocks it. The next leader appends the write again.
     let began = Instant::now();
     world.put(100).await;
     assert!(began.elapsed() < SOON, "{:?}", began.elapsed());

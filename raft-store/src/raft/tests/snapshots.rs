@@ -1,4 +1,4 @@
-//! Members whose log does not reach back get snapshots.
+//! Members that need purged entries receive snapshots.
 
 use std::time::Duration;
 
@@ -90,7 +90,7 @@ async fn a_transfer_goes_on_where_it_was_cut() {
     }
 }
 
-/// What is damaged on its way is not written: the answer asks for the same chunk again.
+/// A chunk with a wrong checksum is not written, and the reply requests it again.
 #[tokio::test(start_paused = true)]
 async fn a_chunk_that_came_damaged_is_asked_for_again() {
     let mut world = World::new(8);
@@ -170,7 +170,7 @@ async fn a_receiver_is_killed_at_any_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_a_slow_peer_needs_is_kept() {
+async fn entries_that_a_slow_peer_needs_are_retained() {
     let mut world = World::new(6);
     world.settings.snapshot_log_bytes = 20_000;
     world.settings.snapshot_check = Duration::from_millis(50);

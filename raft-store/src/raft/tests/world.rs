@@ -1,4 +1,4 @@
-//! Members in one process, and messages between them that can be cut off and delayed.
+//! A test cluster of Raft cores in one process, with a network that can drop and delay messages.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -43,17 +43,17 @@ pub const VOTE: Vote = Vote {
 /// The network, shared by all members.
 #[derive(Default)]
 struct Net {
-    /// Of the members that run.
+    /// The inboxes of the running members.
     inboxes: BTreeMap<MemberId, Inbox>,
-    /// From, to.
+    /// Blocked directions, as (from, to).
     cut: BTreeSet<(MemberId, MemberId)>,
     delay: Duration,
     /// Requests sent to each member that reached nobody.
     lost: BTreeMap<MemberId, u64>,
     /// Number of delivered snapshot chunks.
     chunks: u64,
-    /// Panics when asked for a member.
-    planted: Option<MemberId>,
+    /// Sending to this member panics.
+    panic_target: Option<MemberId>,
 }
 
 impl Net {
@@ -72,7 +72,7 @@ impl Wire {
     async fn exchange(&self, to: MemberId, request: Request) -> Result<Reply, LinkError> {
         let (inbox, cut, delay) = {
             let mut net = self.net.lock();
-            assert!(net.planted != Some(to), "planted");
+            assert!(net.panic_target != Some(to), "planted");
             let inbox = net.inboxes.get(&to).cloned();
             let cut = net.is_cut(self.me, to);
             if inbox.is_none() || cut {
@@ -158,7 +158,7 @@ pub(super) struct World {
     pub(super) settings: Settings,
     client: Option<Incarnation>,
     sequence: u64,
-    /// Acknowledged.
+    /// The acknowledged writes.
     puts: BTreeMap<String, Bytes>,
     starts: u64,
 }
@@ -181,7 +181,7 @@ impl World {
         }
     }
 
-    /// Member 1 alone, then all of them voters.
+    /// Creates a cluster of `count` voters, founded by member 1.
     pub(super) async fn of(seed: u64, count: u64) -> Self {
         let mut world = Self::new(seed);
         world.begin(count).await;
@@ -258,7 +258,7 @@ impl World {
         self.end(id).kill();
     }
 
-    /// Ends a member, and what its disk had not synced is lost, or a part of it.
+    /// Stops a member and loses some or all of its unsynced data.
     pub(super) fn power_cut(&mut self, id: u64) {
         self.end(id).power_cut();
     }
@@ -288,13 +288,13 @@ impl World {
     }
 
     pub(super) fn plant_panic(&self, at: u64) {
-        self.net.lock().planted = Some(MemberId(at));
+        self.net.lock().panic_target = Some(MemberId(at));
     }
 
     /// Nothing gets from one to the other any more.
     pub(super) fn cut_one_way(&self, from: u64, to: u64) {
-        let way = (MemberId(from), MemberId(to));
-        self.net.lock().cut.insert(way);
+        let direction = (MemberId(from), MemberId(to));
+        self.net.lock().cut.insert(direction);
     }
 
     pub(super) fn cut_off(&self, id: u64) {
@@ -383,7 +383,7 @@ impl World {
     }
 
     async fn register(&mut self) -> Incarnation {
-        let asked = Registration {
+        let registration = Registration {
             member: CLIENT,
             nonce: BootNonce(1),
             latest: None,
@@ -394,7 +394,7 @@ impl World {
         };
         let body = EntryBody {
             proposals: Vec::new(),
-            close: Some(Close::Register(asked)),
+            close: Some(Close::Register(registration)),
         };
         self.propose(body).await;
         let leader = self.leader(Duration::from_secs(1)).await;
@@ -406,7 +406,7 @@ impl World {
         incarnation
     }
 
-    /// Waits until all that run have applied the same, with all that was acknowledged.
+    /// Waits until all running members have the same state, which includes every acknowledged write.
     pub(super) async fn settled(&self, limit: Duration) {
         let began = Instant::now();
         while let Err(why) = self.is_settled() {

@@ -31,11 +31,11 @@ impl<W: Write> Blocks<W> {
         };
         let mut first = MAGIC.to_vec();
         first.extend(SNAPSHOT_FORMAT.to_le_bytes());
-        blocks.out(&first)?;
+        blocks.emit(&first)?;
         Ok(blocks)
     }
 
-    fn out(&mut self, bytes: &[u8]) -> io::Result<()> {
+    fn emit(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.to.write_all(bytes)?;
         self.hasher.update(bytes);
         self.bytes += bytes.len() as u64;
@@ -65,7 +65,7 @@ impl<W: Write> Blocks<W> {
         block[8] = kind;
         let crc = crc32c::crc32c(&block);
         block.extend(crc.to_le_bytes());
-        self.out(&block)?;
+        self.emit(&block)?;
         block.clear();
         block.resize(HEADER, 0);
         self.block = block;
@@ -114,7 +114,7 @@ impl<R: Read> Source<R> {
         if found != SNAPSHOT_FORMAT {
             return Err(Error::Format { found });
         }
-        source.passed(&first);
+        source.record_consumed(&first);
         Ok(source)
     }
 
@@ -132,12 +132,12 @@ impl<R: Read> Source<R> {
             })
     }
 
-    fn passed(&mut self, bytes: &[u8]) {
+    fn record_consumed(&mut self, bytes: &[u8]) {
         self.hasher.update(bytes);
         self.bytes += bytes.len() as u64;
     }
 
-    /// The next block of items into `body`, or the hash if this was the last block and nothing follows.
+    /// Reads the next block into `body`. If it is the final block, verifies and returns the hash of the snapshot.
     pub(super) fn next(&mut self, body: &mut Vec<u8>) -> Result<Option<[u8; 32]>, Error> {
         let mut header = [0; HEADER];
         self.fill(&mut header)?;
@@ -162,19 +162,17 @@ impl<R: Read> Source<R> {
         }
         self.number = number.wrapping_add(1);
         let hash = (kind == END).then(|| *self.hasher.finalize().as_bytes());
-        self.passed(&header);
-        self.passed(body);
-        self.passed(&crc);
+        self.record_consumed(&header);
+        self.record_consumed(body);
+        self.record_consumed(&crc);
         match (kind, hash) {
             (DATA, _) => Ok(None),
-            (END, Some(hash)) if hash[..] == body[..] => {
-                self.nothing_follows().map(|()| Some(hash))
-            }
+            (END, Some(hash)) if hash[..] == body[..] => self.expect_end().map(|()| Some(hash)),
             _ => Err(self.damaged("a hash that is wrong")),
         }
     }
 
-    fn nothing_follows(&mut self) -> Result<(), Error> {
+    fn expect_end(&mut self) -> Result<(), Error> {
         let mut more = [0];
         match self.fill(&mut more) {
             Err(Error::Damaged { .. }) => Ok(()),

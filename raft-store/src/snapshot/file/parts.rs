@@ -56,9 +56,9 @@ impl Parts {
             }
             MEMBER => {
                 let id = MemberId(from.u64("member")?);
-                let limited = content.len() <= MEMBER_BYTES;
+                let within_limit = content.len() <= MEMBER_BYTES;
                 let member = Member::decode(&mut from)?;
-                if limited {
+                if within_limit {
                     restore.member(id, member)
                 } else {
                     Err("a member over its limit")
@@ -74,9 +74,9 @@ impl Parts {
             RESULT => {
                 let window = self.window.ok_or(Error::Content("a result of no window"))?;
                 let sequence = from.u64("sequence of a result")?;
-                let limited = content.len() <= OUTCOME_BYTES;
+                let within_limit = content.len() <= OUTCOME_BYTES;
                 let outcome = Outcome::decode(&mut from)?;
-                if limited {
+                if within_limit {
                     restore.result(window, sequence, outcome)
                 } else {
                     Err("a result over its limit")

@@ -20,7 +20,7 @@ fn load(bytes: &[u8], limits: Limits) -> Result<Loaded, Error> {
 }
 
 #[test]
-fn a_state_goes_on_from_its_snapshot_as_if_nothing_had_been() {
+fn a_restored_state_behaves_like_the_original() {
     for seed in 0..seed_count(25) {
         let mut world = World::new(seed, small_limits());
         let mut followers: Vec<State> = Vec::new();
@@ -164,14 +164,14 @@ fn all_kinds() -> Vec<(u8, Vec<u8>)> {
     let all = [
         HEAD, META, MEMBER, TOMBSTONE, WINDOW, RESULT, CHUNK, RECORD, ORPHAN,
     ];
-    // After long, all members of a world are removed.
+    // Try several seeds, because a long history ends with all members removed.
     for seed in 11..60 {
         let mut world = World::new(seed, small_limits());
         for _ in 0..2000 {
             world.step();
             let bytes = encoded_state(&world.state, b"m");
             let whole = items(&bytes);
-            // An orphan with a part of its keys removed: its owner takes a byte or two, then comes the last key removed.
+            // A partly cleaned-up dead owner: its id takes a byte or two, and is followed by the last key removed.
             let begun = |(tag, content): &(u8, Vec<u8>)| *tag == ORPHAN && content.len() > 3;
             let has = |kind: &u8| whole.iter().any(|(tag, _)| tag == kind);
             if all.iter().all(has) && whole.iter().any(begun) {
@@ -184,7 +184,7 @@ fn all_kinds() -> Vec<(u8, Vec<u8>)> {
 }
 
 #[test]
-fn content_that_does_not_hold_together_is_refused() {
+fn inconsistent_content_is_refused() {
     let whole = all_kinds();
     for at in 0..whole.len() {
         let mut less = whole.clone();
@@ -211,7 +211,7 @@ fn content_that_does_not_hold_together_is_refused() {
     // Any change of an item's content is seen: by its own checks, or by the state hash.
     for at in 0..whole.len() {
         for byte in 0..whole[at].1.len() {
-            // The applied index and the meta are in no state hash; the BLAKE3 and the layer above hold them.
+            // The state hash does not cover the applied index and the metadata. Only the file's checksums do.
             if whole[at].0 == META || whole[at].0 == HEAD && (8..16).contains(&byte) {
                 continue;
             }
@@ -236,14 +236,14 @@ fn fuzz_snapshot_file() {
     fuzz::run(
         "snapshot_file",
         std::slice::from_ref(&whole),
-        fuzz::BRIEFLY,
+        fuzz::SHORT_RUN,
         |input| {
             assert!(load(input, small_limits()).is_err() || input == whole);
         },
     );
 }
 
-/// Behind right sums: what is taken holds together, so it has this one encoding, and goes on.
+/// Fuzzes items behind valid checksums. An accepted state must have a canonical encoding, and accept the next entry.
 #[test]
 fn fuzz_snapshot_items() {
     let mut example = Vec::new();
@@ -253,7 +253,7 @@ fn fuzz_snapshot_items() {
         to.bytes(&content);
         example = to.finish("items").expect("no limit");
     }
-    fuzz::run("snapshot_items", &[example], fuzz::BRIEFLY, |input| {
+    fuzz::run("snapshot_items", &[example], fuzz::SHORT_RUN, |input| {
         let (mut from, mut items) = (Reader::new(input), Vec::new());
         while let Ok(tag) = from.u8("tag") {
             let Ok(content) = from.bytes(ITEM_BYTES, "content") else {
@@ -275,7 +275,7 @@ fn fuzz_snapshot_items() {
 }
 
 #[test]
-fn what_claims_too_much_or_is_newer_is_refused() {
+fn oversized_blocks_and_newer_formats_are_refused() {
     // A block that claims four gigabytes is refused before anything is allocated for it.
     let mut giant = MAGIC.to_vec();
     giant.extend(SNAPSHOT_FORMAT.to_le_bytes());

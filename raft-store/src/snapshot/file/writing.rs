@@ -10,7 +10,7 @@ const SLICE_BYTES: usize = SNAPSHOT_BLOCK_BYTES;
 pub(crate) struct Writing<W> {
     state: State,
     blocks: Blocks<W>,
-    /// The place of the map's chunk that comes next.
+    /// The (branch, chunk) position in the map of the next chunk to write.
     at: (usize, usize),
 }
 
@@ -58,7 +58,7 @@ impl<W: Write> Writing<W> {
     /// Writes some records; says whether more are left.
     pub(crate) fn slice(&mut self) -> Result<bool, Error> {
         let mut written = 0;
-        while let Some((chunk, behind)) = self.state.map().chunk_at(self.at) {
+        while let Some((chunk, next_position)) = self.state.map().chunk_at(self.at) {
             if written >= SLICE_BYTES {
                 return Ok(true);
             }
@@ -67,7 +67,7 @@ impl<W: Write> Writing<W> {
                 self.blocks.item(tag, record.as_bytes())?;
                 written += record.as_bytes().len();
             }
-            self.at = behind;
+            self.at = next_position;
         }
         Ok(false)
     }

@@ -1,4 +1,4 @@
-//! Chunks in and out of place, damage, a disk that fails.
+//! Tests receiving a snapshot with misplaced chunks, corruption and disk failures.
 
 use std::path::Path;
 use std::task::{Context, Poll, Waker};
@@ -92,7 +92,7 @@ fn outgoing(bytes: usize) -> (Side, Outgoing) {
 }
 
 #[test]
-fn what_was_received_is_published() {
+fn a_received_snapshot_is_published() {
     let (sender, outgoing) = outgoing(60_000);
     let side = Side::new();
     let incoming = side.begin(&outgoing);
@@ -132,7 +132,7 @@ fn chunks_out_of_place_change_nothing() {
 }
 
 #[test]
-fn what_is_not_what_was_offered_is_not_published() {
+fn a_snapshot_that_differs_from_the_offer_is_not_published() {
     let (sender, outgoing) = outgoing(60_000);
     let chunk = first(&sender, &outgoing);
     assert!(chunk.len() < SNAPSHOT_CHUNK_BYTES, "all in one chunk");
@@ -168,7 +168,7 @@ fn what_is_not_what_was_offered_is_not_published() {
 }
 
 #[test]
-fn one_that_is_given_up_leaves_nothing() {
+fn a_cancelled_transfer_leaves_no_file() {
     let (sender, outgoing) = outgoing(60_000);
     let side = Side::new();
     let incoming = side.begin(&outgoing);
@@ -182,7 +182,7 @@ fn one_that_is_given_up_leaves_nothing() {
 }
 
 #[test]
-fn a_disk_that_fails_is_told() {
+fn disk_errors_are_reported() {
     let (sender, outgoing) = outgoing(60_000);
     for operation in 0..4 {
         let side = Side::new();
@@ -197,13 +197,13 @@ fn a_disk_that_fails_is_told() {
 }
 
 #[test]
-fn one_given_up_takes_nothing_of_the_next_one_with_it() {
+fn cancelling_a_transfer_does_not_affect_the_next() {
     let (sender, outgoing) = outgoing(60_000);
     let side = Side::new();
     let first = side.begin(&outgoing);
     let half = self::first(&sender, &outgoing).slice(..100);
     side.run(first.chunk(0, half)).expect("written");
-    // The same one again, and only then does the first one's job hear that it is given up.
+    // Start a second transfer of the same snapshot before the first is cancelled.
     let second = side.begin(&outgoing);
     let half = self::first(&sender, &outgoing).slice(..100);
     side.run(second.chunk(0, half)).expect("written");
@@ -218,7 +218,7 @@ fn one_given_up_takes_nothing_of_the_next_one_with_it() {
 }
 
 #[test]
-fn a_disk_without_room_is_told_with_the_first_chunk() {
+fn a_full_disk_fails_the_first_chunk() {
     let (sender, outgoing) = outgoing(60_000);
     let side = Side::new();
     side.disk.set_capacity_bytes(outgoing.published.bytes - 1);

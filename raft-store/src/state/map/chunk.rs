@@ -1,22 +1,21 @@
-//! One chunk: a sorted vector of records with its sums.
+//! A leaf of the map: a sorted vector of records, with the sums of their sizes and hashes.
 
 use super::super::record::Record;
 use super::FULL;
 use crate::ids::Incarnation;
 
 /// A full vector grows by this many slots. Doubling would cost ten bytes per record.
-pub(super) const ROOM: usize = 16;
+pub(super) const GROWTH_STEP: usize = 16;
 
 /// Neighbouring records, never empty within a map.
 #[derive(Clone)]
 pub(crate) struct Chunk {
-    /// A byte of each key's hash, in the order of the records: finds one without touching the others, each of which is
-    /// an allocation of its own and so a cache miss.
+    /// One hash byte per key, in record order. A lookup scans these first, because visiting each record costs a cache miss.
     tags: [u8; FULL + 1],
     pub(super) records: Vec<Record>,
     pub(super) payload_bytes: u64,
     pub(super) hash: u128,
-    /// A bit for each owner ever seen here ([`owner_bit`]): a clear one proves absence.
+    /// A Bloom filter of all owners that ever had a record here ([`owner_bit`]). A clear bit proves that an owner has none.
     pub(super) owners: u64,
 }
 
@@ -29,7 +28,7 @@ pub(super) fn owner_bit(owner: Option<Incarnation>) -> u64 {
 /// Inserts without doubling the allocation.
 pub(super) fn insert_at<T>(row: &mut Vec<T>, at: usize, item: T) {
     if row.len() == row.capacity() {
-        row.reserve_exact(ROOM);
+        row.reserve_exact(GROWTH_STEP);
     }
     row.insert(at, item);
 }
@@ -69,14 +68,14 @@ impl Chunk {
         &self.records
     }
 
-    /// Where the record of `key` is.
+    /// The index of the record with `key`.
     pub(super) fn find(&self, key: &[u8]) -> Option<usize> {
         let tags = &self.tags[..self.records.len()];
         let mut likely = memchr::memchr_iter(tag(key), tags);
         likely.find(|at| self.records[*at].key() == key)
     }
 
-    /// Where the first record not below `key` is.
+    /// The index of the first record whose key is not less than `key`.
     pub(super) fn place(&self, key: &[u8]) -> usize {
         self.records.partition_point(|record| record.key() < key)
     }
@@ -92,8 +91,8 @@ impl Chunk {
     pub(super) fn remove(&mut self, at: usize) -> Record {
         self.tags.copy_within(at + 1..self.records.len(), at);
         let record = self.records.remove(at);
-        if self.records.capacity() > self.records.len() + 2 * ROOM {
-            self.records.shrink_to(self.records.len() + ROOM);
+        if self.records.capacity() > self.records.len() + 2 * GROWTH_STEP {
+            self.records.shrink_to(self.records.len() + GROWTH_STEP);
         }
         record
     }
@@ -114,8 +113,8 @@ impl Chunk {
             self.records.len() / 2
         };
         let mut upper = self.records.split_off(at);
-        self.records.shrink_to(at + ROOM);
-        upper.shrink_to(ROOM);
+        self.records.shrink_to(at + GROWTH_STEP);
+        upper.shrink_to(GROWTH_STEP);
         let upper = Self::of(upper);
         self.payload_bytes -= upper.payload_bytes;
         self.hash = self.hash.wrapping_sub(upper.hash);

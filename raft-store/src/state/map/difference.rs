@@ -1,4 +1,4 @@
-//! What changed between two maps: for watches, when a snapshot is installed over what they had seen.
+//! Computes the changes between two maps, which are reported to watchers when a snapshot replaces the state.
 
 use super::super::record::Record;
 use super::{Chunk, Iter, Map};
@@ -9,7 +9,7 @@ use std::sync::Arc;
 /// One key that differs.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Change {
-    /// New, or another record than before.
+    /// The key is new or was overwritten.
     Put(Record),
     /// The key is no longer there.
     Removed(Bytes),
@@ -26,7 +26,7 @@ pub fn difference(old: &Map, new: &Map, limit: usize) -> Option<Vec<Change>> {
         }
         let change = match (before.peek(), after.peek()) {
             (None, None) => return Some(changes),
-            (was, is) => step(&mut before, &mut after, was, is),
+            (old_item, new_item) => step(&mut before, &mut after, old_item, new_item),
         };
         if let Some(change) = change {
             if changes.len() == limit {
@@ -38,8 +38,10 @@ pub fn difference(old: &Map, new: &Map, limit: usize) -> Option<Vec<Change>> {
 }
 
 fn skip_equal(before: &mut Iter<'_>, after: &mut Iter<'_>) -> bool {
-    let equal = match (before.chunk_begun(), after.chunk_begun()) {
-        (Some(was), Some(is)) => Arc::ptr_eq(was, is) || is_equal(was, is),
+    let equal = match (before.chunk_at_start(), after.chunk_at_start()) {
+        (Some(old_item), Some(new_item)) => {
+            Arc::ptr_eq(old_item, new_item) || is_equal(old_item, new_item)
+        }
         _ => false,
     };
     if equal {
@@ -49,23 +51,23 @@ fn skip_equal(before: &mut Iter<'_>, after: &mut Iter<'_>) -> bool {
     equal
 }
 
-fn is_equal(was: &Chunk, is: &Chunk) -> bool {
-    was.hash == is.hash
-        && was.payload_bytes == is.payload_bytes
-        && was.records.len() == is.records.len()
-        && was.first_key() == is.first_key()
-        && was.last_key() == is.last_key()
+fn is_equal(old_item: &Chunk, new_item: &Chunk) -> bool {
+    old_item.hash == new_item.hash
+        && old_item.payload_bytes == new_item.payload_bytes
+        && old_item.records.len() == new_item.records.len()
+        && old_item.first_key() == new_item.first_key()
+        && old_item.last_key() == new_item.last_key()
 }
 
 /// Advances the iterator with the lower key, or both if the keys are equal.
 fn step(
     before: &mut Iter<'_>,
     after: &mut Iter<'_>,
-    was: Option<&Record>,
-    is: Option<&Record>,
+    old_item: Option<&Record>,
+    new_item: Option<&Record>,
 ) -> Option<Change> {
-    let order = match (was, is) {
-        (Some(was), Some(is)) => was.key().cmp(is.key()),
+    let order = match (old_item, new_item) {
+        (Some(old_item), Some(new_item)) => old_item.key().cmp(new_item.key()),
         (Some(_), None) => Ordering::Less,
         _ => Ordering::Greater,
     };
@@ -75,9 +77,13 @@ fn step(
     if order.is_ge() {
         after.next();
     }
-    match (order, was, is) {
-        (Ordering::Less, Some(was), _) => Some(Change::Removed(was.parts().0)),
-        (Ordering::Equal, Some(was), Some(is)) if was.is_same(is) || was == is => None,
-        (_, _, is) => is.cloned().map(Change::Put),
+    match (order, old_item, new_item) {
+        (Ordering::Less, Some(old_item), _) => Some(Change::Removed(old_item.parts().0)),
+        (Ordering::Equal, Some(old_item), Some(new_item))
+            if old_item.is_same(new_item) || old_item == new_item =>
+        {
+            None
+        }
+        (_, _, new_item) => new_item.cloned().map(Change::Put),
     }
 }

@@ -44,7 +44,7 @@ impl<'a> Iter<'a> {
     }
 
     /// The current chunk, if the iterator is at its first record.
-    pub(super) fn chunk_begun(&self) -> Option<&'a Arc<Chunk>> {
+    pub(super) fn chunk_at_start(&self) -> Option<&'a Arc<Chunk>> {
         self.node().filter(|_| self.record == 0)
     }
 

@@ -1,24 +1,24 @@
-//! A row of nodes in the order of their borders: the chunks of a branch, the branches of a map.
+//! A list of nodes sorted by their lower key bounds (borders). It holds the chunks of a branch, or the branches of a map.
 
 use super::border::Border;
 use super::chunk::insert_at;
 use std::ops::Deref;
 use std::sync::Arc;
 
-/// A node and the least key that may be in it. The first of its row also holds all keys below.
+/// A node and its lower key bound. The first child of a row also holds all lower keys.
 #[derive(Clone)]
 pub(super) struct Child<T> {
     pub(super) from: Border,
     pub(super) node: Arc<T>,
 }
 
-/// Reads as a slice of children; each change of its order goes through a method.
+/// Dereferences to a slice of children. Modify it only through its methods, which keep `heads` up to date.
 #[derive(Clone)]
 pub(super) struct Row<T> {
     pub(super) children: Vec<Child<T>>,
     /// The eight bytes after each border's common prefix, as a number. Most searches need only these. The first is 0.
     pub(super) heads: Vec<u64>,
-    /// Bytes common to all borders but the first.
+    /// The length of the prefix shared by all borders except the first.
     common: usize,
 }
 
@@ -51,11 +51,11 @@ impl<T> Row<T> {
             heads: Vec::new(),
             common: 0,
         };
-        row.changed();
+        row.rebuild_heads();
         row
     }
 
-    fn changed(&mut self) {
+    fn rebuild_heads(&mut self) {
         let borders = self.children.iter().map(|child| child.from.as_bytes());
         let mut borders = borders.skip(1);
         let first = borders.clone().next().unwrap_or_default();
@@ -69,7 +69,7 @@ impl<T> Row<T> {
             .extend(borders.by_ref().map(|border| head(&border[common..])));
     }
 
-    /// Where `key` belongs.
+    /// The index of the child whose range contains `key`.
     pub(super) fn place(&self, key: &[u8]) -> usize {
         let Some(second) = self.children.get(1) else {
             return 0;
@@ -94,19 +94,19 @@ impl<T> Row<T> {
 
     pub(super) fn insert(&mut self, at: usize, child: Child<T>) {
         insert_at(&mut self.children, at, child);
-        self.changed();
+        self.rebuild_heads();
     }
 
     pub(super) fn remove(&mut self, at: usize) -> Child<T> {
         let child = self.children.remove(at);
-        self.changed();
+        self.rebuild_heads();
         child
     }
 
-    /// Keeps what is before `at`.
+    /// Removes and returns the children from `at` on.
     pub(super) fn split_off(&mut self, at: usize) -> Self {
         let upper = self.children.split_off(at);
-        self.changed();
+        self.rebuild_heads();
         Self::of(upper)
     }
 
@@ -119,7 +119,7 @@ impl<T> Row<T> {
         }));
         // A row's first child also holds keys below its own border, so after the merge it needs the row's border.
         self.children[seam].from = from;
-        self.changed();
+        self.rebuild_heads();
     }
 }
 

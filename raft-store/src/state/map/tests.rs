@@ -18,7 +18,7 @@ fn chunks(map: &Map) -> Vec<&Chunk> {
     found
 }
 
-/// Keys that share beginnings, so that borders fall inside them.
+/// Keys with shared prefixes, so that chunk boundaries fall within a prefix.
 fn key(random: &mut Random, keys: u64) -> Vec<u8> {
     let number = random.below(keys);
     let name = ["a/", "b/", "b/long/common/beginning/", "z"][(number % 4) as usize];
@@ -32,7 +32,7 @@ fn record(random: &mut Random, key: &[u8], revision: u64) -> Record {
     Record::new(key, &value, Revision(revision), owner)
 }
 
-/// One random put or removal in both; they answer alike.
+/// Applies one random put or removal to both maps, and compares the results.
 fn step(map: &mut Map, model: &mut Model, random: &mut Random, at: u64, puts_of_8: u64) {
     let key = key(random, 3000);
     if random.below(8) < puts_of_8 {
@@ -68,7 +68,7 @@ fn assert_same(map: &Map, model: &Model) {
 }
 
 #[test]
-fn it_is_a_btree_map() {
+fn the_map_behaves_like_a_btree_map() {
     for seed in 0..seed_count(12) {
         let mut random = Random::new(seed);
         let (mut map, mut model) = (Map::new(), Model::new());
@@ -120,7 +120,7 @@ fn many_branches() {
     );
 }
 
-/// Ranges that come and go empty whole chunks and branches, also the first of a row, and fill them from below.
+/// Inserting and removing key ranges empties and refills whole chunks and branches, including the first ones.
 #[test]
 fn ranges_that_come_and_go() {
     let mut random = Random::new(12);
@@ -228,7 +228,7 @@ fn scans_usage_and_owners() {
 }
 
 /// The records of a map in chunks of another size.
-fn cut_anew(map: &Map, size: usize) -> Map {
+fn rechunked(map: &Map, size: usize) -> Map {
     let mut other = Map::new();
     let records: Vec<_> = map.iter().cloned().collect();
     for chunk in records.chunks(size) {
@@ -238,14 +238,14 @@ fn cut_anew(map: &Map, size: usize) -> Map {
 }
 
 #[test]
-fn the_hash_knows_no_chunks() {
+fn the_hash_is_independent_of_chunking() {
     let mut random = Random::new(9);
     let (mut map, mut model) = (Map::new(), Model::new());
     for at in 0..5000 {
         step(&mut map, &mut model, &mut random, at, 6);
     }
     for size in [1, 7, 64, FULL] {
-        let other = cut_anew(&map, size);
+        let other = rechunked(&map, size);
         assert_same(&other, &model);
         assert_eq!(other.hash(), map.hash());
         assert_eq!(difference(&map, &other, 0), Some(Vec::new()));
@@ -294,8 +294,8 @@ fn a_difference_leads_from_one_to_the_other() {
             step(&mut map, &mut model, &mut random, 10_000 + at, 4);
             touched += 1;
         }
-        // The same content from a snapshot of this member, of a member cut otherwise, and by lineage.
-        for new in [map.clone(), cut_anew(&map, 50), cut_anew(&map, 128)] {
+        // The same content, with shared chunks and with two other chunk sizes.
+        for new in [map.clone(), rechunked(&map, 50), rechunked(&map, 128)] {
             let mut replayed = replayed.clone();
             let changes = difference(&old, &new, touched).expect("no more than were made");
             let many = changes.len();
@@ -318,24 +318,24 @@ fn a_difference_leads_from_one_to_the_other() {
 }
 
 /// What glibc takes for an allocation: 8 bytes more, in steps of 16, at least 32.
-fn taken(asked: usize) -> usize {
-    if asked == 0 {
+fn malloc_size(requested: usize) -> usize {
+    if requested == 0 {
         0
     } else {
-        (asked + 8).next_multiple_of(16).max(32)
+        (requested + 8).next_multiple_of(16).max(32)
     }
 }
 
 fn border<T>(child: &Child<T>) -> usize {
     match &child.from {
         Border::Short(..) => 0,
-        Border::Long(bytes) => taken(bytes.len()),
+        Border::Long(bytes) => malloc_size(bytes.len()),
     }
 }
 
 fn row<T>(row: &Row<T>) -> usize {
-    let children = taken(row.children.capacity() * size_of::<Child<T>>());
-    children + taken(row.heads.capacity() * size_of::<u64>())
+    let children = malloc_size(row.children.capacity() * size_of::<Child<T>>());
+    children + malloc_size(row.heads.capacity() * size_of::<u64>())
 }
 
 /// All allocations of a map.
@@ -343,14 +343,16 @@ fn memory(map: &Map) -> usize {
     const COUNTS: usize = 16;
     let chunk = |child: &Child<Chunk>| {
         let records = child.node.records.iter();
-        let records: usize = records.map(|is| taken(COUNTS + is.as_bytes().len())).sum();
-        let row = taken(child.node.records.capacity() * size_of::<Record>());
-        records + row + taken(COUNTS + size_of::<Chunk>()) + border(child)
+        let records: usize = records
+            .map(|is| malloc_size(COUNTS + is.as_bytes().len()))
+            .sum();
+        let row = malloc_size(child.node.records.capacity() * size_of::<Record>());
+        records + row + malloc_size(COUNTS + size_of::<Chunk>()) + border(child)
     };
     let branch = |child: &Child<Branch>| {
         let of_chunks = row(&child.node.chunks);
         let chunks: usize = child.node.chunks.iter().map(chunk).sum();
-        chunks + of_chunks + taken(COUNTS + size_of::<Branch>()) + border(child)
+        chunks + of_chunks + malloc_size(COUNTS + size_of::<Branch>()) + border(child)
     };
     row(&map.branches) + map.branches.iter().map(branch).sum::<usize>()
 }

@@ -113,10 +113,10 @@ impl Model {
         if key.is_empty() || key.len() > self.limits.key_bytes {
             return Refused(WriteRefusal::KeyBytes);
         }
-        let is = self.rows.get(&key).map(|row| row.revision);
+        let current = self.rows.get(&key).map(|row| row.revision);
         match write.expect {
-            Expect::Absent if is.is_some() => return Conflict(is),
-            Expect::Revision(expected) if is != Some(expected) => return Conflict(is),
+            Expect::Absent if current.is_some() => return Conflict(current),
+            Expect::Revision(expected) if current != Some(expected) => return Conflict(current),
             _ => {}
         }
         let Action::Put { value, owner } = &write.action else {
@@ -163,9 +163,9 @@ impl Model {
 
     fn close(&mut self, index: u64, close: &Close, events: &mut Vec<Event>) -> Closed {
         match close {
-            Close::Register(asked) => Closed::Registered {
-                member: asked.member,
-                outcome: self.register(index, asked, events),
+            Close::Register(registration) => Closed::Registered {
+                member: registration.member,
+                outcome: self.register(index, registration, events),
             },
             Close::Dead(run) => Closed::Dead(self.die(*run, events)),
             Close::CleanUp(run) if self.live.contains_key(run) => Closed::CleanedUp {
@@ -204,24 +204,24 @@ impl Model {
     fn register(
         &mut self,
         index: u64,
-        asked: &Registration,
+        registration: &Registration,
         events: &mut Vec<Event>,
     ) -> Registered {
-        if self.removed.contains(&asked.member) {
+        if self.removed.contains(&registration.member) {
             return Registered::Removed;
         }
-        if asked.info.formats.1 < self.format {
+        if registration.info.formats.1 < self.format {
             return Registered::Format(self.format);
         }
-        let row = self.members.get(&asked.member).copied();
+        let row = self.members.get(&registration.member).copied();
         let latest = row.map(|(run, ..)| run);
         if let Some((run, nonce, _)) = row
-            && nonce == asked.nonce
+            && nonce == registration.nonce
             && self.live.contains_key(&run)
         {
             return Registered::As(run);
         }
-        if latest != asked.latest {
+        if latest != registration.latest {
             return Registered::Superseded(latest);
         }
         if row.is_none() && self.members.len() == self.limits.members {
@@ -231,9 +231,10 @@ impl Model {
             self.die(run, events);
         }
         let run = Incarnation(index);
-        let row = (run, asked.nonce, asked.info.formats.1);
-        self.members.insert(asked.member, row);
-        self.live.insert(run, (asked.member, 1, BTreeMap::new()));
+        let row = (run, registration.nonce, registration.info.formats.1);
+        self.members.insert(registration.member, row);
+        self.live
+            .insert(run, (registration.member, 1, BTreeMap::new()));
         Registered::As(run)
     }
 
@@ -267,7 +268,7 @@ impl Model {
     }
 }
 
-/// What the random entries brought about: a model that is never put to the test shows nothing.
+/// Counts the kinds of outcomes, to check that the random entries exercise all of them.
 #[derive(Default)]
 pub(super) struct Seen(BTreeMap<&'static str, u32>);
 

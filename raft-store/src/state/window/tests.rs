@@ -1,4 +1,4 @@
-//! Windows: what is kept, what is dropped, what it adds to the hash.
+//! Tests which proposal results a window keeps, and its hash.
 
 use super::*;
 use crate::state::test_random::Random;
@@ -16,7 +16,7 @@ fn batch(revision: u64, writes: usize) -> Outcome {
 }
 
 /// The same results put together again.
-fn again(window: &Window, limits: &Limits) -> Window {
+fn rebuilt(window: &Window, limits: &Limits) -> Window {
     let mut other = Window::new(window.member, window.floor);
     for (sequence, outcome) in window.results() {
         other.keep(RUN, sequence, outcome.clone(), limits);
@@ -25,7 +25,7 @@ fn again(window: &Window, limits: &Limits) -> Window {
 }
 
 #[test]
-fn it_keeps_what_is_not_below_its_floor() {
+fn a_window_keeps_the_results_from_its_floor_on() {
     for seed in 0..40 {
         let mut random = Random::new(seed);
         let limits = Limits {
@@ -64,7 +64,7 @@ fn it_keeps_what_is_not_below_its_floor() {
             let results = window.results().map(|(at, outcome)| (at, outcome.clone()));
             assert!(results.eq(model.clone()));
             assert!(window.results.len() <= limits.window_results);
-            let other = again(&window, &limits);
+            let other = rebuilt(&window, &limits);
             assert_eq!(other, window);
             assert_eq!(other.hash(RUN), window.hash(RUN), "hash by parts");
         }
@@ -89,7 +89,7 @@ fn far_jumps_are_cheap_and_right() {
     assert!(window.results().eq([(u64::MAX, &written(3))]));
 }
 
-/// Nobody reads an answer, and every call is as large as may be.
+/// No result is ever released, and every batch has the maximum size.
 #[test]
 fn results_of_large_batches_are_few() {
     let limits = Limits::format_1();
@@ -100,7 +100,7 @@ fn results_of_large_batches_are_few() {
     let kept = limits.window_writes / limits.batch_writes;
     assert_eq!(window.results().count(), kept);
     assert_eq!(size_of::<WriteOutcome>(), 16);
-    // A late one that has no room is answered, and known to be over.
+    // A late result that does not fit is dropped at once, and its sequence number becomes stale.
     let late = window.floor();
     let mut behind = Window::new(MemberId(1), late);
     for (sequence, outcome) in window.results().skip(1) {

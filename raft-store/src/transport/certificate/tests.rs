@@ -41,25 +41,25 @@ impl Cluster {
 #[test]
 fn a_request_becomes_a_certificate_over_the_same_key() {
     let (cluster, key) = (cluster(), new_key().expect("a key"));
-    let facts = cluster
+    let info = cluster
         .authority
         .check(&cluster.issue(MEMBER, &key))
         .expect("ours");
-    assert_eq!((facts.member, facts.key), (MEMBER, public_key(&key)));
-    assert_eq!(facts.ends, NOW + VALID_SECONDS);
+    assert_eq!((info.member, info.key), (MEMBER, public_key(&key)));
+    assert_eq!(info.ends, NOW + VALID_SECONDS);
     let again = read_key(key.serialized_der()).expect("read");
-    assert_eq!(public_key(&again), facts.key);
+    assert_eq!(public_key(&again), info.key);
     let other = self::cluster();
     let foreign = other.issue(MEMBER, &key);
     assert_eq!(cluster.authority.check(&foreign), Err(Error::Foreign));
     let own = self_signed(MEMBER, &key, NOW, &SystemRandom).expect("made");
     assert_eq!(cluster.authority.check(&own), Err(Error::Foreign));
-    assert_eq!(check_self_signed(&own).expect("own").key, facts.key);
+    assert_eq!(check_self_signed(&own).expect("own").key, info.key);
     assert!(check_self_signed(&foreign).is_err());
 }
 
 #[test]
-fn an_authority_of_the_same_name_is_another() {
+fn a_ca_with_the_same_name_but_another_key_is_rejected() {
     let (cluster, key) = (cluster(), new_key().expect("a key"));
     let (_, parsed) = X509Certificate::from_der(&cluster.authority.der).expect("parsed");
     let name = parsed.subject().iter_common_name().next().expect("a name");
@@ -77,13 +77,13 @@ fn an_authority_of_the_same_name_is_another() {
 }
 
 #[test]
-fn dates_count_from_thirty_days_on() {
+fn dates_are_enforced_only_beyond_thirty_days() {
     let (cluster, key) = (cluster(), new_key().expect("a key"));
-    let facts = cluster
+    let info = cluster
         .authority
         .check(&cluster.issue(MEMBER, &key))
         .expect("ours");
-    let (begins, ends) = (facts.begins, facts.ends);
+    let (begins, ends) = (info.begins, info.ends);
     for (now, wrong_by) in [
         (NOW, 0),
         (begins, 0),
@@ -91,20 +91,20 @@ fn dates_count_from_thirty_days_on() {
         (begins - 5, 5),
         (ends + 7, 7),
     ] {
-        assert_eq!(facts.wrong_by(now), wrong_by);
-        assert_eq!(facts.check_dates(now), Ok(()));
+        assert_eq!(info.wrong_by(now), wrong_by);
+        assert_eq!(info.check_dates(now), Ok(()));
     }
     for limit in [ends + TOLERATED_SECONDS, begins - TOLERATED_SECONDS] {
         let inwards = (NOW - limit).signum();
-        assert_eq!(facts.check_dates(limit + inwards), Ok(()));
+        assert_eq!(info.check_dates(limit + inwards), Ok(()));
         let refused = Err(Error::ClockOrCertificate { days: 30 });
-        assert_eq!(facts.check_dates(limit), refused);
+        assert_eq!(info.check_dates(limit), refused);
     }
-    assert!(facts.check_dates(i64::MIN).is_err() && facts.check_dates(i64::MAX).is_err());
-    assert!(!facts.is_due(NOW));
-    assert!(facts.is_due(begins + 30 * DAY_SECONDS));
-    assert!(!facts.is_due(begins + 30 * DAY_SECONDS - 1));
-    assert!(facts.is_due(begins - 1));
+    assert!(info.check_dates(i64::MIN).is_err() && info.check_dates(i64::MAX).is_err());
+    assert!(!info.needs_renewal(NOW));
+    assert!(info.needs_renewal(begins + 30 * DAY_SECONDS));
+    assert!(!info.needs_renewal(begins + 30 * DAY_SECONDS - 1));
+    assert!(info.needs_renewal(begins - 1));
 }
 
 #[test]
@@ -151,16 +151,16 @@ fn only_the_one_shape_is_accepted() {
 fn nothing_that_a_certificate_says_can_be_changed() {
     let (cluster, key) = (cluster(), new_key().expect("a key"));
     let good = cluster.issue(MEMBER, &key);
-    let facts = cluster.authority.check(&good).expect("ours");
-    let mut forgiven = 0;
+    let info = cluster.authority.check(&good).expect("ours");
+    let mut tolerated = 0;
     for at in 0..good.len() {
         for bit in 0..8 {
             let mut damaged = good.to_vec();
             damaged[at] ^= 1 << bit;
             // The parser tolerates a few bit flips outside the signed part.
-            if let Ok(said) = cluster.authority.check(&damaged) {
-                assert_eq!(said, facts, "{at} {bit}");
-                forgiven += 1;
+            if let Ok(decoded) = cluster.authority.check(&damaged) {
+                assert_eq!(decoded, info, "{at} {bit}");
+                tolerated += 1;
             }
         }
         assert!(cluster.authority.check(&good[..at]).is_err());
@@ -171,25 +171,25 @@ fn nothing_that_a_certificate_says_can_be_changed() {
             .check(&[&good[..], &[0]].concat())
             .is_err()
     );
-    assert!(forgiven <= 32, "{forgiven} bits of {}", 8 * good.len());
+    assert!(tolerated <= 32, "{tolerated} bits of {}", 8 * good.len());
 }
 
 #[test]
-fn a_request_is_signed_with_the_key_it_is_over() {
+fn a_request_must_be_signed_with_its_own_key() {
     let key = new_key().expect("a key");
     let good = request(MEMBER, &key).expect("made");
     let read = read_request(&good).expect("read");
     assert_eq!((read.member, read.key), (MEMBER, public_key(&key)));
-    let mut forgiven = 0;
+    let mut tolerated = 0;
     for at in 0..good.len() {
         let mut damaged = good.clone();
         damaged[at] ^= 0x10;
-        if let Ok(said) = read_request(&damaged) {
-            assert_eq!((said.member, said.key), (read.member, read.key));
-            forgiven += 1;
+        if let Ok(decoded) = read_request(&damaged) {
+            assert_eq!((decoded.member, decoded.key), (read.member, read.key));
+            tolerated += 1;
         }
     }
-    assert!(forgiven <= 4, "{forgiven} bits");
+    assert!(tolerated <= 4, "{tolerated} bits");
     let mut params = CertificateParams::default();
     params.subject_alt_names = vec![];
     let unnamed = params.serialize_request(&key).expect("made");
@@ -199,7 +199,7 @@ fn a_request_is_signed_with_the_key_it_is_over() {
     assert!(matches!(read_request(&other), Err(Error::Request)));
 }
 
-/// Behind the signature, where nobody but the authority gets.
+/// Fuzzes the parsing that normally happens only after the signature is verified.
 #[test]
 fn fuzz_certificate_content() {
     let (cluster, key) = (cluster(), new_key().expect("a key"));
@@ -207,21 +207,21 @@ fn fuzz_certificate_content() {
         cluster.issue(MEMBER, &key).to_vec(),
         cluster.authority.der.to_vec(),
     ];
-    fuzz::run("certificate_content", &examples, fuzz::BRIEFLY, |input| {
+    fuzz::run("certificate_content", &examples, fuzz::SHORT_RUN, |input| {
         let Ok(certificate) = parse(input) else {
             return;
         };
         let _ = certificate.basic_constraints();
-        if let Ok(facts) = facts(&certificate) {
-            let name = format!("{NAME_PREFIX}{}", facts.member);
-            assert_eq!(parse_name(&name), Some(facts.member));
+        if let Ok(info) = read_info(&certificate) {
+            let name = format!("{NAME_PREFIX}{}", info.member);
+            assert_eq!(parse_name(&name), Some(info.member));
             for now in [i64::MIN, NOW, i64::MAX] {
                 assert_eq!(
-                    facts.check_dates(now).is_ok(),
-                    facts.wrong_by(now) < TOLERATED_SECONDS
+                    info.check_dates(now).is_ok(),
+                    info.wrong_by(now) < TOLERATED_SECONDS
                 );
             }
-            let _ = facts.is_due(NOW);
+            let _ = info.needs_renewal(NOW);
         }
     });
 }

@@ -45,7 +45,7 @@ async fn one_secret_in_common_is_enough() {
         let (one, other) = proofs(&known[joiner], &known[member], both).await;
         assert!(is_secret(&one) && is_secret(&other));
     }
-    // More than two at a time are not looked at.
+    // Only the first two secrets are used.
     let (one, _) = proofs(&known[2..3], &known, both).await;
     assert!(is_secret(&one));
 }
@@ -73,7 +73,7 @@ async fn a_mirrored_proof_proves_nothing() {
 }
 
 #[tokio::test]
-async fn what_is_no_exchange_ends() {
+async fn malformed_proof_messages_are_rejected() {
     let known = secrets(1);
     let good = {
         let mut body = vec![FORMAT, 1];
@@ -100,7 +100,7 @@ async fn what_is_no_exchange_ends() {
     }
 }
 
-/// A registry with one authority, that ties every id to the key it is asked for.
+/// A registry that holds a CA and accepts every key binding.
 struct Signing(bytes::Bytes);
 
 impl Registry for Signing {
@@ -135,7 +135,7 @@ async fn only_the_key_that_was_shown_is_signed() {
     let signer = Signer::new(1_000_000, &SystemRandom).expect("made");
     let sealed = signer.seal(&known[0], &SystemRandom).expect("sealed");
     let registry = Signing(sealed);
-    let office = CertificateIssuer {
+    let issuer = CertificateIssuer {
         registry: Some(&registry),
         secrets: &known,
         now: 1_000_000,
@@ -145,12 +145,12 @@ async fn only_the_key_that_was_shown_is_signed() {
         certificate::new_key().expect("a key"),
         certificate::new_key().expect("a key"),
     );
-    let shown = certificate::self_signed(MEMBER, &key, 1_000_000, &SystemRandom);
-    let shown = certificate::check_self_signed(&shown.expect("made")).expect("its own");
+    let presented = certificate::self_signed(MEMBER, &key, 1_000_000, &SystemRandom);
+    let presented = certificate::check_self_signed(&presented.expect("made")).expect("its own");
     let request = |member, key| certificate::request(member, key).expect("made");
     let good = request(MEMBER, &key);
-    let granted = office.grant(&good, &shown).await.expect("granted");
-    assert_eq!(granted.facts.key, shown.key);
+    let granted = issuer.grant(&good, &presented).await.expect("granted");
+    assert_eq!(granted.info.key, presented.key);
     let refused = [
         request(MEMBER, &other),
         request(MemberId(8), &key),
@@ -158,18 +158,18 @@ async fn only_the_key_that_was_shown_is_signed() {
         Vec::new(),
     ];
     for request in refused {
-        let answer = office.grant(&request, &shown).await;
+        let answer = issuer.grant(&request, &presented).await;
         assert_eq!(answer.err(), Some(Refusal::Request));
     }
-    // Over the wire, to somebody who wanted it for another key.
+    // The joiner accepts the certificate only if it is for its own key.
     for (owner, fits) in [
-        ((MEMBER, shown.key), true),
+        ((MEMBER, presented.key), true),
         ((MEMBER, certificate::public_key(&other)), false),
     ] {
         let (mut one, mut two) = duplex(1 << 16);
         let serve = async {
             let request = receive(&mut two).await?;
-            let granted = office.grant(&request, &shown).await;
+            let granted = issuer.grant(&request, &presented).await;
             answer(&mut two, granted).await
         };
         let (asked, served) = tokio::join!(ask(&mut one, &good, owner), serve);
@@ -178,8 +178,8 @@ async fn only_the_key_that_was_shown_is_signed() {
     }
     let nowhere = CertificateIssuer {
         registry: None,
-        ..office
+        ..issuer
     };
-    let answer = nowhere.grant(&good, &shown).await;
+    let answer = nowhere.grant(&good, &presented).await;
     assert_eq!(answer.err(), Some(Refusal::NoCluster));
 }

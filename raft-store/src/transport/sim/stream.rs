@@ -1,4 +1,4 @@
-//! One host's view: it dials, accepts, reads and writes.
+//! The transport and streams of one host in the simulated network.
 
 use std::future::Future;
 use std::io;
@@ -18,7 +18,7 @@ use crate::transport::{BoxFuture, Connected, Transport};
 
 /// Retry interval for an unanswered dial.
 const DIAL_AGAIN: Duration = Duration::from_secs(1);
-/// One read or write in so many is cut short.
+/// One in this many reads and writes is partial.
 const CUT_SHORT: u64 = 4;
 
 /// The transport of one host.
@@ -44,12 +44,12 @@ impl SimTransport {
         let unknown = || io::Error::new(io::ErrorKind::HostUnreachable, "nobody has this address");
         self.count(address).ok_or_else(unknown)?;
         loop {
-            let Some((there, arrives)) = self.set_out(address) else {
+            let Some((remote, arrives)) = self.send_dial(address) else {
                 sleep(DIAL_AGAIN).await;
                 continue;
             };
             sleep_until(arrives).await;
-            let (answer, arrives) = self.arrive(&there);
+            let (answer, arrives) = self.answer_dial(&remote);
             let Some(arrives) = arrives else {
                 sleep(DIAL_AGAIN).await;
                 continue;
@@ -59,7 +59,7 @@ impl SimTransport {
                 Answer::Silence => sleep(DIAL_AGAIN).await,
                 Answer::Refused => return Err(io::ErrorKind::ConnectionRefused.into()),
                 Answer::Opened => {
-                    if let Some(connected) = self.open(&there) {
+                    if let Some(connected) = self.open(&remote) {
                         return Ok(connected);
                     }
                     sleep(DIAL_AGAIN).await;
@@ -70,53 +70,53 @@ impl SimTransport {
 
     fn count(&self, address: &str) -> Option<()> {
         let mut world = self.world.lock();
-        let there = world.addresses.get(address)?.clone();
+        let remote = world.addresses.get(address)?.clone();
         let from = world.hosts.get(&self.host)?.member;
-        let to = world.hosts.get(&there)?.member;
+        let to = world.hosts.get(&remote)?.member;
         *world.dials.entry((from, to)).or_default() += 1;
-        world.tell(&Seen::Dialled { from, to });
+        world.emit(&Seen::Dialled { from, to });
         Some(())
     }
 
     /// The destination and arrival time of a dial, or `None` if it is lost.
-    fn set_out(&self, address: &str) -> Option<(Arc<str>, Instant)> {
+    fn send_dial(&self, address: &str) -> Option<(Arc<str>, Instant)> {
         let mut world = self.world.lock();
-        let there = world.addresses.get(address)?.clone();
+        let remote = world.addresses.get(address)?.clone();
         let from = world.hosts.get(&self.host)?.member;
-        let to = world.hosts.get(&there)?.member;
-        if world.road(from, to).hole {
+        let to = world.hosts.get(&remote)?.member;
+        if world.route(from, to).hole {
             return None;
         }
         let at = world.arrival(from, to);
-        Some((there, at))
+        Some((remote, at))
     }
 
     /// The host's response and its arrival time, which is `None` if it is lost.
-    fn arrive(&self, there: &Arc<str>) -> (Answer, Option<Instant>) {
+    fn answer_dial(&self, remote: &Arc<str>) -> (Answer, Option<Instant>) {
         let mut world = self.world.lock();
-        let host = &world.hosts[there];
+        let host = &world.hosts[remote];
         let answer = match host.condition {
             Condition::Listening => Answer::Opened,
             Condition::Crashed => Answer::Refused,
             Condition::Off => Answer::Silence,
         };
         let (from, to) = (host.member, world.hosts[&self.host].member);
-        if world.road(from, to).hole {
+        if world.route(from, to).hole {
             return (answer, None);
         }
         let at = world.arrival(from, to);
         (answer, Some(at))
     }
 
-    fn open(&self, there: &Arc<str>) -> Option<Connected> {
+    fn open(&self, remote: &Arc<str>) -> Option<Connected> {
         let mut world = self.world.lock();
         let here = &world.hosts[&self.host];
         let both = here.boot == self.boot
             && here.condition == Condition::Listening
-            && world.hosts[there].condition == Condition::Listening;
-        let id = both.then(|| world.open(&self.host, there)).flatten()?;
-        let member = world.hosts[there].member;
-        Some(self.connected(id, 0, member, there))
+            && world.hosts[remote].condition == Condition::Listening;
+        let id = both.then(|| world.open(&self.host, remote)).flatten()?;
+        let member = world.hosts[remote].member;
+        Some(self.connected(id, 0, member, remote))
     }
 
     fn connected(&self, id: u64, side: usize, member: MemberId, address: &str) -> Connected {
@@ -124,8 +124,8 @@ impl SimTransport {
             world: self.world.clone(),
             id,
             side,
-            arrives: None,
-            told: None,
+            read_timer: None,
+            write_timer: None,
         };
         Connected {
             stream: Box::new(stream),
@@ -173,13 +173,13 @@ struct SimStream {
     id: u64,
     side: usize,
     /// Wake-up timers of the reader and the writer.
-    arrives: Option<Pin<Box<Sleep>>>,
-    told: Option<Pin<Box<Sleep>>>,
+    read_timer: Option<Pin<Box<Sleep>>>,
+    write_timer: Option<Pin<Box<Sleep>>>,
 }
 
-/// Waits for `at` in `place`.
-fn wait(place: &mut Option<Pin<Box<Sleep>>>, at: Instant, context: &mut Context<'_>) -> Poll<()> {
-    let sleep = place.get_or_insert_with(|| Box::pin(sleep_until(at)));
+/// Polls a timer for `at`, reusing the one in `timer`.
+fn wait(timer: &mut Option<Pin<Box<Sleep>>>, at: Instant, context: &mut Context<'_>) -> Poll<()> {
+    let sleep = timer.get_or_insert_with(|| Box::pin(sleep_until(at)));
     if sleep.deadline() != at {
         sleep.as_mut().reset(at);
     }
@@ -196,13 +196,13 @@ impl SimStream {
         let (at, member) = (end.reset_at, end.member);
         if at.is_some_and(|at| at <= Instant::now()) {
             let stream = self.id;
-            world.tell(&Seen::Reset { at: member, stream });
+            world.emit(&Seen::Reset { at: member, stream });
             return Err(io::ErrorKind::ConnectionReset.into());
         }
         Ok(at)
     }
 
-    /// Reads what has arrived; else says when to look again, if that is known.
+    /// Reads the bytes that have arrived. The inner `Err` means that there are none, and holds the time to retry, if known.
     fn read(
         &self,
         context: &Context<'_>,
@@ -220,9 +220,9 @@ impl SimStream {
             return Ok(Err(reset_at));
         };
         if chunk.at.is_none_or(|at| at > Instant::now()) {
-            let look_at = chunk.at.into_iter().chain(reset_at).min();
+            let retry_at = chunk.at.into_iter().chain(reset_at).min();
             wire.ends[self.side].reader = Some(context.waker().clone());
-            return Ok(Err(look_at));
+            return Ok(Err(retry_at));
         }
         if chunk.bytes.is_empty() {
             return Ok(Ok(()));
@@ -236,7 +236,7 @@ impl SimStream {
         into.put_slice(&bytes);
         wire.ends[1 - self.side].wake();
         let (stream, bytes) = (self.id, &*bytes);
-        world.tell(&Seen::Delivered {
+        world.emit(&Seen::Delivered {
             from,
             to,
             stream,
@@ -283,7 +283,7 @@ impl AsyncRead for SimStream {
             match self.read(context, into)? {
                 Ok(()) => return Poll::Ready(Ok(())),
                 Err(None) => return Poll::Pending,
-                Err(Some(at)) => ready!(wait(&mut self.arrives, at, context)),
+                Err(Some(at)) => ready!(wait(&mut self.read_timer, at, context)),
             }
         }
     }
@@ -299,7 +299,7 @@ impl AsyncWrite for SimStream {
             match self.write(context, bytes)? {
                 Ok(length) => return Poll::Ready(Ok(length)),
                 Err(None) => return Poll::Pending,
-                Err(Some(at)) => ready!(wait(&mut self.told, at, context)),
+                Err(Some(at)) => ready!(wait(&mut self.write_timer, at, context)),
             }
         }
     }

@@ -1,4 +1,4 @@
-//! The simulated network keeps what it promises.
+//! Tests delivery and fault injection in the simulated network.
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep, timeout};
@@ -32,7 +32,7 @@ impl Pair {
     }
 }
 
-/// A megabyte there while a kilobyte comes back; the trace of it.
+/// Sends a megabyte one way and a kilobyte back. Returns the hash of all network events.
 async fn exchange(seed: u64) -> [u8; 32] {
     let pair = pair(seed);
     let trace = Arc::new(Mutex::new(blake3::Hasher::new()));

@@ -1,4 +1,4 @@
-//! The simulated network's state: hosts, one-way paths (roads) between members, and streams.
+//! The simulated network's state: hosts, one-way routes between members, and streams (wires).
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -13,9 +13,9 @@ use crate::random::Random;
 
 /// Maximum unread bytes in one direction before the writer blocks.
 pub(super) const BUFFER_BYTES: usize = 256 * 1024;
-/// Streams that wait to be accepted by one host; more are dialled again, as a full backlog makes TCP do.
+/// The size of a host's accept queue. As in TCP, a dial is retried if the queue is full.
 const BACKLOG: usize = 256;
-/// One healed stream in so many stays dead.
+/// After a partition heals, one in this many affected streams stays silently dead.
 const STAYS_DEAD: u64 = 4;
 /// Maximum retransmission delay.
 const RETRANSMIT_MS: u64 = 1000;
@@ -27,7 +27,7 @@ pub(super) struct World {
     /// Which host answers at an address.
     pub(super) addresses: BTreeMap<String, Arc<str>>,
     pub(super) hosts: BTreeMap<Arc<str>, Host>,
-    roads: BTreeMap<(MemberId, MemberId), Road>,
+    routes: BTreeMap<(MemberId, MemberId), Route>,
     pub(super) wires: BTreeMap<u64, Wire>,
     next_wire: u64,
     pub(super) dials: BTreeMap<(MemberId, MemberId), u64>,
@@ -47,14 +47,14 @@ pub(super) struct Host {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Condition {
     Listening,
-    /// The system answers, with resets.
+    /// The process is gone, but the operating system still answers with resets.
     Crashed,
     Off,
 }
 
 /// One direction between two members.
 #[derive(Default)]
-pub(super) struct Road {
+pub(super) struct Route {
     pub(super) latency: Option<(Duration, Duration)>,
     pub(super) loss: u32,
     pub(super) hole: bool,
@@ -63,9 +63,8 @@ pub(super) struct Road {
     pub(super) faults: u64,
 }
 
-impl Road {
-    /// Nothing is lost on it or held back.
-    pub(super) fn is_well(&self) -> bool {
+impl Route {
+    pub(super) fn is_fault_free(&self) -> bool {
         let held = self.held_until.is_some_and(|until| until > Instant::now());
         !self.hole && self.loss == 0 && !held
     }
@@ -79,9 +78,9 @@ pub(super) struct Wire {
 pub(super) struct End {
     pub(super) member: MemberId,
     pub(super) host: Arc<str>,
-    /// Somebody holds it.
+    /// Whether a process still has this end open.
     pub(super) held: bool,
-    /// When it is told of a reset.
+    /// When this end receives a reset.
     pub(super) reset_at: Option<Instant>,
     /// What it has sent.
     pub(super) sent: Pipe,
@@ -133,33 +132,33 @@ impl World {
             latency: (Duration::from_millis(1), Duration::from_millis(2)),
             addresses: BTreeMap::new(),
             hosts: BTreeMap::new(),
-            roads: BTreeMap::new(),
+            routes: BTreeMap::new(),
             wires: BTreeMap::new(),
             next_wire: 0,
             dials: BTreeMap::new(),
         }
     }
 
-    pub(super) fn tell(&mut self, seen: &Seen<'_>) {
+    pub(super) fn emit(&mut self, seen: &Seen<'_>) {
         if let Some(observer) = &mut self.observer {
             observer(seen);
         }
     }
 
-    pub(super) fn road(&mut self, from: MemberId, to: MemberId) -> &mut Road {
-        self.roads.entry((from, to)).or_default()
+    pub(super) fn route(&mut self, from: MemberId, to: MemberId) -> &mut Route {
+        self.routes.entry((from, to)).or_default()
     }
 
-    pub(super) fn roads_known(&self) -> Vec<(MemberId, MemberId)> {
-        self.roads.keys().copied().collect()
+    pub(super) fn known_routes(&self) -> Vec<(MemberId, MemberId)> {
+        self.routes.keys().copied().collect()
     }
 
     /// When something sent now arrives.
     pub(super) fn arrival(&mut self, from: MemberId, to: MemberId) -> Instant {
         let everywhere = self.latency;
-        let road = self.road(from, to);
-        let (least, most) = road.latency.unwrap_or(everywhere);
-        let held_until = road.held_until;
+        let route = self.route(from, to);
+        let (least, most) = route.latency.unwrap_or(everywhere);
+        let held_until = route.held_until;
         let spread = most.saturating_sub(least).as_micros() as u64;
         let drawn = Duration::from_micros(self.random.below(spread + 1));
         let at = Instant::now() + least + drawn;
@@ -221,14 +220,14 @@ impl World {
             .retain(|_, wire| wire.ends.iter().any(|end| end.held));
     }
 
-    /// Tells one end of a reset, if what the other end says gets through.
+    /// Sends a reset to one end, unless traffic from the other end is being dropped.
     fn reset_end(&mut self, id: u64, side: usize) {
         let Some(wire) = self.wires.get(&id) else {
             return;
         };
         let (from, to) = (wire.ends[1 - side].member, wire.ends[side].member);
         let dead = wire.ends[1 - side].sent.dead;
-        if dead || self.road(from, to).hole {
+        if dead || self.route(from, to).hole {
             return;
         }
         let at = self.arrival(from, to);
@@ -239,8 +238,8 @@ impl World {
 
     pub(super) fn reset_between(&mut self, one: MemberId, other: MemberId) {
         let now = Instant::now();
-        self.road(one, other).faults += 1;
-        self.road(other, one).faults += 1;
+        self.route(one, other).faults += 1;
+        self.route(other, one).faults += 1;
         for wire in self.wires.values_mut() {
             let members = wire.ends.each_ref().map(|end| end.member);
             if members == [one, other] || members == [other, one] {
@@ -266,9 +265,9 @@ impl World {
 
     pub(super) fn hold(&mut self, from: MemberId, to: MemberId, time: Duration) {
         let until = Instant::now() + time;
-        let road = self.road(from, to);
-        road.held_until = Some(until);
-        road.faults += 1;
+        let route = self.route(from, to);
+        route.held_until = Some(until);
+        route.faults += 1;
         for end in self.ends_on(from, to) {
             end.sent.last = end.sent.last.map(|last| last.max(until));
             for chunk in &mut end.sent.queue {
@@ -290,9 +289,9 @@ impl World {
     }
 
     pub(super) fn heal(&mut self, from: MemberId, to: MemberId) {
-        let road = self.road(from, to);
-        let was_hole = std::mem::take(&mut road.hole);
-        (road.loss, road.held_until) = (0, None);
+        let route = self.route(from, to);
+        let was_hole = std::mem::take(&mut route.hole);
+        (route.loss, route.held_until) = (0, None);
         if !was_hole {
             return;
         }
@@ -342,7 +341,7 @@ impl World {
         let answers = answers.is_some_and(|host| host.condition != Condition::Off);
         let stray = !there.held && !here.sent.queue.is_empty() && answers;
         let (from, to, dead) = (here.member, there.member, here.sent.dead);
-        if stray && !dead && !self.road(from, to).hole {
+        if stray && !dead && !self.route(from, to).hole {
             self.reset_end(id, side);
         }
     }
@@ -352,12 +351,12 @@ impl World {
         let ends = &self.wires[&id].ends;
         let (from, to) = (ends[side].member, ends[1 - side].member);
         let at = self.arrival(from, to);
-        let road = self.road(from, to);
-        let (lost, loss) = (road.hole, u64::from(road.loss));
+        let route = self.route(from, to);
+        let (lost, loss) = (route.hole, u64::from(route.loss));
         let wire = self.wires.get_mut(&id).expect("seen above");
         let pipe = &mut wire.ends[side].sent;
         let at = pipe.last.map_or(at, |last| last.max(at));
-        // Behind a lost chunk nothing arrives.
+        // Data that follows a lost chunk cannot be delivered either.
         let lost = lost || pipe.dead || pipe.queue.iter().any(|chunk| chunk.at.is_none());
         pipe.bytes += bytes.len();
         if !lost {
@@ -412,7 +411,7 @@ impl World {
         ];
         self.wires.insert(id, Wire { ends });
         let (from, to, stream) = (from_member, to_member, id);
-        self.tell(&Seen::Opened { from, to, stream });
+        self.emit(&Seen::Opened { from, to, stream });
         Some(id)
     }
 }

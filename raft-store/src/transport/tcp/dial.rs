@@ -54,8 +54,8 @@ impl Shared {
                 let joined = self.join(address).await;
                 joined.inspect_err(|error| self.log_refused(address, error))?;
             }
-            let talked = self.talk(address).await.map_err(foreign);
-            talked.inspect_err(|error| self.log_foreign(address, error))
+            let result = self.connect_as_member(address).await.map_err(foreign);
+            result.inspect_err(|error| self.log_foreign(address, error))
         };
         let connected = timeout(self.limit(DIAL_MS), dial).await;
         Ok(connected.map_err(|_| io::ErrorKind::TimedOut)??)
@@ -63,25 +63,25 @@ impl Shared {
 
     /// Whether this member has a certificate whose dates peers would accept.
     fn is_certified(&self) -> bool {
-        let facts = self.setup().facts;
-        facts.is_some_and(|facts| facts.check_dates(self.now()).is_ok())
+        let info = self.setup().info;
+        info.is_some_and(|info| info.check_dates(self.now()).is_ok())
     }
 
-    async fn talk(&self, address: &str) -> Result<Connected, Error> {
+    async fn connect_as_member(&self, address: &str) -> Result<Connected, Error> {
         let mut stream = self.open(address, Purpose::Talk).await?;
         let setup = self.setup();
         let authority = setup
             .authority
             .as_ref()
             .ok_or(certificate::Error::Foreign)?;
-        let shown = stream.get_ref().1.peer_certificates().unwrap_or_default();
-        let shown = shown.first().ok_or(certificate::Error::Foreign)?;
-        let facts = authority.check(shown)?;
+        let presented = stream.get_ref().1.peer_certificates().unwrap_or_default();
+        let presented = presented.first().ok_or(certificate::Error::Foreign)?;
+        let info = authority.check(presented)?;
         let address = stream.get_mut().0.stream()?.peer_addr()?;
         self.unfinished.add_member_address(address.ip());
         Ok(Connected {
             stream: Box::new(stream),
-            member: facts.member,
+            member: info.member,
             address: address.to_string(),
         })
     }
@@ -95,7 +95,7 @@ impl Shared {
         stream.set_nodelay(true)?;
         let connector = TlsConnector::from(Arc::new(config));
         let stream = connector
-            .connect(tls::no_name(), Socket::new(stream))
+            .connect(tls::placeholder_name(), Socket::new(stream))
             .await?;
         let agreed = stream.get_ref().1.alpn_protocol().and_then(Purpose::of);
         if agreed != Some(purpose) {
@@ -114,7 +114,13 @@ impl Shared {
             }
             _ => true,
         };
-        if wrong && self.seen.said.no_certificate.may(self.parts.clock.now()) {
+        if wrong
+            && self
+                .stats
+                .log_limits
+                .no_certificate
+                .may(self.parts.clock.now())
+        {
             tracing::warn!(address, %error, "this member has no certificate and cannot get one from this address");
         }
     }
@@ -122,7 +128,13 @@ impl Shared {
     /// Without this warning, a member with another cluster's certificate would retry silently forever.
     fn log_foreign(&self, address: &str, error: &Error) {
         let foreign = matches!(error, Error::Certificate(certificate::Error::Foreign));
-        if foreign && self.seen.said.other_cluster.may(self.parts.clock.now()) {
+        if foreign
+            && self
+                .stats
+                .log_limits
+                .other_cluster
+                .may(self.parts.clock.now())
+        {
             tracing::warn!(
                 address,
                 member = %self.member,
@@ -158,7 +170,7 @@ impl Shared {
             return Ok(());
         }
         self.check_granted(&granted)?;
-        self.take_granted(&mut credentials, granted)?;
+        self.install_certificate(&mut credentials, granted)?;
         tracing::info!(member = %self.member, address, "this member has received its certificate");
         Ok(())
     }
@@ -171,7 +183,7 @@ impl Shared {
         let _ = stream.shutdown().await;
         let mut credentials = self.credentials.lock().await;
         self.check_granted(&granted)?;
-        self.take_granted(&mut credentials, granted)
+        self.install_certificate(&mut credentials, granted)
     }
 
     /// Rejects a certificate from a different CA, or one that this member would not accept from a peer.
@@ -181,6 +193,6 @@ impl Shared {
         if ours.is_some_and(|authority| *authority != granted.authority) {
             return Err(certificate::Error::Foreign);
         }
-        granted.facts.check_dates(self.now())
+        granted.info.check_dates(self.now())
     }
 }

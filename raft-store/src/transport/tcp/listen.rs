@@ -16,7 +16,7 @@ use tokio_rustls::server::TlsStream;
 
 use super::Shared;
 use super::socket::Socket;
-use crate::limits::{PROVE_BYTES, PROVE_MS};
+use crate::limits::{AUTH_TIMEOUT_MS, UNAUTHENTICATED_BYTES};
 use crate::transport::join::{self, CertificateIssuer};
 use crate::transport::tls::{Purpose, count};
 use crate::transport::{Connected, certificate};
@@ -34,7 +34,12 @@ pub(super) async fn run(shared: Arc<Shared>) {
             Err(error) if is_connection_error(&error) => {}
             Err(error) => {
                 // Temporarily out of sockets or memory. Close an unauthenticated connection to free some.
-                if shared.seen.said.no_socket.may(shared.parts.clock.now()) {
+                if shared
+                    .stats
+                    .log_limits
+                    .no_socket
+                    .may(shared.parts.clock.now())
+                {
                     tracing::warn!(%error, "cannot accept a connection on the cluster port");
                 }
                 shared.unfinished.displace_one();
@@ -73,7 +78,7 @@ fn begin(shared: &Arc<Shared>, stream: TcpStream, address: SocketAddr) {
         tasks.spawn(serving.run(stream)).abort_handle()
     });
     for _ in 0..displaced {
-        count(&shared.seen.displaced);
+        count(&shared.stats.displaced);
     }
 }
 
@@ -94,7 +99,7 @@ impl Drop for Serving {
 
 /// Why an incoming connection failed.
 #[derive(Debug, thiserror::Error)]
-enum Ended {
+enum Failure {
     #[error(transparent)]
     Io(#[from] io::Error),
     #[error("the peer did not authenticate in time")]
@@ -112,45 +117,45 @@ enum Ended {
 impl Serving {
     async fn run(self, stream: TcpStream) {
         if let Err(error) = self.serve(stream).await {
-            count(&self.shared.seen.failed);
+            count(&self.shared.stats.failed);
             tracing::debug!(address = %self.address, %error, "a connection came to nothing");
         }
     }
 
-    async fn serve(&self, stream: TcpStream) -> Result<(), Ended> {
-        let limit = self.shared.limit(PROVE_MS);
-        let greeted = timeout(limit, self.greet(stream)).await;
-        let (purpose, stream) = greeted.map_err(|_| Ended::Late)??;
+    async fn serve(&self, stream: TcpStream) -> Result<(), Failure> {
+        let limit = self.shared.limit(AUTH_TIMEOUT_MS);
+        let greeted = timeout(limit, self.handshake(stream)).await;
+        let (purpose, stream) = greeted.map_err(|_| Failure::Late)??;
         match purpose {
-            Purpose::Talk => self.hand_on(stream),
+            Purpose::Talk => self.queue_accepted(stream),
             Purpose::Renew => timeout(limit, self.renew(stream))
                 .await
-                .map_err(|_| Ended::Late)?,
+                .map_err(|_| Failure::Late)?,
             Purpose::Join => {
                 let proven = timeout(limit, self.check(stream)).await;
-                let stream = proven.map_err(|_| Ended::Late)??;
+                let stream = proven.map_err(|_| Failure::Late)??;
                 timeout(limit, self.join(stream))
                     .await
-                    .map_err(|_| Ended::Late)?
+                    .map_err(|_| Failure::Late)?
             }
         }
     }
 
     /// The TLS handshake.
-    async fn greet(&self, stream: TcpStream) -> Result<(Purpose, Stream), Ended> {
+    async fn handshake(&self, stream: TcpStream) -> Result<(Purpose, Stream), Failure> {
         stream.set_nodelay(true)?;
         // Allocate no TLS state until the peer sends data.
         stream.readable().await?;
         let stream = Metered {
             stream: Socket::new(stream),
-            left: PROVE_BYTES,
+            left: UNAUTHENTICATED_BYTES,
         };
         let start = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
-        self.shared.unfinished.speaks(self.number);
+        self.shared.unfinished.sent_hello(self.number);
         // What follows costs a signature and a key exchange.
         let now = self.shared.parts.clock.now();
         let turn = self.shared.unfinished.turn(self.address, now);
-        let wait = turn.ok_or(Ended::Busy)?;
+        let wait = turn.ok_or(Failure::Busy)?;
         if !wait.is_zero() {
             tokio::time::sleep(self.shared.parts.clock.wait(wait)).await;
         }
@@ -158,40 +163,44 @@ impl Serving {
         let purpose = hello
             .alpn()
             .and_then(|mut protocols| protocols.find_map(Purpose::of))
-            .ok_or(Ended::Protocol)?;
-        let config = self.shared.setup().server(purpose).ok_or(Ended::Protocol)?;
+            .ok_or(Failure::Protocol)?;
+        let config = self
+            .shared
+            .setup()
+            .server(purpose)
+            .ok_or(Failure::Protocol)?;
         let stream = start.into_stream(config).await?;
         // Use the protocol that rustls negotiated, not the one chosen above.
         let agreed = stream.get_ref().1.alpn_protocol().and_then(Purpose::of);
-        Ok((agreed.ok_or(Ended::Protocol)?, stream))
+        Ok((agreed.ok_or(Failure::Protocol)?, stream))
     }
 
-    fn hand_on(&self, mut stream: Stream) -> Result<(), Ended> {
+    fn queue_accepted(&self, mut stream: Stream) -> Result<(), Failure> {
         let setup = self.shared.setup();
-        let authority = setup.authority.as_ref().ok_or(Ended::Protocol)?;
-        let facts = authority.check(shown(&stream)?)?;
+        let authority = setup.authority.as_ref().ok_or(Failure::Protocol)?;
+        let info = authority.check(presented(&stream)?)?;
         self.shared.unfinished.add_member_address(self.address.ip());
         stream.get_mut().0.left = usize::MAX;
         let connected = Connected {
             stream: Box::new(stream),
-            member: facts.member,
+            member: info.member,
             address: self.address.to_string(),
         };
         let handed = self.shared.accepted.try_send(connected);
-        handed.map_err(|_| Ended::Busy)
+        handed.map_err(|_| Failure::Busy)
     }
 
     /// Verifies that a joiner knows the secret.
-    async fn check(&self, mut stream: Stream) -> Result<Stream, Ended> {
+    async fn check(&self, mut stream: Stream) -> Result<Stream, Failure> {
         let exporter = exporter(stream.get_ref().1)?;
         let secrets = self.shared.secrets();
         let checked = join::check_proofs(&mut stream, &exporter, &secrets).await;
         if let Err(join::Error::Refused(join::Refusal::Secret)) = checked {
-            count(&self.shared.seen.wrong_secret);
+            count(&self.shared.stats.wrong_secret);
             if self
                 .shared
-                .seen
-                .said
+                .stats
+                .log_limits
                 .wrong_secret
                 .may(self.shared.parts.clock.now())
             {
@@ -204,24 +213,24 @@ impl Serving {
         Ok(stream)
     }
 
-    async fn join(&self, mut stream: Stream) -> Result<(), Ended> {
-        let facts = certificate::check_self_signed(shown(&stream)?)?;
-        self.office(&mut stream, &facts).await
+    async fn join(&self, mut stream: Stream) -> Result<(), Failure> {
+        let info = certificate::check_self_signed(presented(&stream)?)?;
+        self.issue_certificate(&mut stream, &info).await
     }
 
-    async fn renew(&self, mut stream: Stream) -> Result<(), Ended> {
+    async fn renew(&self, mut stream: Stream) -> Result<(), Failure> {
         let setup = self.shared.setup();
-        let authority = setup.authority.as_ref().ok_or(Ended::Protocol)?;
-        let facts = authority.check(shown(&stream)?)?;
-        self.office(&mut stream, &facts).await
+        let authority = setup.authority.as_ref().ok_or(Failure::Protocol)?;
+        let info = authority.check(presented(&stream)?)?;
+        self.issue_certificate(&mut stream, &info).await
     }
 
     /// Issues a certificate for the identity presented on the connection.
-    async fn office(
+    async fn issue_certificate(
         &self,
         stream: &mut Stream,
-        shown: &certificate::CertificateInfo,
-    ) -> Result<(), Ended> {
+        presented: &certificate::CertificateInfo,
+    ) -> Result<(), Failure> {
         let request = join::receive(stream).await?;
         // From here on, a flood cannot displace it. Until it sends a request, even an authenticated peer can be displaced.
         self.shared.unfinished.end(self.number);
@@ -229,30 +238,30 @@ impl Serving {
         // Without a certificate of its own this member belongs to no cluster, even if its store is open already.
         let registry = self.shared.registry.get();
         let registry = registry.filter(|_| self.shared.setup().authority.is_some());
-        let office = CertificateIssuer {
+        let issuer = CertificateIssuer {
             registry: registry.map(|registry| &**registry),
             secrets: &secrets,
             now: self.shared.now(),
             random: &*self.shared.parts.random,
         };
         let granted = match self.shared.joiners.try_acquire() {
-            Ok(_place) => office.grant(&request, shown).await,
+            Ok(_permit) => issuer.grant(&request, presented).await,
             // Reply, so that the joiner does not conclude that no member is here.
             Err(_) => Err(join::Refusal::NotNow),
         };
         join::answer(stream, granted).await?;
-        tracing::info!(member = %shown.member, address = %self.address, "issued a certificate to a member");
+        tracing::info!(member = %presented.member, address = %self.address, "issued a certificate to a member");
         // Shut down cleanly, so that the answer is not lost.
         use tokio::io::AsyncWriteExt;
         Ok(stream.shutdown().await?)
     }
 }
 
-fn shown(stream: &Stream) -> Result<&CertificateDer<'static>, Ended> {
+fn presented(stream: &Stream) -> Result<&CertificateDer<'static>, Failure> {
     let certificates = stream.get_ref().1.peer_certificates();
     certificates
         .and_then(|certificates| certificates.first())
-        .ok_or(Ended::Protocol)
+        .ok_or(Failure::Protocol)
 }
 
 /// The TLS exporter value, which only the two ends know.

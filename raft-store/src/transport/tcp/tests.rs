@@ -56,7 +56,7 @@ impl Cluster {
     ) -> Setup {
         let key = certificate::new_key().expect("a key");
         let member = MemberId(7);
-        let facts = certificate::CertificateInfo {
+        let info = certificate::CertificateInfo {
             member,
             key: certificate::public_key(&key),
             begins: 0,
@@ -65,7 +65,7 @@ impl Cluster {
         let granted = Granted {
             authority: self.signer.authority.clone(),
             certificate: make(&key),
-            facts,
+            info,
         };
         let credentials = Credentials {
             member,
@@ -73,7 +73,7 @@ impl Cluster {
             granted: Some(granted),
             sealed: None,
         };
-        Setup::new(&credentials, &self.port.shared.judge, &SystemRandom).expect("a setup")
+        Setup::new(&credentials, &self.port.shared.checker, &SystemRandom).expect("a setup")
     }
 
     /// Signs arbitrary parameters with the CA.
@@ -91,12 +91,12 @@ impl Cluster {
             .clone()
     }
 
-    /// Whether somebody is let in as a member with this configuration.
+    /// Whether the port accepts a client with this configuration as a member.
     async fn lets_in(&self, config: ClientConfig) -> bool {
         let stream = TcpStream::connect(self.port.local_address()).await;
         let connector = TlsConnector::from(Arc::new(config));
         let connected = connector
-            .connect(tls::no_name(), stream.expect("open"))
+            .connect(tls::placeholder_name(), stream.expect("open"))
             .await;
         let Ok(mut stream) = connected else {
             return false;
@@ -138,7 +138,7 @@ async fn only_the_authority_s_certificates_with_a_member_s_name_are_let_in() {
         signed.der().clone()
     });
     assert!(!cluster.lets_in(talk(&setup)).await, "of its own making");
-    // One that a member has signed: members sign for nobody.
+    // A certificate signed by a member instead of the CA.
     let setup = cluster.setup(|key| {
         let member = certificate::new_key().expect("a key");
         let issuer = rcgen::Issuer::new(name(good), &member);
@@ -151,9 +151,9 @@ async fn only_the_authority_s_certificates_with_a_member_s_name_are_let_in() {
 
 /// Shows no certificate.
 #[derive(Debug)]
-struct Nothing;
+struct NoCertificate;
 
-impl rustls::client::ResolvesClientCert for Nothing {
+impl rustls::client::ResolvesClientCert for NoCertificate {
     fn resolve(
         &self,
         _: &[&[u8]],
@@ -174,7 +174,7 @@ async fn without_a_certificate_or_the_protocol_nobody_is_let_in() {
     let setup = cluster.setup(|key| cluster.sign(&name(good), key));
     let talk = || setup.client(Purpose::Talk).expect("certified");
     let mut bare = talk();
-    bare.client_auth_cert_resolver = Arc::new(Nothing);
+    bare.client_auth_cert_resolver = Arc::new(NoCertificate);
     assert!(!cluster.lets_in(bare).await);
     for protocols in [vec![], vec![b"h2".to_vec()]] {
         let mut other = talk();
@@ -189,14 +189,14 @@ async fn without_a_certificate_or_the_protocol_nobody_is_let_in() {
     );
     let certificate = cluster.port.shared.credentials.lock().await;
     let certificate = certificate.granted.as_ref().expect("granted");
-    let shown =
+    let presented =
         rustls::sign::CertifiedKey::new(vec![certificate.certificate.clone()], key.expect("a key"));
-    stolen.client_auth_cert_resolver = Arc::new(rustls::sign::SingleCertAndKey::from(shown));
+    stolen.client_auth_cert_resolver = Arc::new(rustls::sign::SingleCertAndKey::from(presented));
     assert!(!cluster.lets_in(stolen).await);
     assert!(cluster.lets_in(talk()).await, "the port goes on");
 }
 
-/// Members' addresses, and the authority if there is one. Every id has the key that it wants.
+/// A registry with member addresses and an optional CA, which accepts every key binding.
 struct Rows(Vec<String>, Option<bytes::Bytes>);
 
 impl Registry for Rows {
@@ -236,24 +236,24 @@ impl Registry for Rows {
 
 #[tokio::test]
 async fn a_flood_from_many_addresses_keeps_no_member_out() {
-    for says in ["nobody", "the rows", "its own proof"] {
+    for known_from in ["nobody", "the rows", "its own proof"] {
         let cluster = cluster().await;
         let good = name("raft-store:member:0000000000000007");
         let setup = cluster.setup(|key| cluster.sign(&good, key));
         let talk = || setup.client(Purpose::Talk).expect("certified");
-        if says == "its own proof" {
+        if known_from == "its own proof" {
             assert!(cluster.lets_in(talk()).await);
         }
         let shared = &cluster.port.shared;
-        // All turns of strangers that there are for the next ten seconds.
+        // Use up the handshake rate limit for unknown addresses for the next ten seconds.
         let now = shared.parts.clock.now() + Duration::from_secs(10);
         for host in 0..3_000_u32 {
             let host = std::net::Ipv4Addr::from(0x0a00_0000 + host);
             shared.unfinished.turn((host, 1).into(), now);
         }
         let let_in = cluster.lets_in(talk()).await;
-        assert_eq!(let_in, says == "its own proof", "{says}");
-        if says == "the rows" {
+        assert_eq!(let_in, known_from == "its own proof", "{known_from}");
+        if known_from == "the rows" {
             let rows = ["one.raft:7000".to_owned(), "127.0.0.1:7000".to_owned()];
             cluster.port.attach(Arc::new(Rows(rows.to_vec(), None)));
             let known = async { while !cluster.lets_in(talk()).await {} };
@@ -264,7 +264,7 @@ async fn a_flood_from_many_addresses_keeps_no_member_out() {
 }
 
 #[tokio::test]
-async fn who_asks_for_nothing_holds_up_nobody_who_asks() {
+async fn idle_renewal_connections_do_not_block_requests() {
     let cluster = cluster().await;
     let shared = &cluster.port.shared;
     let sealed = shared.credentials.lock().await.sealed.clone();
@@ -276,9 +276,9 @@ async fn who_asks_for_nothing_holds_up_nobody_who_asks() {
         let config = setup.client(Purpose::Renew).expect("certified");
         let stream = TcpStream::connect(cluster.port.local_address()).await;
         let connector = TlsConnector::from(Arc::new(config));
-        let connected = connector.connect(tls::no_name(), stream.expect("open"));
+        let connected = connector.connect(tls::placeholder_name(), stream.expect("open"));
         open.push(connected.await.expect("a handshake"));
-        // Whoever has opened it is done before it is known here.
+        // The client finishes its handshake before the server does.
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     let key = certificate::new_key().expect("a key");
@@ -286,7 +286,7 @@ async fn who_asks_for_nothing_holds_up_nobody_who_asks() {
     let owner = (MemberId(7), certificate::public_key(&key));
     let last = open.last_mut().expect("there are some");
     let answer = crate::transport::join::ask(last, &request, owner).await;
-    // The key is another than the connection's; but it is looked at.
+    // The request has the wrong key, so this refusal shows that it was processed.
     let refused = Err(crate::transport::join::Refusal::Request);
     let answer = answer.map(|_| ()).map_err(|error| match error {
         crate::transport::join::Error::Refused(why) => why,

@@ -24,24 +24,24 @@ const MAX_RETRY_DELAY: Duration = Duration::from_secs(300);
 
 /// Runs until it is dropped.
 pub(super) async fn run(shared: Arc<Shared>) {
-    let mut again = MIN_RETRY_DELAY;
+    let mut retry_delay = MIN_RETRY_DELAY;
     loop {
         let wait = match shared.maintain().await {
             Ok(()) => {
-                again = MIN_RETRY_DELAY;
+                retry_delay = MIN_RETRY_DELAY;
                 CHECK_INTERVAL
             }
             Err(error) => {
                 tracing::debug!(%error, "the certificates are to be looked after once more");
-                again = (again * 2).min(MAX_RETRY_DELAY);
-                again / 2
+                retry_delay = (retry_delay * 2).min(MAX_RETRY_DELAY);
+                retry_delay / 2
             }
         };
         let _ = timeout(shared.parts.clock.wait(wait), shared.wake_upkeep.notified()).await;
     }
 }
 
-fn not_now(what: &'static str) -> Error {
+fn would_block(what: &'static str) -> Error {
     io::Error::new(io::ErrorKind::WouldBlock, what).into()
 }
 
@@ -59,7 +59,7 @@ impl Shared {
         }
         self.store_authority(&*registry).await?;
         self.reseal(&*registry).await?;
-        self.renew_in_time(&*registry).await?;
+        self.renew_if_due(&*registry).await?;
         Ok(registry.forget_removed().await?)
     }
 
@@ -74,14 +74,16 @@ impl Shared {
         }
         let bound = registry.bind(self.member, credentials.public_key()).await?;
         if bound != Bound::Yes {
-            return Err(not_now("the founder's id is registered with another key"));
+            return Err(would_block(
+                "the founder's id is registered with another key",
+            ));
         }
         // Keep the local copy until the CA is visible in the store.
         if registry.authority()?.is_none() {
-            return Err(not_now("the cluster CA is not in the store yet"));
+            return Err(would_block("the cluster CA is not in the store yet"));
         }
         credentials.sealed = None;
-        let written = self.take(&credentials);
+        let written = self.save_credentials(&credentials);
         written.inspect_err(|_| credentials.sealed = Some(sealed))
     }
 
@@ -91,25 +93,31 @@ impl Shared {
         if registry.authority()?.is_none() {
             return Ok(());
         }
-        let are_new = self.new_secrets.swap(false, Ordering::SeqCst);
-        let sealed = self.seal_under_first(registry, are_new).await;
-        if sealed.is_err() && are_new {
+        let secrets_changed = self.new_secrets.swap(false, Ordering::SeqCst);
+        let sealed = self.seal_under_first(registry, secrets_changed).await;
+        if sealed.is_err() && secrets_changed {
             self.new_secrets.store(true, Ordering::SeqCst);
         }
         sealed
     }
 
-    async fn seal_under_first(&self, registry: &dyn Registry, are_new: bool) -> Result<(), Error> {
+    async fn seal_under_first(
+        &self,
+        registry: &dyn Registry,
+        secrets_changed: bool,
+    ) -> Result<(), Error> {
         let secrets = self.secrets();
         let (Some((sealed, revision)), Some(first)) = (registry.authority()?, secrets.first())
         else {
             return Ok(());
         };
         match authority::open(&sealed, &secrets) {
-            Ok(opened) if !opened.by_first && are_new => {
+            Ok(opened) if !opened.used_first_secret && secrets_changed => {
                 let sealed = opened.signer.seal(first, &*self.parts.random)?;
                 if !registry.put_authority(sealed, Some(revision)).await? {
-                    return Err(not_now("another member has re-encrypted the cluster CA"));
+                    return Err(would_block(
+                        "another member has re-encrypted the cluster CA",
+                    ));
                 }
                 tracing::info!("the cluster CA is now encrypted with the new join secret");
                 Ok(())
@@ -124,10 +132,10 @@ impl Shared {
 
     /// Renews the certificate after a third of its lifetime. Another member signs it, using its own clock, unless this member
     /// is alone.
-    async fn renew_in_time(&self, registry: &dyn Registry) -> Result<(), Error> {
+    async fn renew_if_due(&self, registry: &dyn Registry) -> Result<(), Error> {
         let due = |shared: &Self| {
-            let facts = shared.setup().facts;
-            facts.is_some_and(|facts| facts.is_due(shared.now()))
+            let info = shared.setup().info;
+            info.is_some_and(|info| info.needs_renewal(shared.now()))
         };
         if !due(self) {
             return Ok(());
@@ -148,26 +156,26 @@ impl Shared {
                 Err(_) => tracing::info!(address, "the certificate renewal timed out"),
             }
         }
-        Err(not_now("no member has renewed the certificate"))
+        Err(would_block("no member has renewed the certificate"))
     }
 
     async fn renew_alone(&self, registry: &dyn Registry) -> Result<(), Error> {
         let mut credentials = self.credentials.lock().await;
-        let Some(facts) = self.setup().facts else {
+        let Some(info) = self.setup().info else {
             return Ok(());
         };
         let secrets = self.secrets();
-        let office = CertificateIssuer {
+        let issuer = CertificateIssuer {
             registry: Some(registry),
             secrets: &secrets,
             now: self.now(),
             random: &*self.parts.random,
         };
         let request = certificate::request(self.member, &credentials.key)?;
-        let granted: Granted = office
-            .grant(&request, &facts)
+        let granted: Granted = issuer
+            .grant(&request, &info)
             .await
             .map_err(crate::transport::join::Error::from)?;
-        self.take_granted(&mut credentials, granted)
+        self.install_certificate(&mut credentials, granted)
     }
 }
