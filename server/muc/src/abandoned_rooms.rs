@@ -12,13 +12,13 @@ use tokio::sync::oneshot;
 
 use crate::room::Event;
 use crate::service::Shared;
-use crate::task::{Job, What};
+use crate::task::{Job, Work};
 
 /// Leaves clients time to rejoin after a crash.
 const FIRST_SWEEP_DELAY: Duration = Duration::from_secs(5 * 60);
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60 * 60);
 /// Rooms per query.
-const PAGE: u32 = 100;
+const PAGE_ROOMS: u32 = 100;
 
 /// Sweeps periodically until the server stops.
 pub async fn run(shared: Arc<Shared>) {
@@ -45,7 +45,12 @@ pub async fn sweep(shared: &Arc<Shared>) -> Result<(), eider_storage::Error> {
         let mut after: Option<String> = None;
         loop {
             let storage = &shared.storage;
-            let page = storage.room_list(&service, RoomsListed::Temporary, after.as_deref(), PAGE);
+            let page = storage.room_list(
+                &service,
+                RoomsListed::Temporary,
+                after.as_deref(),
+                PAGE_ROOMS,
+            );
             let page = page.await?;
             let Some(last) = page.last() else { break };
             after = Some(last.name.clone());
@@ -53,10 +58,10 @@ pub async fn sweep(shared: &Arc<Shared>) -> Result<(), eider_storage::Error> {
             for room in rooms.filter_map(|room| BareJid::new(Some(&room.name), &service).ok()) {
                 let (done, swept) = oneshot::channel();
                 let job = Job {
-                    what: What::Event(Event::Tick),
+                    work: Work::Event(Event::Tick),
                     done: Some(done),
                 };
-                shared.tell(&room, job).await;
+                shared.enqueue(&room, job).await;
                 let _ = swept.await;
             }
         }

@@ -8,13 +8,13 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::stanza::Stanza;
 
 use crate::room::{Effect, Effects, Notification, Room};
-use crate::task::{Known, Task};
+use crate::task::{RoomState, Task};
 
 /// Is called for each message that belongs in a room's archive or history.
 pub trait AbsenceNotifier: Send + Sync {
     /// Returns the notifications to send, in order. The message counts as handled once they are stored. This runs in the room's
     /// task, so it must not block.
-    fn said(&self, missed: &Missed<'_>) -> Vec<Notification>;
+    fn notifications_for(&self, missed: &Missed<'_>) -> Vec<Notification>;
 }
 
 /// A message that absent members have missed. They are looked up on demand, because a room can have thousands.
@@ -22,12 +22,10 @@ pub struct Missed<'a> {
     pub(crate) room: &'a Room,
     /// The message as the occupants received it.
     pub message: &'a Stanza,
-    /// When it was sent.
     pub at: Timestamp,
 }
 
 impl<'a> Missed<'a> {
-    /// The room's address.
     pub fn room(&self) -> &'a BareJid {
         &self.room.jid
     }
@@ -57,25 +55,27 @@ impl Task {
         position: i64,
         at: Timestamp,
     ) -> Effects {
-        // The devices for a stored message were selected for its commit.
+        // An archived message gets its push notifications from its commit. Position 0 means that it was not archived.
         if position == 0 {
             let wakes = self.wakes(message).await;
             if let Some(push) = self.shared.post.delivery.push() {
                 wakes.iter().for_each(|wake| push.wake(wake, false));
             }
         }
-        let Known::Room(room) = &self.known else {
+        let RoomState::Room(room) = &self.state else {
             return Effects::default();
         };
         let missed = Missed { room, message, at };
-        let who = self.shared.absence_notifiers.iter();
-        let notifications: Vec<Notification> = who.flat_map(|one| one.said(&missed)).collect();
+        let notifiers = self.shared.absence_notifiers.iter();
+        let notifications: Vec<Notification> = notifiers
+            .flat_map(|notifier| notifier.notifications_for(&missed))
+            .collect();
         let mut out = Effects::default();
         for notification in notifications {
             let account = notification.to.bare();
             let known = self.shared.cache.load(&account).await.unwrap_or_default();
             let blocks =
-                known.is_some_and(|cache| message.from().is_some_and(|by| cache.blocks(by)));
+                known.is_some_and(|cached| message.from().is_some_and(|by| cached.blocks(by)));
             if !blocks && self.shared.banned(&account, self.jid.domain()).is_none() {
                 out.0.push(Effect::Post(Box::new(notification)));
             }

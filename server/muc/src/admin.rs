@@ -9,9 +9,9 @@ use eider_xmpp::payload::muc::admin::{self, Entry as ListEntry, List};
 use eider_xmpp::payload::muc::{Affiliation, Role};
 
 use crate::affiliation::Entry;
-use crate::change::{Change, Lasting, NewRole, Ranks};
+use crate::change::{Change, NewRole, RankChanges, Update};
 use crate::role::Rank;
-use crate::room::{Ask, Effect, Effects, Room};
+use crate::room::{Effect, Effects, Incoming, Room};
 use crate::{affiliation, nick, refuse, role};
 
 fn malformed(error: admin::Error) -> StanzaError {
@@ -24,7 +24,7 @@ fn malformed(error: admin::Error) -> StanzaError {
 
 impl Room {
     /// The requester's affiliation and role. Only occupants have a role.
-    fn rank_of(&self, ask: &Ask) -> Rank {
+    fn rank_of(&self, ask: &Incoming) -> Rank {
         let occupant = self.occupants.of(ask.from.key);
         Rank {
             affiliation: self.affiliations.of(&ask.from.bare),
@@ -32,17 +32,17 @@ impl Room {
         }
     }
 
-    /// `muc#admin` of type get.
+    /// Handles a `muc#admin` get: replies with the users who have a given role or affiliation.
     pub(crate) fn show_list(
         &self,
-        ask: &Ask,
+        ask: &Incoming,
         query: &Element,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        let asker = self.rank_of(ask);
+        let requester = self.rank_of(ask);
         match admin::list(query).map_err(malformed)? {
             List::Role(role) => {
-                if asker.role != Role::Moderator {
+                if requester.role != Role::Moderator {
                     return Err(refuse(StanzaCondition::Forbidden));
                 }
                 let all = self.occupants.iter().map(|(_, occupant)| occupant);
@@ -57,7 +57,7 @@ impl Room {
                 out.result(ask, Some(answer));
             }
             List::Affiliation(affiliation) => {
-                if !self.may_see(asker, affiliation) {
+                if !self.may_see(requester, affiliation) {
                     return Err(refuse(StanzaCondition::Forbidden));
                 }
                 // A reserved nick would tie a real JID to messages that were sent anonymously.
@@ -78,36 +78,36 @@ impl Room {
 
     /// §9.5, §10.5: whether the requester may read a list, which contains real JIDs. In a non-anonymous room all members may,
     /// because they need the lists for encryption.
-    fn may_see(&self, asker: Rank, list: Affiliation) -> bool {
-        let is_of_admins = list <= Affiliation::Member;
-        match asker.affiliation {
+    fn may_see(&self, requester: Rank, list: Affiliation) -> bool {
+        let is_managed_by_admins = list <= Affiliation::Member;
+        match requester.affiliation {
             Affiliation::Owner => true,
-            Affiliation::Admin if is_of_admins => true,
+            Affiliation::Admin if is_managed_by_admins => true,
             Affiliation::Outcast => false,
             _ if list <= Affiliation::None || !self.config.shows_jids => false,
-            Affiliation::None => self.config.member_list.has(asker.role),
+            Affiliation::None => self.config.member_list.has(requester.role),
             Affiliation::Member | Affiliation::Admin => true,
         }
     }
 
-    /// `muc#admin` of type set.
+    /// Handles a `muc#admin` set: changes roles and affiliations.
     pub(crate) fn change_list(
         &mut self,
-        ask: &Ask,
+        ask: &Incoming,
         query: &Element,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        let asker = self.rank_of(ask);
-        let mut ranks = Ranks {
+        let requester = self.rank_of(ask);
+        let mut ranks = RankChanges {
             by: Some(ask.clone()),
-            ..Ranks::default()
+            ..RankChanges::default()
         };
         for change in admin::changes(query).map_err(malformed)? {
             match change {
                 admin::Change::Role { nick, role, reason } => {
                     ranks
                         .roles
-                        .push(self.new_role(ask, asker, (&nick, role), reason)?);
+                        .push(self.new_role(ask, requester, (&nick, role), reason)?);
                 }
                 admin::Change::Affiliation {
                     jid,
@@ -117,12 +117,12 @@ impl Room {
                 } => {
                     let own = jid.bare_str() == ask.from.bare.as_str();
                     let (new, account) = self.new_entry(&jid, affiliation, nick, reason)?;
-                    let was = self.affiliations.get(&new.jid);
-                    let was = was.map_or(Affiliation::None, |entry| entry.affiliation);
-                    affiliation::may_change(asker.affiliation, own, was, affiliation)
+                    let current = self.affiliations.get(&new.jid);
+                    let current = current.map_or(Affiliation::None, |entry| entry.affiliation);
+                    affiliation::may_change(requester.affiliation, own, current, affiliation)
                         .map_err(refuse)?;
-                    if was != affiliation {
-                        let notification = self.tell_absent(&account, affiliation, ask);
+                    if current != affiliation {
+                        let notification = self.affiliation_notice(&account, affiliation, ask);
                         let post =
                             notification.map(|notification| Effect::Post(Box::new(notification)));
                         ranks.then.extend(post);
@@ -135,30 +135,31 @@ impl Room {
     }
 
     /// Stores changed affiliations before applying them. A change of roles alone applies at once.
-    fn store_ranks(&mut self, ranks: Ranks, out: &mut Effects) -> Result<(), StanzaError> {
+    fn store_ranks(&mut self, ranks: RankChanges, out: &mut Effects) -> Result<(), StanzaError> {
         if ranks.affiliations.is_empty() {
-            self.rank(ranks, 321, out);
+            self.apply_ranks(ranks, 321, out);
             return Ok(());
         }
-        if self.affiliations.lose_the_last_owner(&ranks.affiliations) {
+        if self.affiliations.would_lose_last_owner(&ranks.affiliations) {
             return Err(
                 refuse(StanzaCondition::Conflict).text("a room must keep at least one owner")
             );
         }
         let change = Change::Set(None, ranks.affiliations.clone());
-        let lasting = Box::new(Lasting::Ranks(ranks));
-        out.0.push(Effect::Store(change, lasting));
+        let update = Box::new(Update::RankChanges(ranks));
+        out.0.push(Effect::Store(change, update));
         Ok(())
     }
 
+    /// Checks that the requester may give an occupant this role.
     fn new_role(
         &self,
-        ask: &Ask,
-        asker: Rank,
+        ask: &Incoming,
+        requester: Rank,
         (nick, role): (&str, Role),
         reason: Option<String>,
     ) -> Result<NewRole, StanzaError> {
-        if asker.role != Role::Moderator {
+        if requester.role != Role::Moderator {
             return Err(refuse(StanzaCondition::Forbidden));
         }
         let key = nick::key(nick).unwrap_or_default();
@@ -167,7 +168,7 @@ impl Room {
         // §8.2: one may kick oneself.
         let leaves = role == Role::None && target.account == ask.from.bare;
         if !leaves {
-            role::may_change(asker, target.rank(), role).map_err(refuse)?;
+            role::may_change(requester, target.rank(), role).map_err(refuse)?;
         }
         Ok(NewRole { key, role, reason })
     }
@@ -183,10 +184,10 @@ impl Room {
         let account = jid.bare();
         affiliation::check_holder(&account, affiliation)?;
         let old = self.affiliations.get(account.as_str());
-        let kept = old.and_then(|entry| entry.nick.clone());
+        let old_nick = old.and_then(|entry| entry.nick.clone());
         let nick = match nick {
             Some(nick) => Some(nick).filter(|nick| !nick.is_empty()),
-            None => kept,
+            None => old_nick,
         };
         // §9.1: a banned user loses the reserved nickname.
         let nick = nick.filter(|_| affiliation > Affiliation::None);
@@ -201,26 +202,26 @@ impl Room {
             affiliation,
             nick,
             reason,
-            ..Entry::none_of(old)
+            ..Entry::unaffiliated(old)
         };
         Ok((entry.stored(account.as_str()), account))
     }
 
-    /// §10.5, §10.8: turns a form's complete list into changes. Users who are no longer listed get the affiliation `below`.
-    pub(crate) fn listed(
+    /// §10.5, §10.8: turns a form's complete list into changes. Users who are no longer listed get the affiliation `demoted_to`.
+    pub(crate) fn changes_from_list(
         &self,
-        (affiliation, below): (Affiliation, Affiliation),
+        (affiliation, demoted_to): (Affiliation, Affiliation),
         wanted: &[BareJid],
         changes: &mut Vec<RoomAffiliation>,
     ) {
         let is_wanted = |jid: &str| wanted.iter().any(|wanted| wanted.as_str() == jid);
         for (jid, entry) in self.affiliations.list(affiliation) {
             if !is_wanted(jid) && !changes.iter().any(|change| change.jid == jid) {
-                let fallen = Entry {
-                    affiliation: below,
+                let demoted = Entry {
+                    affiliation: demoted_to,
                     ..entry.clone()
                 };
-                changes.push(fallen.stored(jid));
+                changes.push(demoted.stored(jid));
             }
         }
         for jid in wanted {

@@ -19,9 +19,7 @@ pub struct Entry {
     pub affiliation: Affiliation,
     /// Whether a membership request awaits approval.
     pub pending: bool,
-    /// The reserved nickname.
     pub nick: Option<String>,
-    /// The reason that was given for the affiliation.
     pub reason: Option<String>,
     /// XEP-0317: the URIs of the assigned hats, separated by spaces.
     pub hats: String,
@@ -29,7 +27,7 @@ pub struct Entry {
 
 impl Entry {
     /// An entry without an affiliation. It keeps the hats, which are assigned independently.
-    pub fn none_of(known: Option<&Entry>) -> Entry {
+    pub fn unaffiliated(known: Option<&Entry>) -> Entry {
         Entry {
             hats: known.map(|entry| entry.hats.clone()).unwrap_or_default(),
             ..Entry::default()
@@ -81,7 +79,6 @@ pub struct Affiliations {
 }
 
 impl Affiliations {
-    /// Builds the entries from their database rows.
     pub fn new(stored: &[RoomAffiliation]) -> Affiliations {
         let mut all = Affiliations::default();
         stored.iter().for_each(|new| all.set(new));
@@ -115,7 +112,7 @@ impl Affiliations {
         self.by_jid.get(jid)
     }
 
-    /// The affiliation of exactly this JID, whatever its domain has. A pending registration is none.
+    /// The affiliation of exactly this JID, ignoring that of its domain. A pending registration counts as no affiliation.
     pub fn own(&self, jid: &str) -> Affiliation {
         let entry = self.get(jid).filter(|entry| !entry.pending);
         entry.map_or(Affiliation::None, |entry| entry.affiliation)
@@ -129,8 +126,9 @@ impl Affiliations {
         }
     }
 
-    /// The entries that end with an account or a host. For a host, these are its domain and all its addresses, except bans.
-    pub fn ending_with(&self, gone: &BareJid) -> Vec<&String> {
+    /// The JIDs whose entries must be deleted when an account or a host is removed. For a host, these are its domain and all
+    /// its addresses, except banned ones.
+    pub fn entries_removed_with(&self, gone: &BareJid) -> Vec<&String> {
         if gone.localpart().is_some() {
             return Vec::from_iter(self.by_jid.get_key_value(gone.as_str()).map(|(jid, _)| jid));
         }
@@ -165,7 +163,6 @@ impl Affiliations {
         nicks.map(|(key, jid)| (key.as_str(), jid.as_str()))
     }
 
-    /// The entries with this affiliation, ordered by JID.
     pub fn list(&self, affiliation: Affiliation) -> impl Iterator<Item = (&str, &Entry)> {
         let all = self.by_jid.iter().map(|(jid, entry)| (jid.as_str(), entry));
         all.filter(move |(_, entry)| !entry.pending && entry.affiliation == affiliation)
@@ -177,14 +174,13 @@ impl Affiliations {
         all.filter(|(_, entry)| entry.pending)
     }
 
-    /// The entries that have hats.
     pub fn with_hats(&self) -> impl Iterator<Item = (&str, &Entry)> {
         let all = self.by_jid.iter().map(|(jid, entry)| (jid.as_str(), entry));
         all.filter(|(_, entry)| !entry.hats.is_empty())
     }
 
     /// Whether these changes remove the last owner. A room may already have none, if its owner's account was removed.
-    pub fn lose_the_last_owner(&self, changes: &[RoomAffiliation]) -> bool {
+    pub fn would_lose_last_owner(&self, changes: &[RoomAffiliation]) -> bool {
         let owner = Affiliation::Owner.as_str();
         let last = |jid: &str| changes.iter().rfind(|change| change.jid == jid);
         let stays = |jid: &str| last(jid).is_none_or(|change| change.affiliation == owner);
@@ -197,26 +193,26 @@ impl Affiliations {
     }
 }
 
-/// §5.2.2: checks that `asker` may change an affiliation from `was` to `is`. `own` is true if it is the requester's own.
+/// §5.2.2: checks that `requester` may change an affiliation from `old` to `new`. `own` is true if it is the requester's own.
 ///
 /// # Errors
 /// `forbidden` if the requester's rank is too low, `not-allowed` if the target ranks as high or higher, and `conflict` for
 /// banning oneself.
 pub fn may_change(
-    asker: Affiliation,
+    requester: Affiliation,
     own: bool,
-    was: Affiliation,
-    is: Affiliation,
+    old: Affiliation,
+    new: Affiliation,
 ) -> Result<(), StanzaCondition> {
-    if asker < Affiliation::Admin {
+    if requester < Affiliation::Admin {
         return Err(StanzaCondition::Forbidden);
     }
-    if own && is == Affiliation::Outcast {
+    if own && new == Affiliation::Outcast {
         return Err(StanzaCondition::Conflict);
     }
-    if asker == Affiliation::Owner || was.max(is) < Affiliation::Admin {
+    if requester == Affiliation::Owner || old.max(new) < Affiliation::Admin {
         Ok(())
-    } else if is >= Affiliation::Admin {
+    } else if new >= Affiliation::Admin {
         Err(StanzaCondition::Forbidden)
     } else {
         Err(StanzaCondition::NotAllowed)

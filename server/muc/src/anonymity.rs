@@ -1,17 +1,17 @@
-//! Making a room non-anonymous does not reveal the real JIDs behind earlier messages.
+//! Keeps the senders of earlier messages anonymous when a room starts to show real JIDs.
 
 use eider_storage::Position;
 use eider_xep::archive::Senders;
 use eider_xmpp::payload::muc::{Affiliation, Role};
 
-use crate::change::{Change, Lasting};
+use crate::change::{Change, Update};
 use crate::config::{RoomConfig, UNTIL_NEXT_MESSAGE};
-use crate::occupant::Remark;
-use crate::room::{Ask, Effect, Effects, Room};
+use crate::occupant::PresenceDetails;
+use crate::room::{Effect, Effects, Incoming, Room};
 
 impl Room {
     /// The archived messages whose real sender the requester may see.
-    pub(crate) fn visible_senders(&self, ask: &Ask) -> Senders {
+    pub(crate) fn visible_senders(&self, ask: &Incoming) -> Senders {
         let occupant = self.occupants.of(ask.from.key);
         let is_moderator = occupant.is_some_and(|one| one.role == Role::Moderator)
             || self.affiliations.of(&ask.from.bare) >= Affiliation::Admin;
@@ -32,7 +32,7 @@ impl Room {
         for (key, id) in ids {
             if let Some(occupant) = self.occupants.get_mut(&key) {
                 occupant.id = id;
-                occupant.renew();
+                occupant.clear_cached_presence();
             }
         }
     }
@@ -40,7 +40,7 @@ impl Room {
     /// Sends each occupant its own presence, from which clients learn the id of their own messages.
     pub(crate) fn send_own_ids(&self, out: &mut Effects) {
         for (_, occupant) in self.occupants.iter() {
-            self.tell_own(occupant, None, &Remark::default(), out);
+            self.send_self_presence(occupant, None, &PresenceDetails::default(), out);
         }
     }
 
@@ -56,7 +56,7 @@ impl Room {
             ..self.config.clone()
         };
         let change = Change::Set(Some(config.stored(self.subject.as_ref())), Vec::new());
-        let lasting = Box::new(Lasting::AnonymousUpTo(position));
-        out.0.push(Effect::Store(change, lasting));
+        let update = Box::new(Update::AnonymousUpTo(position));
+        out.0.push(Effect::Store(change, update));
     }
 }

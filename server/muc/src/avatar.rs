@@ -10,10 +10,10 @@ use eider_xmpp::payload::muc::Affiliation;
 use eider_xmpp::payload::vcard;
 use eider_xmpp::stanza::{error_reply, iq_result};
 
-use crate::change::{Change, Lasting, Ranks};
+use crate::change::{Change, RankChanges, Update};
 use crate::config::RoomConfig;
 use crate::delivery;
-use crate::room::{Ask, Effect, Effects, Room};
+use crate::room::{Effect, Effects, Incoming, Room};
 use crate::service::Shared;
 
 /// The hashes of the images in a room's vCard. §5.1 allows several formats of one image.
@@ -28,7 +28,7 @@ impl Room {
     /// Handles a `vcard-temp` request. Anyone who may join can read the vCard, and owners can set it.
     pub(crate) fn card(
         &self,
-        ask: &Ask,
+        ask: &Incoming,
         card: &Element,
         set: bool,
         out: &mut Effects,
@@ -49,20 +49,20 @@ impl Room {
         let settings = config.stored(self.subject.as_ref());
         // §3.2: an empty vCard removes the avatar.
         let card = card.first_child().map(|_| card.to_xml());
-        let ranks = Ranks {
+        let ranks = RankChanges {
             by: Some(ask.clone()),
-            ..Ranks::default()
+            ..RankChanges::default()
         };
-        let lasting = Lasting::Config(Box::new(config), ranks);
+        let update = Update::Config(Box::new(config), ranks);
         let change = Change::Card(card, settings);
-        out.0.push(Effect::Store(change, Box::new(lasting)));
+        out.0.push(Effect::Store(change, Box::new(update)));
         Ok(())
     }
 }
 
 impl Shared {
     /// Replies with a room's vCard.
-    pub(crate) async fn show_card(&self, ask: &Ask, room: AccountId) {
+    pub(crate) async fn show_card(&self, ask: &Incoming, room: AccountId) {
         let found = self.storage.room_vcard(room).await;
         let found = found.map_err(|error| storage_error(&error));
         // Clients keep their cached avatar after an error, and drop it for an empty card.

@@ -1,5 +1,5 @@
-//! Enforces ban lists in rooms. A listed user cannot join any room of a service that uses the list, and is removed from those
-//! that it is in. The lists themselves are in the top-level `ban_lists` module.
+//! Enforces ban lists in rooms. A listed user cannot join any room of a service that uses the list, and is removed from the
+//! rooms that it is in. `services/src/ban_lists.rs` subscribes to the lists.
 
 use std::sync::Arc;
 
@@ -11,11 +11,11 @@ use eider_xmpp::payload::muc::Role;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt};
 
-use crate::change::{NewRole, Ranks};
+use crate::change::{NewRole, RankChanges};
 use crate::delivery;
 use crate::room::{Effects, Event, Room};
 use crate::service::{Rooms, Shared};
-use crate::task::{Job, Known, Task, What};
+use crate::task::{Job, RoomState, Task, Work};
 
 /// Number of rooms that are notified of new entries concurrently.
 const ROOMS_AT_ONCE: usize = 16;
@@ -47,7 +47,8 @@ impl Rooms {
         Arc::new(follower).start().await;
     }
 
-    /// Applies a change of a ban list that the keeper has sent, and removes the newly banned occupants.
+    /// Applies a ban list update from the keeper (the cluster member that subscribes to the lists), and removes the newly
+    /// banned occupants.
     pub async fn ban_list_news(
         &self,
         (reader, name): (&str, &str),
@@ -80,8 +81,8 @@ impl Bans for Enforcer {
             let rooms = self.0.loaded(|room| room.domain() == list.reader.as_str());
             stream::iter(rooms)
                 .for_each_concurrent(ROOMS_AT_ONCE, |room| {
-                    let what = What::Event(Event::Banned(new.clone(), name.clone()));
-                    async move { self.0.tell(&room, Job { what, done: None }).await }
+                    let work = Work::Event(Event::Banned(new.clone(), name.clone()));
+                    async move { self.0.enqueue(&room, Job { work, done: None }).await }
                 })
                 .await;
         })
@@ -100,15 +101,15 @@ impl Shared {
 
 impl Task {
     /// Refuses stanzas from banned users who are not in the room. [`Event::Banned`] removes those who are.
-    pub(crate) fn refuse_banned(&self, what: &What) -> Option<Effects> {
-        let (What::Event(Event::Received(ask, _)) | What::MaybeResent(ask, ..)) = what else {
+    pub(crate) fn refuse_banned(&self, work: &Work) -> Option<Effects> {
+        let (Work::Event(Event::Received(ask, _)) | Work::MaybeResent(ask, ..)) = work else {
             return None;
         };
-        let is_inside = match &self.known {
-            Known::Room(room) => room.occupants().key_of(ask.from.key).is_some(),
-            Known::Unread(_) | Known::Nothing(_) => false,
+        let is_occupant = match &self.state {
+            RoomState::Room(room) => room.occupants().key_of(ask.from.key).is_some(),
+            RoomState::Unloaded(_) | RoomState::Nothing(_) => false,
         };
-        if is_inside || delivery::is_farewell(&ask.stanza) {
+        if is_occupant || delivery::is_farewell(&ask.stanza) {
             return None;
         }
         let error = self.shared.banned(&ask.from.bare, self.jid.domain())?;
@@ -131,11 +132,11 @@ impl Room {
             })
             .collect();
         if !roles.is_empty() {
-            let ranks = Ranks {
+            let ranks = RankChanges {
                 roles,
-                ..Ranks::default()
+                ..RankChanges::default()
             };
-            self.rank(ranks, 321, out);
+            self.apply_ranks(ranks, 321, out);
         }
     }
 }

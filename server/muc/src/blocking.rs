@@ -18,9 +18,9 @@ use eider_xmpp::payload::privacy::{Traffic, denied};
 use eider_xmpp::stanza::{Kind, Stanza};
 use futures_util::future::try_join_all;
 
-use crate::change::Ranks;
+use crate::change::RankChanges;
 use crate::occupant::Occupant;
-use crate::room::{Ask, Room};
+use crate::room::{Incoming, Room};
 use crate::service::Shared;
 use crate::{nick, refuse};
 
@@ -65,7 +65,7 @@ impl Room {
 
     /// The parties of a stanza for a real JID, such as an invitation. The recipient's lists apply even to an anonymous sender,
     /// who could otherwise avoid any block by creating a room.
-    pub(crate) fn parties_by_jid(&self, ask: &Ask, to: Jid) -> Parties {
+    pub(crate) fn parties_by_jid(&self, ask: &Incoming, to: Jid) -> Parties {
         let sender = Party {
             alias: self.occupants.of(ask.from.key).map(|one| one.jid.to_jid()),
             ..Party::named(ask.from.full.clone())
@@ -75,7 +75,7 @@ impl Room {
     }
 
     /// The parties of a stanza for the client `to` of an occupant. A sender who is not in the room is not anonymous.
-    pub(crate) fn parties_by_nick(&self, ask: &Ask, target: &Occupant, to: Jid) -> Parties {
+    pub(crate) fn parties_by_nick(&self, ask: &Incoming, target: &Occupant, to: Jid) -> Parties {
         let role = self.occupants.of(ask.from.key).map(|one| one.role);
         let sees_target = role.is_some_and(|role| self.sees_jids(role));
         let mut parties = self.parties_by_jid(ask, to);
@@ -103,7 +103,7 @@ impl Room {
 
     /// The parties of an IQ request to an occupant, or of an error in reply to a private message. The room sends these to the
     /// client itself, so they do not pass the recipient's pipeline.
-    pub(crate) fn parties_of_relayed(&self, ask: &Ask) -> Option<(Parties, Traffic)> {
+    pub(crate) fn parties_of_relayed(&self, ask: &Incoming) -> Option<(Parties, Traffic)> {
         let stanza = &ask.stanza;
         let traffic = match stanza.kind() {
             Kind::Iq if request_kind(stanza).is_some() => Traffic::Iq,
@@ -130,7 +130,8 @@ impl Shared {
         self.cache.load(jid).await
     }
 
-    /// Whether the lists of `own`, whose account this is, stop a stanza from or to `other`.
+    /// Whether the block list, a privacy list or a barrier of `own` stops a stanza from or to `other`. `account` belongs to
+    /// `own`.
     fn lists_deny(
         &self,
         account: &CachedAccount,
@@ -148,7 +149,7 @@ impl Shared {
         })
     }
 
-    /// Whether the recipient, whose account this is, refuses the sender's stanza.
+    /// Whether the recipient refuses the sender's stanza. `account` is the recipient's.
     fn recipient_refuses(
         &self,
         account: &CachedAccount,
@@ -159,8 +160,8 @@ impl Shared {
         account.excludes(&sender.real) || self.lists_deny(account, recipient, sender, traffic)
     }
 
-    /// The devices of an account that a groupchat message wakes. A sender whom its policy excludes wakes none. If its lists stop
-    /// the sender, the message counts as one that mentions nobody.
+    /// The push notification that an account gets for a groupchat message. There is none if its contact policy excludes the
+    /// sender. If its block or privacy list stops the sender, mentions in the message are ignored.
     pub(crate) fn wake(
         &self,
         room: &Room,
@@ -221,7 +222,7 @@ impl Shared {
     pub(crate) async fn check_new_members(
         &self,
         room: &Room,
-        ranks: &Ranks,
+        ranks: &RankChanges,
     ) -> Result<(), StanzaError> {
         let Some(by) = &ranks.by else {
             return Ok(());
@@ -249,14 +250,14 @@ impl Shared {
     async fn check_new_member(
         &self,
         room: &Room,
-        by: &Ask,
+        by: &Incoming,
         account: BareJid,
     ) -> Result<(), StanzaError> {
         let parties = room.parties_by_jid(by, account.to_jid());
         let accepted = self.is_accepted(&parties, Traffic::Message).await;
-        // An occupant has chosen to take part.
-        let is_inside = || room.occupants.iter().any(|(_, one)| one.account == account);
-        if matches!(accepted, Ok(true)) || is_inside() {
+        // A user who has joined the room voluntarily can always be made a member.
+        let is_occupant = || room.occupants.iter().any(|(_, one)| one.account == account);
+        if matches!(accepted, Ok(true)) || is_occupant() {
             return Ok(());
         }
         accepted?;

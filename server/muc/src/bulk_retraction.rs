@@ -13,7 +13,7 @@ use eider_xmpp::stanza::Stanza;
 use tokio::sync::oneshot;
 
 use crate::service::Rooms;
-use crate::task::{Job, Known, Task, What};
+use crate::task::{Job, RoomState, Task, Work};
 
 /// Archive rows per page. The room handles other jobs between two pages.
 const PAGE_ROWS: u32 = 100;
@@ -21,8 +21,8 @@ const PAGE_ROWS: u32 = 100;
 /// The number of retracted messages, and the last position that was read, or `None` at the end of the archive.
 type Outcome = (u32, Option<i64>);
 
-/// A page to retract. If that fails, `reply` is dropped.
-pub struct Order {
+/// A job for the room's task: retract the messages in one page of the archive. If that fails, `reply` is dropped.
+pub struct RetractJob {
     page: RetractPage,
     reply: oneshot::Sender<Outcome>,
 }
@@ -40,8 +40,8 @@ fn has_content(message: &Stanza) -> bool {
 }
 
 impl Rooms {
-    /// Retracts the messages of `sender` in a room on any member, and adds their number to `count`. Returns false if it was
-    /// interrupted. With `erase`, nothing is announced, and the sender is removed from all its rows.
+    /// Retracts the messages of `sender` in a room on any cluster member, and adds their number to `count`. Returns false if it
+    /// was interrupted. With `erase`, nothing is announced, and the sender's identity is removed from the archive too.
     pub async fn retract_all(
         &self,
         room: &BareJid,
@@ -76,17 +76,17 @@ impl Rooms {
     pub async fn retract_page(&self, page: RetractPage) -> Option<(u32, Option<i64>)> {
         let (reply, outcome) = oneshot::channel();
         let room = page.room.clone();
-        let what = What::RetractPage(Box::new(Order { page, reply }));
-        self.0.tell(&room, Job { what, done: None }).await;
+        let work = Work::RetractPage(Box::new(RetractJob { page, reply }));
+        self.0.enqueue(&room, Job { work, done: None }).await;
         outcome.await.ok()
     }
 }
 
 impl Task {
     /// Submits the retractions of one page, and replies when the occupants have been sent all of them.
-    pub(crate) async fn retract_page(&mut self, order: Order) {
-        let Order { page, reply } = order;
-        let Known::Room(room) = &self.known else {
+    pub(crate) async fn retract_page(&mut self, order: RetractJob) {
+        let RetractJob { page, reply } = order;
+        let RoomState::Room(room) = &self.state else {
             // The room has been destroyed with its archive.
             let _ = reply.send((0, None));
             return;
@@ -105,7 +105,7 @@ impl Task {
             }
             return;
         }
-        let (occupant_id, is_kept) = (room.occupant_id(&room.jid), room.may_keep());
+        let (occupant_id, is_kept) = (room.occupant_id(&room.jid), room.may_archive());
         let moderated = Moderated {
             by: room.jid.as_str(),
             occupant_id: &occupant_id,
@@ -114,20 +114,23 @@ impl Task {
         let (last, now) = (rows.last().map(|row| row.pos.0), clock::timestamp());
         let mut retractions = Vec::new();
         for row in rows {
-            if let Some(said) = Stanza::parse_stored(row.bytes).ok().filter(has_content) {
+            if let Some(message) = Stanza::parse_stored(row.bytes).ok().filter(has_content) {
                 let id = room
                     .ids
                     .messages
-                    .of(room.id(), room.jid.as_str(), row.pos, &said);
+                    .of(room.id(), room.jid.as_str(), row.pos, &message);
                 let (announcement, retracted) = room.moderation(&moderated, &id, now);
-                retractions.push((announcement, room.burial(&[(row.pos, said)], &retracted)));
+                retractions.push((
+                    announcement,
+                    room.redaction_for(&[(row.pos, message)], &retracted),
+                ));
             }
         }
         let mut commits = Vec::new();
-        for (announcement, burial) in retractions {
+        for (announcement, redaction) in retractions {
             let (done, committed) = oneshot::channel();
             let from = self.jid.to_jid();
-            self.commit(announcement, from, is_kept, burial, Some(done))
+            self.commit(announcement, from, is_kept, redaction, Some(done))
                 .await;
             commits.push(committed);
         }

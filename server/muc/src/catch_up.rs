@@ -1,4 +1,5 @@
-//! Sends clients what they have missed, in order and before anything newer. `read_position.rs` tracks how far each client is.
+//! Sends a client the room's broadcasts that it missed while it was inactive (XEP-0352) or its mailbox (its outgoing queue) was
+//! full. They arrive in order and before anything newer. `read_position.rs` tracks how far each client is.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,17 +14,17 @@ use eider_xmpp::jid::Jid;
 use eider_xmpp::stanza::Stanza;
 
 use crate::delivery;
-use crate::delivery::Late;
-use crate::presence::not_inside;
+use crate::delivery::Undelivered;
+use crate::presence::not_joined_presence;
 use crate::read_position::{DeliveryState, ReadPosition};
 use crate::room::{Effects, Event, Frame};
-use crate::task::{Job, Known, Task, What};
+use crate::task::{Job, RoomState, Task, Work};
 
 /// Maximum number of messages and bytes in one page read from the archive.
 const PAGE_MESSAGES: u32 = 100;
 const PAGE_BYTES: u64 = 64 * 1024;
 /// Delay before the next attempt after the archive could not be read, or after a client accepted nothing.
-const RETRY: Duration = Duration::from_secs(2);
+const RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// A page of archived messages that a client has missed.
 pub struct MissedPage {
@@ -34,12 +35,12 @@ pub struct MissedPage {
 
 /// The outcome of sending a client what it had missed.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Told {
-    All,
+enum CatchUp {
+    Complete,
     /// The mailbox filled up. The client continues when it has space.
-    Part,
+    Partial,
     /// The missed data no longer exists.
-    Nothing,
+    Impossible,
 }
 
 async fn read(
@@ -58,8 +59,8 @@ async fn read(
         .archive_query(room, &ArchiveFilter::default(), &page)
         .await?
         .rows;
-    // A page without a gap needs no floor. During that second query a busy room would move on, and the client would never
-    // catch up.
+    // If the positions are consecutive, nothing was deleted, so the second query is skipped. During that query a busy room
+    // would move on, and the client would never catch up.
     let last = rows.last().map(|row| row.pos.0);
     let floor = if last == Some(after.0 + rows.len() as i64) {
         Position::default()
@@ -72,13 +73,13 @@ async fn read(
 
 impl Task {
     /// Handles a client that did not get `frame` with the others. `before` is the position before that frame.
-    pub(crate) async fn tell_late(
+    pub(crate) async fn handle_undelivered(
         &mut self,
-        late: Late,
+        late: Undelivered,
         frame: &Frame,
         before: ReadPosition,
     ) -> Effects {
-        let Late {
+        let Undelivered {
             to,
             stanza,
             refused,
@@ -90,7 +91,7 @@ impl Task {
             return Effects::default();
         };
         // A message that is not archived cannot be sent later.
-        let is_lost = delivery::is_only_live(frame);
+        let is_lost = delivery::cannot_be_replayed(frame);
         match (delivery_state, refused) {
             (DeliveryState::Live, None) => {
                 room.set_delivery_state(to.key, DeliveryState::Inactive(before.step));
@@ -103,11 +104,11 @@ impl Task {
             }
             (DeliveryState::Live, Some(refused)) => self.fall_behind(&to, before, refused),
             (DeliveryState::Inactive(step), _) if delivery::wakes(frame) => {
-                let heard = ReadPosition { step, ..before };
-                let told = self
-                    .tell_news(&to, heard, Some((stanza, frame.position)))
+                let read_position = ReadPosition { step, ..before };
+                let outcome = self
+                    .send_missed_notes(&to, read_position, Some((stanza, frame.position)))
                     .await;
-                if told == Told::Nothing || (told == Told::Part && is_lost) {
+                if outcome == CatchUp::Impossible || (outcome == CatchUp::Partial && is_lost) {
                     return self.apply(Event::Lost(to));
                 }
             }
@@ -117,21 +118,21 @@ impl Task {
     }
 
     /// Handles the jobs that only concern delivery to clients, and are not events for the room.
-    pub(crate) async fn tell_client(&mut self, what: What) -> Effects {
-        match what {
-            What::Awake(client) => self.wake(&client).await,
-            What::Read(client, missed) => self.tell_read(&client, missed).await,
-            What::Back(client, address, position) => {
+    pub(crate) async fn handle_delivery_job(&mut self, work: Work) -> Effects {
+        match work {
+            Work::Awake(client) => self.wake(&client).await,
+            Work::Read(client, missed) => self.send_missed_page(&client, missed).await,
+            Work::Rejoin(client, address, position) => {
                 delivery::note_blocks(&self.shared.cache, &client).await;
                 self.come_back(&client, &address, position)
             }
-            What::Absent => self.give_up_absent(),
-            What::Missed(visitors) => self.lose_visitors(&visitors),
-            What::Event(_)
-            | What::MaybeResent(..)
-            | What::RetractPage(_)
-            | What::Reload
-            | What::Close => Effects::default(),
+            Work::Absent => self.remove_absent(),
+            Work::Missed(visitors) => self.remove_federated_users(&visitors),
+            Work::Event(_)
+            | Work::MaybeResent(..)
+            | Work::RetractPage(_)
+            | Work::Reload
+            | Work::Close => Effects::default(),
         }
     }
 
@@ -142,8 +143,9 @@ impl Task {
             .map(|room| (room.delivery_state(client.key), room.now()));
         match known {
             Some((Some(DeliveryState::Inactive(step)), now)) => {
-                let heard = ReadPosition { step, ..now };
-                if self.tell_news(client, heard, None).await == Told::Nothing {
+                let read_position = ReadPosition { step, ..now };
+                if self.send_missed_notes(client, read_position, None).await == CatchUp::Impossible
+                {
                     return self.apply(Event::Lost(client.clone()));
                 }
             }
@@ -155,10 +157,11 @@ impl Task {
                     .filter(|to| to.bare_str() == self.jid.as_str());
                 let address: Option<&Jid> = in_room.next();
                 let mut out = Effects::default();
-                // Without a record of the room, the session was still joining when its home failed. Its client resends the join.
+                // In a cluster, a session with no record of this room was still joining when its server failed. Its client will
+                // resend the join.
                 let is_member = self.shared.sessions.peers.is_member();
                 if address.is_some() && (!is_member || client.is_seated(self.jid.as_str())) {
-                    out.send(client, not_inside(address));
+                    out.send(client, not_joined_presence(address));
                 }
                 return out;
             }
@@ -167,42 +170,42 @@ impl Task {
     }
 
     /// Queues a job again after a delay, because the room cannot be loaded now.
-    pub(crate) fn later(&self, what: What) {
+    pub(crate) fn retry_later(&self, work: Work) {
         let (shared, jid) = (self.shared.clone(), self.jid.clone());
         tasks::spawn(async move {
-            let pause = tokio::time::sleep(RETRY);
+            let pause = tokio::time::sleep(RETRY_DELAY);
             if shared.closing.run_until_cancelled(pause).await.is_some() {
-                shared.tell(&jid, Job { what, done: None }).await;
+                shared.enqueue(&jid, Job { work, done: None }).await;
             }
         });
     }
 
-    /// Sends a client the joins, leaves and other notes that it has missed, followed by `then`.
-    async fn tell_news(
+    /// Sends a client the missed joins, leaves and other broadcasts that are not archived, followed by `then`.
+    async fn send_missed_notes(
         &mut self,
         to: &Arc<SessionHandle>,
-        mut heard: ReadPosition,
+        mut read_position: ReadPosition,
         then: Option<(Stanza, i64)>,
-    ) -> Told {
+    ) -> CatchUp {
         let known = self
             .room()
-            .map(|room| (room.news(to.key, heard.step), room.now()));
+            .map(|room| (room.news(to.key, read_position.step), room.now()));
         let Some((Some(news), now)) = known else {
-            return Told::Nothing;
+            return CatchUp::Impossible;
         };
         let then = then.map(|stanza| (now.step, stanza));
         let news = news.into_iter().map(|(step, stanza)| (step, (stanza, 0)));
         for (step, stanza) in news.chain(then) {
-            if let Err(refused) = delivery::tell_one(to, stanza, &self.shared.cache).await {
-                self.fall_behind(to, heard, refused);
-                return Told::Part;
+            if let Err(refused) = delivery::send_missed(to, stanza, &self.shared.cache).await {
+                self.fall_behind(to, read_position, refused);
+                return CatchUp::Partial;
             }
-            heard.step = step;
+            read_position.step = step;
         }
         if let Some(room) = self.room() {
             room.set_delivery_state(to.key, DeliveryState::Live);
         }
-        Told::All
+        CatchUp::Complete
     }
 
     /// Defers an update of an inactive client's own presence.
@@ -216,39 +219,49 @@ impl Task {
     }
 
     /// Handles a client whose mailbox refused a stanza that was meant only for it.
-    pub(crate) fn missed(&mut self, to: &Arc<SessionHandle>, refused: Refused) {
-        let heard = self
+    pub(crate) fn handle_refusal(&mut self, to: &Arc<SessionHandle>, refused: Refused) {
+        let read_position = self
             .room()
             .and_then(|room| match room.delivery_state(to.key)? {
                 DeliveryState::Live => Some(room.now()),
                 DeliveryState::Inactive(step) => Some(ReadPosition { step, ..room.now() }),
                 DeliveryState::Behind(_) => None,
             });
-        if let Some(heard) = heard {
-            self.fall_behind(to, heard, refused);
+        if let Some(read_position) = read_position {
+            self.fall_behind(to, read_position, refused);
         }
     }
 
     /// Marks a client as behind, and starts catching up once its mailbox has space. If its session has been closed, it catches up
     /// when the session is resumed after a restart.
-    fn fall_behind(&mut self, to: &Arc<SessionHandle>, heard: ReadPosition, refused: Refused) {
+    fn fall_behind(
+        &mut self,
+        to: &Arc<SessionHandle>,
+        read_position: ReadPosition,
+        refused: Refused,
+    ) {
         if refused == Refused::Closed {
-            self.lose(to);
+            self.remove_if_federated(to);
         }
         if to.mailbox.lost_since().is_some() {
             self.await_absent();
         }
         if let Some(room) = self.room() {
-            room.set_delivery_state(to.key, DeliveryState::Behind(heard));
+            room.set_delivery_state(to.key, DeliveryState::Behind(read_position));
         }
         if refused != Refused::Closed {
-            self.read_on(to.clone(), heard, Duration::ZERO);
+            self.read_next_page(to.clone(), read_position, Duration::ZERO);
         }
     }
 
     /// Reads the next page of missed messages in the background, after `pause` and once the client's mailbox is half empty.
-    pub(crate) fn read_on(&self, to: Arc<SessionHandle>, heard: ReadPosition, pause: Duration) {
-        let Known::Room(room) = &self.known else {
+    pub(crate) fn read_next_page(
+        &self,
+        to: Arc<SessionHandle>,
+        read_position: ReadPosition,
+        pause: Duration,
+    ) {
+        let RoomState::Room(room) = &self.state else {
             return;
         };
         let (shared, jid, id) = (self.shared.clone(), self.jid.clone(), room.id());
@@ -257,11 +270,11 @@ impl Task {
                 tokio::time::sleep(pause).await;
                 to.mailbox.half_empty().await;
                 loop {
-                    match read(&*shared.storage, id, Position(heard.position)).await {
+                    match read(&*shared.storage, id, Position(read_position.position)).await {
                         Ok(missed) => return missed,
                         Err(error) => {
                             tracing::warn!(room = %jid, %error, "cannot read a client's missed room messages; retrying");
-                            tokio::time::sleep(RETRY).await;
+                            tokio::time::sleep(RETRY_DELAY).await;
                         }
                     }
                 }
@@ -269,66 +282,66 @@ impl Task {
             // This task holds references that a shutdown waits for, so it must be cancellable.
             if let Some(missed) = shared.closing.run_until_cancelled(reading).await {
                 let job = Job {
-                    what: What::Read(to, missed),
+                    work: Work::Read(to, missed),
                     done: None,
                 };
-                shared.tell(&jid, job).await;
+                shared.enqueue(&jid, job).await;
             }
         });
     }
 
     /// Sends a client the page that was read for it. Rows that the room has not announced yet are left out: their commits are
     /// still pending here, and the client gets them with everybody else or from the next page.
-    pub(crate) async fn tell_read(
+    pub(crate) async fn send_missed_page(
         &mut self,
         to: &Arc<SessionHandle>,
         missed: MissedPage,
     ) -> Effects {
-        let Known::Room(room) = &mut self.known else {
+        let RoomState::Room(room) = &mut self.state else {
             return Effects::default();
         };
-        let Some(DeliveryState::Behind(mut heard)) = room.delivery_state(to.key) else {
+        let Some(DeliveryState::Behind(mut read_position)) = room.delivery_state(to.key) else {
             return Effects::default();
         };
-        let had = heard.position;
-        if missed.floor.0 > had {
+        let start_position = read_position.position;
+        if missed.floor.0 > start_position {
             return self.apply(Event::Lost(to.clone()));
         }
         let (mut refused, announced) = (None, room.now().position);
-        for row in missed.rows.iter().filter(|row| row.pos.0 > had) {
+        for row in missed.rows.iter().filter(|row| row.pos.0 > start_position) {
             if row.pos.0 > announced {
-                heard.position = heard.position.max(announced);
+                read_position.position = read_position.position.max(announced);
                 break;
             }
-            let told = match room.for_late_delivery(row) {
+            let outcome = match room.for_late_delivery(row) {
                 Some(stanza) => {
-                    delivery::tell_one(to, (stanza, row.pos.0), &self.shared.cache).await
+                    delivery::send_missed(to, (stanza, row.pos.0), &self.shared.cache).await
                 }
                 None => Ok(()),
             };
-            refused = told.err();
+            refused = outcome.err();
             if refused.is_some() {
                 break;
             }
-            heard.position = row.pos.0;
+            read_position.position = row.pos.0;
         }
-        if refused.is_none() && heard.position >= announced {
+        if refused.is_none() && read_position.position >= announced {
             // The client's own presence may have changed too.
             let own = room.own_presence(to.key).map(|own| (own, 0));
-            return match self.tell_news(to, heard, own).await {
-                Told::Nothing => self.apply(Event::Lost(to.clone())),
-                Told::Part | Told::All => Effects::default(),
+            return match self.send_missed_notes(to, read_position, own).await {
+                CatchUp::Impossible => self.apply(Event::Lost(to.clone())),
+                CatchUp::Partial | CatchUp::Complete => Effects::default(),
             };
         }
-        room.set_delivery_state(to.key, DeliveryState::Behind(heard));
+        room.set_delivery_state(to.key, DeliveryState::Behind(read_position));
         if refused != Some(Refused::Closed) {
-            let pause = if heard.position > had {
+            let pause = if read_position.position > start_position {
                 Duration::ZERO
             } else {
-                RETRY
+                RETRY_DELAY
             };
-            self.read_on(to.clone(), heard, pause);
-        } else if self.is_visitor(to) {
+            self.read_next_page(to.clone(), read_position, pause);
+        } else if self.is_federated(to) {
             return self.apply(Event::Lost(to.clone()));
         }
         Effects::default()

@@ -1,5 +1,5 @@
 //! Persistent changes to a room, such as affiliations, configuration and destruction. [`Change`] describes the database write.
-//! [`Lasting`] is applied and announced to the occupants after that write has succeeded.
+//! [`Update`] is applied and announced to the occupants after that write has succeeded.
 
 use std::collections::HashSet;
 
@@ -14,11 +14,11 @@ use eider_xmpp::stanza::{Kind, Stanza};
 use crate::affiliation::Entry;
 use crate::config::RoomConfig;
 use crate::hats::HatChange;
-use crate::occupant::{Forms, Occupant, Remark};
+use crate::occupant::{Forms, Occupant, PresenceDetails};
 use crate::presence::NOT_AN_OCCUPANT;
 use crate::push::Wakeable;
 use crate::role;
-use crate::room::{Ask, Effect, Effects, Room};
+use crate::room::{Effect, Effects, Incoming, Room};
 
 /// A write to the database.
 pub enum Change {
@@ -38,49 +38,48 @@ pub struct NewRole {
     pub reason: Option<String>,
 }
 
-/// Affiliations and roles that change together.
+/// Changes of affiliations and roles that are applied together.
 #[derive(Default)]
-pub struct Ranks {
+pub struct RankChanges {
     /// The new affiliations, as database rows.
     pub affiliations: Vec<RoomAffiliation>,
     /// Role changes that do not follow from an affiliation.
     pub roles: Vec<NewRole>,
     /// The request that caused the change.
-    pub by: Option<Ask>,
+    pub by: Option<Incoming>,
     /// Effects to carry out after the change.
     pub then: Vec<Effect>,
 }
 
 /// A change to apply in memory once it has been stored.
-pub enum Lasting {
-    /// Affiliations, and roles with them.
-    Ranks(Ranks),
+pub enum Update {
+    RankChanges(RankChanges),
     /// A configuration, with the affiliations that its form names.
-    Config(Box<RoomConfig>, Ranks),
+    Config(Box<RoomConfig>, RankChanges),
     /// The archive position up to which senders stay anonymous.
     AnonymousUpTo(i64),
     /// Changed hats or hat assignments.
     Hats(Box<HatChange>),
-    /// A new subject: the message to reflect now, the same with a `<delay/>` for later joins, and the request.
-    Subject(Stanza, Stanza, Ask),
+    /// A new subject: the message to broadcast now, a copy with a `<delay/>` for clients that join later, and the request.
+    Subject(Stanza, Stanza, Incoming),
     /// The room has been destroyed.
     Destroyed {
         /// The reason and the alternative room to announce.
         destroy: Option<Destroy>,
         /// The request that caused it.
-        by: Option<Ask>,
+        by: Option<Incoming>,
     },
 }
 
-impl Lasting {
+impl Update {
     /// The request that gets an error if the change cannot be stored.
-    pub fn by(&self) -> Option<&Ask> {
+    pub fn by(&self) -> Option<&Incoming> {
         match self {
-            Lasting::Ranks(ranks) | Lasting::Config(_, ranks) => ranks.by.as_ref(),
-            Lasting::AnonymousUpTo(_) => None,
-            Lasting::Hats(hat_change) => Some(&hat_change.by),
-            Lasting::Subject(.., by) => Some(by),
-            Lasting::Destroyed { by, .. } => by.as_ref(),
+            Update::RankChanges(ranks) | Update::Config(_, ranks) => ranks.by.as_ref(),
+            Update::AnonymousUpTo(_) => None,
+            Update::Hats(hat_change) => Some(&hat_change.by),
+            Update::Subject(.., by) => Some(by),
+            Update::Destroyed { by, .. } => by.as_ref(),
         }
     }
 }
@@ -93,44 +92,57 @@ struct Removal {
 }
 
 impl Room {
-    pub(crate) fn stored(&mut self, lasting: Lasting, out: &mut Effects) {
-        match lasting {
-            Lasting::Ranks(ranks) => self.rank(ranks, 321, out),
-            Lasting::Config(config, ranks) => {
+    /// Applies and announces a change that has been stored.
+    pub(crate) fn stored(&mut self, update: Update, out: &mut Effects) {
+        match update {
+            Update::RankChanges(ranks) => self.apply_ranks(ranks, 321, out),
+            Update::Config(config, ranks) => {
                 let before = std::mem::replace(&mut self.config, *config);
                 let has_new_ids = before.anonymity_changes != self.config.anonymity_changes;
                 if has_new_ids {
                     self.renew_occupant_ids();
                 }
-                self.rank(ranks, if before.members_only { 321 } else { 322 }, out);
-                self.tell_config(&before, out);
+                self.apply_ranks(ranks, if before.members_only { 321 } else { 322 }, out);
+                self.announce_config(&before, out);
                 if has_new_ids {
                     self.send_own_ids(out);
                 }
             }
-            Lasting::AnonymousUpTo(position) => self.config.anonymous_up_to = position,
-            Lasting::Hats(hat_change) => {
-                let before = self.fit(*hat_change, out);
-                self.tell_config(&before, out);
+            Update::AnonymousUpTo(position) => self.config.anonymous_up_to = position,
+            Update::Hats(hat_change) => {
+                let before = self.apply_hat_change(*hat_change, out);
+                self.announce_config(&before, out);
             }
-            Lasting::Subject(reflected, delayed, _) => {
+            Update::Subject(reflected, delayed, _) => {
                 self.subject = Some(delayed);
-                out.tell_all(reflected);
+                out.broadcast(reflected);
             }
-            Lasting::Destroyed { destroy, by } => self.ended(destroy.as_ref(), by.as_ref(), out),
+            Update::Destroyed { destroy, by } => {
+                self.announce_destruction(destroy.as_ref(), by.as_ref(), out)
+            }
         }
     }
 
     /// §8.2, §9.1: applies affiliations and roles. Removed occupants are notified first, then the requester, then the others.
-    /// `non_members` is the status code for those whom a members-only room removes.
-    pub(crate) fn rank(&mut self, ranks: Ranks, non_members: u16, out: &mut Effects) {
+    /// `non_member_code` is the status code for those whom a members-only room removes.
+    pub(crate) fn apply_ranks(
+        &mut self,
+        ranks: RankChanges,
+        non_member_code: u16,
+        out: &mut Effects,
+    ) {
         let by = ranks.by.as_ref();
         let actor = by.and_then(|ask| self.occupants.of(ask.from.key));
         let actor = actor.map(|occupant| occupant.nick().to_owned());
         let unseen = self.set_affiliations(&ranks.affiliations);
         let mut removed = Vec::new();
         let mut shown: Vec<(String, Role, Option<String>)> = Vec::new();
-        self.follow_affiliations(&ranks.affiliations, non_members, &mut removed, &mut shown);
+        self.follow_affiliations(
+            &ranks.affiliations,
+            non_member_code,
+            &mut removed,
+            &mut shown,
+        );
         for new in ranks.roles {
             if new.role == Role::None {
                 removed.extend(self.occupants.remove(&new.key).map(|occupant| Removal {
@@ -140,19 +152,19 @@ impl Room {
                 }));
             } else if let Some(occupant) = self.occupants.get_mut(&new.key) {
                 let was = std::mem::replace(&mut occupant.role, new.role);
-                occupant.renew();
+                occupant.clear_cached_presence();
                 shown.push((new.key, was, new.reason));
             }
         }
         self.occupants.reindex(&self.config);
         for removal in &removed {
             let codes = [removal.code];
-            let remark = removal.remark(&codes, actor.as_deref());
-            let farewell = removal.occupant.farewell();
+            let details = removal.details(&codes, actor.as_deref());
+            let unavailable = removal.occupant.unavailable_presence();
             for client in &removal.occupant.clients {
                 let own = removal
                     .occupant
-                    .own(&farewell, &client.handle.full, &remark);
+                    .own(&unavailable, &client.handle.full, &details);
                 out.send(&client.handle, own);
             }
         }
@@ -161,22 +173,22 @@ impl Room {
         }
         for removal in &removed {
             let codes = [removal.code];
-            let remark = removal.remark(&codes, actor.as_deref());
-            self.tell_gone(
+            let details = removal.details(&codes, actor.as_deref());
+            self.announce_departure(
                 &removal.occupant,
-                &removal.occupant.farewell(),
-                &remark,
+                &removal.occupant.unavailable_presence(),
+                &details,
                 out,
             );
         }
         for (key, was, reason) in shown {
-            self.tell_changed(&key, was, reason.as_deref(), out);
+            self.announce_presence(&key, was, reason.as_deref(), out);
         }
         for (jid, affiliation) in unseen {
             self.announce_affiliation(jid, affiliation, out);
         }
         out.0.extend(ranks.then);
-        self.end_if_deserted(out);
+        self.destroy_if_abandoned(out);
     }
 
     /// Applies stored affiliations. Returns the changes that no occupant's presence will show.
@@ -215,7 +227,7 @@ impl Room {
         let message = Stanza::empty(Kind::Message);
         let message = message.rewrite().from(self.jid.clone()).append(&x).build();
         if self.config.shows_jids {
-            return out.tell_all(message);
+            return out.broadcast(message);
         }
         let clients = self.occupants.clients();
         for (_, client) in clients.filter(|(occupant, _)| self.sees_jids(occupant.role)) {
@@ -227,34 +239,34 @@ impl Room {
     fn follow_affiliations(
         &mut self,
         changes: &[RoomAffiliation],
-        non_members: u16,
+        non_member_code: u16,
         removed: &mut Vec<Removal>,
         shown: &mut Vec<(String, Role, Option<String>)>,
     ) {
-        let mut going = Vec::new();
+        let mut to_remove = Vec::new();
         let keys: Vec<String> = self.occupants.iter().map(|(key, _)| key.clone()).collect();
         for key in keys {
             let Some(occupant) = self.occupants.get_mut(&key) else {
                 continue;
             };
-            let is = self.affiliations.of(&occupant.account);
-            let is_outside = self.config.members_only && is < Affiliation::Member;
+            let affiliation = self.affiliations.of(&occupant.account);
+            let is_outside = self.config.members_only && affiliation < Affiliation::Member;
             let of = |jid: &str| changes.iter().find(|new| new.jid == jid);
             let reason = of(occupant.account.as_str()).or_else(|| of(occupant.account.domain()));
             let reason = reason.and_then(|new| new.reason.clone());
-            let was = std::mem::replace(&mut occupant.affiliation, is);
-            if is == Affiliation::Outcast {
-                going.push((key, 301, reason));
+            let was = std::mem::replace(&mut occupant.affiliation, affiliation);
+            if affiliation == Affiliation::Outcast {
+                to_remove.push((key, 301, reason));
             } else if is_outside {
-                going.push((key, non_members, reason));
-            } else if was != is {
-                let role = role::after(occupant.role, was, is, &self.config);
+                to_remove.push((key, non_member_code, reason));
+            } else if was != affiliation {
+                let role = role::after(occupant.role, was, affiliation, &self.config);
                 let before = std::mem::replace(&mut occupant.role, role);
-                occupant.renew();
+                occupant.clear_cached_presence();
                 shown.push((key, before, reason));
             }
         }
-        for (key, code, reason) in going {
+        for (key, code, reason) in to_remove {
             removed.extend(self.occupants.remove(&key).map(|occupant| Removal {
                 occupant,
                 code,
@@ -264,28 +276,31 @@ impl Room {
     }
 
     /// Broadcasts an occupant's departure.
-    pub(crate) fn tell_gone(
+    pub(crate) fn announce_departure(
         &self,
         occupant: &Occupant,
-        said: &Stanza,
-        remark: &Remark<'_>,
+        presence: &Stanza,
+        details: &PresenceDetails<'_>,
         out: &mut Effects,
     ) {
         if !self.config.broadcast.has(occupant.role) {
             return;
         }
-        let remark = Remark {
+        let details = PresenceDetails {
             is_gone: true,
-            ..*remark
+            ..*details
         };
         let Some(client) = occupant.clients.last() else {
             return;
         };
-        out.tell(occupant.forms(said, &client.handle.full, &remark), occupant);
+        out.broadcast_presence(
+            occupant.forms(presence, &client.handle.full, &details),
+            occupant,
+        );
     }
 
     /// Broadcasts an occupant's current presence. `was` is its previous role.
-    pub(crate) fn tell_changed(
+    pub(crate) fn announce_presence(
         &self,
         key: &str,
         was: Role,
@@ -295,46 +310,46 @@ impl Room {
         let Some(occupant) = self.occupants.get(key) else {
             return;
         };
-        let remark = Remark {
+        let details = PresenceDetails {
             reason,
-            ..Remark::default()
+            ..PresenceDetails::default()
         };
-        self.tell_own(occupant, None, &remark, out);
+        self.send_self_presence(occupant, None, &details, out);
         let newest = occupant.newest();
         if self.config.broadcast.has(occupant.role) {
             let forms = match reason {
                 None => occupant.both(),
-                Some(_) => occupant.forms(&newest.said(), &newest.handle.full, &remark),
+                Some(_) => occupant.forms(&newest.last_presence(), &newest.handle.full, &details),
             };
-            out.tell(forms, occupant);
+            out.broadcast_presence(forms, occupant);
         } else if self.config.broadcast.has(was) {
             // The presence of the new role is not broadcast, so the occupant appears to leave.
-            let farewell = occupant.farewell();
-            out.tell(
-                occupant.forms(&farewell, &newest.handle.full, &remark),
+            let unavailable = occupant.unavailable_presence();
+            out.broadcast_presence(
+                occupant.forms(&unavailable, &newest.handle.full, &details),
                 occupant,
             );
         }
     }
 
-    /// Sends the self-presence to all of an occupant's clients except `but`.
-    pub(crate) fn tell_own(
+    /// Sends the self-presence to all of an occupant's clients except `except`.
+    pub(crate) fn send_self_presence(
         &self,
         occupant: &Occupant,
-        but: Option<u64>,
-        remark: &Remark<'_>,
+        except: Option<u64>,
+        details: &PresenceDetails<'_>,
         out: &mut Effects,
     ) {
-        let said = occupant.newest().said();
+        let presence = occupant.newest().last_presence();
         let others = occupant.clients.iter();
-        for client in others.filter(|client| Some(client.handle.key) != but) {
-            let own = occupant.own(&said, &client.handle.full, remark);
+        for client in others.filter(|client| Some(client.handle.key) != except) {
+            let own = occupant.own(&presence, &client.handle.full, details);
             out.send(&client.handle, own);
         }
     }
 
     /// §10.2.1: notifies the occupants of a configuration change.
-    fn tell_config(&self, before: &RoomConfig, out: &mut Effects) {
+    fn announce_config(&self, before: &RoomConfig, out: &mut Effects) {
         let now = &self.config;
         let unlocked = RoomConfig {
             is_open: now.is_open,
@@ -343,7 +358,7 @@ impl Room {
         if unlocked == *now {
             return;
         }
-        // Also beside the specific codes: many clients reload the room's features only on 104.
+        // Status 104 is sent in addition to the specific codes, because many clients reload the room's features only on 104.
         let mut codes: Vec<u16> = vec![104];
         // A locked room has had no public log to disable, and clients show 171 as "messages are not stored".
         let starts_private = !before.is_open && now.archived && !now.is_publicly_logged();
@@ -361,39 +376,44 @@ impl Room {
             .with_attr("type", "groupchat");
         let message = Stanza::from_element(&message);
         let x = user::x(None, &codes, None);
-        out.tell_all(message.rewrite().append(&x).build());
+        out.broadcast(message.rewrite().append(&x).build());
     }
 
     /// Removes all occupants because the service was disabled (status 332). The stored room is unchanged.
     pub(crate) fn switched_off(&mut self, out: &mut Effects) {
-        let remark = Remark {
+        let details = PresenceDetails {
             codes: &[332],
             is_gone: true,
-            ..Remark::default()
+            ..PresenceDetails::default()
         };
         for occupant in self.occupants.take() {
-            let farewell = occupant.farewell();
+            let unavailable = occupant.unavailable_presence();
             for client in &occupant.clients {
-                let own = occupant.own(&farewell, &client.handle.full, &remark);
+                let own = occupant.own(&unavailable, &client.handle.full, &details);
                 out.send(&client.handle, own);
             }
         }
     }
 
     /// §10.9: announces the room's destruction to each client, and then answers the request.
-    fn ended(&mut self, destroy: Option<&Destroy>, by: Option<&Ask>, out: &mut Effects) {
-        self.is_over = true;
+    fn announce_destruction(
+        &mut self,
+        destroy: Option<&Destroy>,
+        by: Option<&Incoming>,
+        out: &mut Effects,
+    ) {
+        self.is_destroyed = true;
         let nothing = Destroy::default();
-        let remark = Remark {
+        let details = PresenceDetails {
             destroy: Some(destroy.unwrap_or(&nothing)),
             is_gone: true,
-            ..Remark::default()
+            ..PresenceDetails::default()
         };
         for mut occupant in self.occupants.take() {
             occupant.affiliation = Affiliation::None;
-            let farewell = occupant.farewell();
+            let unavailable = occupant.unavailable_presence();
             for client in &occupant.clients {
-                let own = occupant.own(&farewell, &client.handle.full, &remark);
+                let own = occupant.own(&unavailable, &client.handle.full, &details);
                 out.send(&client.handle, own);
             }
         }
@@ -404,26 +424,26 @@ impl Room {
 
     /// Drops the affiliations of a removed account or an erased host. The caller deletes the stored ones.
     pub(crate) fn account_gone(&mut self, account: &BareJid, out: &mut Effects) {
-        let ending = self.affiliations.ending_with(account).into_iter();
+        let ending = self.affiliations.entries_removed_with(account).into_iter();
         let affiliations = Vec::from_iter(ending.map(|jid| Entry::default().stored(jid)));
         if !affiliations.is_empty() {
-            let ranks = Ranks {
+            let ranks = RankChanges {
                 affiliations,
-                ..Ranks::default()
+                ..RankChanges::default()
             };
-            self.rank(ranks, 321, out);
+            self.apply_ranks(ranks, 321, out);
         }
     }
 }
 
 impl Removal {
-    fn remark<'a>(&'a self, codes: &'a [u16], actor: Option<&'a str>) -> Remark<'a> {
-        Remark {
+    fn details<'a>(&'a self, codes: &'a [u16], actor: Option<&'a str>) -> PresenceDetails<'a> {
+        PresenceDetails {
             codes,
             actor,
             reason: self.reason.as_deref(),
             is_gone: true,
-            ..Remark::default()
+            ..PresenceDetails::default()
         }
     }
 }
@@ -431,6 +451,10 @@ impl Removal {
 impl Forms {
     /// Selects the form with or without real JIDs.
     pub fn of(&self, sees_jids: bool) -> &Stanza {
-        if sees_jids { &self.open } else { &self.closed }
+        if sees_jids {
+            &self.with_jid
+        } else {
+            &self.without_jid
+        }
     }
 }

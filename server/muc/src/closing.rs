@@ -1,5 +1,5 @@
-//! Unloads a room and preserves its occupant list for when it is loaded again. This happens after a panic, after a change whose
-//! outcome is unknown, when its slot moves, and at shutdown.
+//! Unloads a room and preserves its occupant list for when it is loaded again. This happens after a panic, after a database
+//! write whose outcome is unknown, when the room moves to another cluster member, and at shutdown.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,17 +13,15 @@ use crate::change::Change;
 use crate::read_position::{DeliveryState, ReadPosition};
 use crate::room::Room;
 use crate::stored_occupants::Storing;
-use crate::task::{Known, Task};
+use crate::task::{RoomState, Task};
 
 /// Limits for retrying the last write of the occupant list.
 const ATTEMPTS_MAX: u32 = 20;
 const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 
 /// A room's occupant list in its stored form.
-pub(crate) struct Inside {
-    /// The room's id in the database.
+pub(crate) struct StoredOccupants {
     pub room: AccountId,
-    /// One entry per client.
     pub occupants: Vec<RoomOccupant>,
 }
 
@@ -34,38 +32,38 @@ fn sessions(room: &Room) -> HashMap<Jid, Arc<SessionHandle>> {
 
 impl Task {
     /// Discards the room's state in memory, but keeps its occupants for the reload.
-    pub(crate) fn give_up(&mut self) {
-        if let Known::Room(room) = &self.known {
-            self.given_up = sessions(room);
+    pub(crate) fn discard_state(&mut self) {
+        if let RoomState::Room(room) = &self.state {
+            self.sessions_to_readmit = sessions(room);
             // An interrupted broadcast is repeated: some clients get it twice, but none misses it.
-            let heard = self.telling.take().unwrap_or(room.now());
-            self.known = Known::Unread(Some(Inside::of(room, heard)));
+            let heard = self.broadcast_start.take().unwrap_or(room.now());
+            self.state = RoomState::Unloaded(Some(StoredOccupants::of(room, heard)));
         }
     }
 
     /// Discards the room's state after a write with an unknown outcome. After the reload, occupants whose affiliation may have
     /// changed get the role that follows from it.
-    pub(crate) fn doubt(&mut self, change: &Change) {
-        let Known::Room(room) = &self.known else {
+    pub(crate) fn discard_uncertain_state(&mut self, change: &Change) {
+        let RoomState::Room(room) = &self.state else {
             return;
         };
-        self.given_up = sessions(room);
-        let mut inside = Inside::of(room, room.now());
+        self.sessions_to_readmit = sessions(room);
+        let mut inside = StoredOccupants::of(room, room.now());
         if let Change::Set(_, affiliations) = change {
-            for who in &mut inside.occupants {
-                let account = who.jid.split('/').next();
+            for occupant in &mut inside.occupants {
+                let account = occupant.jid.split('/').next();
                 if affiliations.iter().any(|new| Some(&*new.jid) == account) {
-                    who.role.clear();
+                    occupant.role.clear();
                 }
             }
         }
-        self.known = Known::Unread(Some(inside));
+        self.state = RoomState::Unloaded(Some(inside));
     }
 
-    /// A client has left while the room cannot be loaded. An occupant without a presence is not admitted again, and the
-    /// others are notified when the room is back.
+    /// Records that a client has left while the room cannot be loaded, by clearing its stored presence. The next load then
+    /// announces its departure instead of readmitting it.
     pub(crate) fn note_departure(&mut self, client: &SessionHandle) {
-        if let Known::Unread(Some(inside)) = &mut self.known {
+        if let RoomState::Unloaded(Some(inside)) = &mut self.state {
             let occupants = inside.occupants.iter_mut();
             for occupant in occupants.filter(|one| one.jid == client.full.as_str()) {
                 occupant.presence.clear();
@@ -89,14 +87,14 @@ impl Task {
             let Some(job) = job else { break };
             self.work(job).await;
         }
-        let is_noted = !std::mem::replace(&mut self.storing, Storing::Done).is_done();
-        let inside = match self.known {
-            Known::Room(room) => Some(Inside::of(&room, room.now())),
-            Known::Unread(inside) => inside,
-            Known::Nothing(_) => None,
+        let has_pending_write = !std::mem::replace(&mut self.storing, Storing::Done).is_done();
+        let inside = match self.state {
+            RoomState::Room(room) => Some(StoredOccupants::of(&room, room.now())),
+            RoomState::Unloaded(inside) => inside,
+            RoomState::Nothing(_) => None,
         };
-        let Some(Inside { room, occupants }) =
-            inside.filter(|one| is_noted || !one.occupants.is_empty())
+        let Some(StoredOccupants { room, occupants }) =
+            inside.filter(|one| has_pending_write || !one.occupants.is_empty())
         else {
             return;
         };
@@ -115,11 +113,11 @@ impl Task {
     }
 }
 
-impl Inside {
+impl StoredOccupants {
     /// `now` is the position of the clients that are up to date.
-    pub(crate) fn of(room: &Room, now: ReadPosition) -> Inside {
-        let clients = Inside::clients(room, now).chain(room.unsent_departures());
-        Inside {
+    pub(crate) fn of(room: &Room, now: ReadPosition) -> StoredOccupants {
+        let clients = StoredOccupants::clients(room, now).chain(room.unsent_departures());
+        StoredOccupants {
             room: room.id(),
             occupants: clients.chain(room.granted()).collect(),
         }

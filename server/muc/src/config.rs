@@ -16,11 +16,10 @@ use crate::slow_mode;
 const TEXT_BYTES_MAX: usize = 4096;
 /// Maximum number of owners or admins in a form.
 const JIDS_MAX: usize = 1024;
-/// Placeholder for [`RoomConfig::anonymous_up_to`]. A form cannot name the position: it is also applied while the server is
-/// stopped.
+/// Placeholder for [`RoomConfig::anonymous_up_to`], which the next message replaces with the real archive position. That
+/// position is unknown when a form is applied, which can happen while the server is stopped.
 pub const UNTIL_NEXT_MESSAGE: i64 = i64::MAX;
 
-/// A set of roles.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Roles {
@@ -30,7 +29,6 @@ pub struct Roles {
 }
 
 impl Default for Roles {
-    /// All roles.
     fn default() -> Roles {
         Roles {
             moderator: true,
@@ -41,7 +39,6 @@ impl Default for Roles {
 }
 
 impl Roles {
-    /// Whether the set contains this role.
     pub fn has(self, role: Role) -> bool {
         match role {
             Role::None => false,
@@ -73,34 +70,34 @@ impl Roles {
 /// Who may send private messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Speakers {
+pub enum PrivateSenders {
     Anyone,
     Participants,
     Moderators,
     None,
 }
 
-impl Speakers {
-    const ALL: [(&'static str, Speakers); 4] = [
-        ("anyone", Speakers::Anyone),
-        ("participants", Speakers::Participants),
-        ("moderators", Speakers::Moderators),
-        ("none", Speakers::None),
+impl PrivateSenders {
+    const ALL: [(&'static str, PrivateSenders); 4] = [
+        ("anyone", PrivateSenders::Anyone),
+        ("participants", PrivateSenders::Participants),
+        ("moderators", PrivateSenders::Moderators),
+        ("none", PrivateSenders::None),
     ];
 
     /// Whether an occupant with this role may send them.
     pub fn has(self, role: Role) -> bool {
         match self {
-            Speakers::Anyone => role > Role::None,
-            Speakers::Participants => role >= Role::Participant,
-            Speakers::Moderators => role == Role::Moderator,
-            Speakers::None => false,
+            PrivateSenders::Anyone => role > Role::None,
+            PrivateSenders::Participants => role >= Role::Participant,
+            PrivateSenders::Moderators => role == Role::Moderator,
+            PrivateSenders::None => false,
         }
     }
 
     /// The value of the form field.
     pub fn as_str(self) -> &'static str {
-        let mut all = Speakers::ALL.into_iter();
+        let mut all = PrivateSenders::ALL.into_iter();
         all.find(|(_, one)| *one == self)
             .map_or("", |(name, _)| name)
     }
@@ -135,7 +132,7 @@ pub struct RoomConfig {
     pub open_subject: bool,
     /// Whether members may invite into a members-only room.
     pub open_invitations: bool,
-    pub private_messages: Speakers,
+    pub private_messages: PrivateSenders,
     /// If `None`, the host's limit applies.
     pub occupants_max: Option<u32>,
     /// Number of history messages sent on joining. If `None`, the host's limit applies.
@@ -146,8 +143,7 @@ pub struct RoomConfig {
     pub member_list: Roles,
     /// Whether the room has an archive, which anyone who may join can read.
     pub archived: bool,
-    /// Whether strangers may read the archive without joining. Only an open room has a public log: see
-    /// [`RoomConfig::is_publicly_logged`].
+    /// Whether users without an affiliation may read the archive without joining. See [`RoomConfig::is_publicly_logged`].
     pub public_log: bool,
     /// Whether users with a reserved nickname must use it.
     pub reserved_nicks: bool,
@@ -182,7 +178,7 @@ impl Default for RoomConfig {
             anonymity_changes: 0,
             open_subject: false,
             open_invitations: false,
-            private_messages: Speakers::Anyone,
+            private_messages: PrivateSenders::Anyone,
             occupants_max: None,
             history_max: None,
             broadcast: Roles::default(),
@@ -200,7 +196,6 @@ impl Default for RoomConfig {
     }
 }
 
-/// The result of a submitted configuration form.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Submitted {
     pub config: RoomConfig,
@@ -220,7 +215,8 @@ const OWNERS: &str = "muc#roomconfig_roomowners";
 const PRIVATE: &str = "muc#roomconfig_allowpm";
 const BROADCAST: &str = "muc#roomconfig_presencebroadcast";
 const MEMBER_LIST: &str = "muc#roomconfig_getmemberlist";
-/// Names of the archive's switch. The form shows the first; all are accepted, and one that differs from the current value wins.
+/// Alternative names of the field that enables the archive. The form shows the first. All are accepted, and one whose value
+/// differs from the current setting wins.
 const ARCHIVE: [&str; 3] = [
     "muc#roomconfig_enablearchiving",
     "muc#roomconfig_mam",
@@ -322,12 +318,12 @@ impl RoomConfig {
             config: config.into(),
             subject: subject.unwrap_or_default(),
             public: self.public && self.is_open,
-            persistent: self.lasts(),
+            persistent: self.is_permanent(),
         }
     }
 
     /// Whether the room remains without occupants. A locked room never does, whatever the host's defaults are.
-    pub fn lasts(&self) -> bool {
+    pub fn is_permanent(&self) -> bool {
         self.persistent && self.is_open
     }
 
@@ -366,7 +362,7 @@ impl RoomConfig {
                 .values(self.password.clone()),
         )
         .with(self.whois())
-        .with(self.speakers())
+        .with(self.private_senders())
         .with(roles(
             BROADCAST,
             "Roles that are visible in the occupant list",
@@ -405,11 +401,11 @@ impl RoomConfig {
             .option("anyone")
     }
 
-    fn speakers(&self) -> Field {
+    fn private_senders(&self) -> Field {
         let field = Field::new(PRIVATE, FieldKind::ListSingle)
             .label("Who may send private messages")
             .value(self.private_messages.as_str());
-        let options = Speakers::ALL.into_iter();
+        let options = PrivateSenders::ALL.into_iter();
         options.fold(field, |field, (name, _)| field.option(name))
     }
 
@@ -432,7 +428,7 @@ impl RoomConfig {
         new.config.is_open = true;
         for field in &form.fields {
             let var = field.var.as_deref().unwrap_or_default();
-            if !self.take(var, field, &mut new)? {
+            if !self.apply(var, field, &mut new)? {
                 return Err(refuse(format!("invalid value for {var}")));
             }
         }
@@ -446,7 +442,7 @@ impl RoomConfig {
         Ok(new)
     }
 
-    /// The password after a form. Clients send back the whole form, so of the switch and the text, the one that changed wins.
+    /// The password that results from a form. Clients send back both the checkbox and the text, so the one that changed wins.
     fn submitted_password(&self, form: &Form) -> Result<Option<String>, StanzaError> {
         let current = self.password.as_deref();
         let secret = form
@@ -475,7 +471,7 @@ impl RoomConfig {
     }
 
     /// Applies one field. Returns false if its value is invalid.
-    fn take(&self, var: &str, field: &Field, new: &mut Submitted) -> Result<bool, StanzaError> {
+    fn apply(&self, var: &str, field: &Field, new: &mut Submitted) -> Result<bool, StanzaError> {
         let value = field.values.first().map(String::as_str);
         if field.values.iter().any(|text| text.len() > TEXT_BYTES_MAX) {
             return Ok(false);
@@ -506,7 +502,7 @@ impl RoomConfig {
                 _ => return Ok(false),
             },
             PRIVATE => {
-                let mut all = Speakers::ALL.into_iter();
+                let mut all = PrivateSenders::ALL.into_iter();
                 let Some((_, found)) = all.find(|(name, _)| Some(*name) == value) else {
                     return Ok(false);
                 };

@@ -1,4 +1,5 @@
-//! Keeps an account with a contact policy and the users that it excludes from being in a room together.
+//! Enforces contact policies in rooms. A contact policy limits the domains with which an account may communicate, so the
+//! account must never share a room with a user whom the policy excludes.
 //!
 //! No policy excludes the account's own domain, so a room whose occupants all have the same domain needs no check.
 
@@ -16,12 +17,12 @@ use eider_xmpp::payload::muc::{Affiliation, Join, Role};
 use eider_xmpp::stanza::{Kind, PresenceType};
 use tokio::time::Instant;
 
-use crate::change::{NewRole, Ranks};
+use crate::change::{NewRole, RankChanges};
 use crate::occupant::Occupant;
 use crate::refuse;
-use crate::room::{Ask, Effect, Effects, Event, Room};
+use crate::room::{Effect, Effects, Event, Incoming, Room};
 use crate::service::Shared;
-use crate::task::{Known, Task};
+use crate::task::{RoomState, Task};
 
 /// The occupants are checked this often even if no account has changed, in case a change coincided with the last check.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(30);
@@ -42,7 +43,8 @@ pub struct PolicyCheck {
 }
 
 impl Shared {
-    /// An occupant's account, if it has a contact policy. An occupant whose home has failed is checked when it returns.
+    /// An occupant's account, if it has a contact policy. An occupant whose cluster member has failed is checked when it
+    /// rejoins.
     async fn with_policy(&self, occupant: &Occupant) -> Result<Option<Arc<CachedAccount>>, Error> {
         let handle = &occupant.newest().handle;
         if !handle.may_block() || handle.mailbox.lost_since().is_some() {
@@ -52,7 +54,8 @@ impl Shared {
         Ok(account.filter(|account| account.has_policy()))
     }
 
-    /// Whether the room has owners, and all of them exclude this user. They could otherwise take turns to read its history.
+    /// Whether the room has owners, and all their policies exclude this user. Without this check, the user and an owner could
+    /// communicate through the room's history by joining at different times.
     async fn owners_exclude(&self, room: &Room, user: &Jid) -> Result<bool, Error> {
         let mut has_owner = false;
         for owner in &room.affiliations.owners {
@@ -70,7 +73,7 @@ impl Shared {
 
     /// Checks a stanza from a user who is not in the room. Returns the keys of the occupants who must leave for this user to
     /// join, or `None` if the user is refused. An occupant cannot lock out an admin or owner of a higher rank.
-    async fn admit(&self, room: &Room, ask: &Ask) -> Result<Option<Vec<String>>, Error> {
+    async fn admit(&self, room: &Room, ask: &Incoming) -> Result<Option<Vec<String>>, Error> {
         let (user, stanza) = (&ask.from, &ask.stanza);
         let is_presence = stanza.kind() == Kind::Presence;
         let is_available = is_presence && stanza.presence_type() == Ok(PresenceType::Available);
@@ -109,7 +112,7 @@ impl Shared {
         Ok(Some(leaving))
     }
 
-    /// The keys of the occupants whose policy excludes another occupant, or `None` if nobody has a policy.
+    /// The nickname keys of the occupants whose policy excludes another occupant, or `None` if nobody has a policy.
     async fn in_conflict(&self, room: &Room) -> Result<Option<Vec<String>>, Error> {
         let (mut keys, mut domains) = (Vec::new(), BTreeMap::<&str, &Jid>::new());
         for (key, occupant) in room.occupants.iter() {
@@ -131,11 +134,11 @@ impl Shared {
 
 impl Task {
     /// Applies contact policies and the users' lists before the room handles an event. Returns the reply if they stop it.
-    pub(crate) async fn screen(&mut self, event: &Event) -> Option<Effects> {
+    pub(crate) async fn check_policies(&mut self, event: &Event) -> Option<Effects> {
         if self.is_recheck_due(event) {
             Box::pin(self.recheck_policies()).await;
         }
-        let (Event::Received(ask, _), Known::Room(room)) = (event, &self.known) else {
+        let (Event::Received(ask, _), RoomState::Room(room)) = (event, &self.state) else {
             return None;
         };
         let error = if room.occupants.key_of(ask.from.key).is_none() {
@@ -154,8 +157,8 @@ impl Task {
         Some(out)
     }
 
-    async fn check_admission(&mut self, ask: &Ask) -> Result<(), StanzaError> {
-        let Known::Room(room) = &mut self.known else {
+    async fn check_admission(&mut self, ask: &Incoming) -> Result<(), StanzaError> {
+        let RoomState::Room(room) = &mut self.state else {
             return Ok(());
         };
         let leaving = self.shared.admit(room, ask).await;
@@ -170,8 +173,8 @@ impl Task {
     }
 
     fn is_recheck_due(&self, event: &Event) -> bool {
-        let room = match &self.known {
-            Known::Room(room) if room.occupants.is_mixed() => room,
+        let room = match &self.state {
+            RoomState::Room(room) if room.occupants.is_mixed() => room,
             _ => return false,
         };
         let is_message = match event {
@@ -189,7 +192,7 @@ impl Task {
     }
 
     async fn recheck_policies(&mut self) {
-        let Known::Room(room) = &mut self.known else {
+        let RoomState::Room(room) = &mut self.state else {
             return;
         };
         let version = self.shared.cache.version();
@@ -208,16 +211,16 @@ impl Task {
         let Some(room) = self.room().filter(|_| !keys.is_empty()) else {
             return;
         };
-        let (mut ranks, mut out) = (Ranks::default(), Effects::default());
+        let (mut ranks, mut out) = (RankChanges::default(), Effects::default());
         ranks.roles.extend(keys.into_iter().map(|key| NewRole {
             key,
             role: Role::None,
             reason: Some(REASON.to_owned()),
         }));
-        room.rank(ranks, 321, &mut out);
-        room.answer_for_gone(&mut out);
+        room.apply_ranks(ranks, 321, &mut out);
+        room.fail_orphaned_requests(&mut out);
         // A temporary room must not be destroyed while somebody is joining it. If it stays empty, the next tick does that.
         out.0.retain(|effect| !matches!(effect, Effect::Store(..)));
-        self.carry_all(out, &mut None).await;
+        self.carry_out_all(out, &mut None).await;
     }
 }

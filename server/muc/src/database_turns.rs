@@ -1,7 +1,7 @@
 //! Limits how many rooms use the database at once for work that no client has asked for.
 //!
-//! After a failover or a slot move, thousands of rooms load or store their occupants at the same moment. They share a connection
-//! pool with logins, which would time out behind them.
+//! After a failover or a rebalancing of the cluster, thousands of rooms load or store their occupants at the same moment. They
+//! share a connection pool with logins, which would time out behind them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,8 +11,9 @@ use tokio::time::timeout;
 
 /// Enough rooms to keep the pool busy, and few enough that a login waits only briefly.
 const AT_ONCE: usize = 16;
-/// While the database hangs, each turn lasts until a timeout. A closing room then stops waiting, because its slot is closed too.
-const CLOSING_MAX: Duration = Duration::from_secs(30);
+/// How long a closing room waits for its turn before it writes anyway. While the database hangs, every turn lasts until a
+/// timeout, and the room's slot (the group of rooms and accounts that move together) is unavailable until the room has closed.
+const CLOSING_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Permission to use the database, until it is dropped.
 pub(crate) type Turn = Option<OwnedSemaphorePermit>;
@@ -45,7 +46,7 @@ impl Queue {
 impl DatabaseTurns {
     /// A turn for a closing room's last write.
     pub(crate) async fn closing(&self) -> Turn {
-        timeout(CLOSING_MAX, self.closing.turn()).await.ok()?
+        timeout(CLOSING_TIMEOUT, self.closing.turn()).await.ok()?
     }
 }
 
@@ -67,7 +68,7 @@ mod tests {
         let mut next = Box::pin(turns.storing.turn());
         assert!((&mut next).now_or_never().is_none());
         assert!(turns.closing().await.is_none());
-        assert_eq!(start.elapsed(), CLOSING_MAX);
+        assert_eq!(start.elapsed(), CLOSING_TIMEOUT);
         assert!((&mut next).now_or_never().is_none());
         storing.pop();
         assert!(next.await.is_some());

@@ -1,5 +1,5 @@
-//! Delivers a room's stanzas to the mailboxes of its occupants, and applies their block lists. All recipients of a stanza share
-//! its bytes.
+//! Delivers a room's stanzas to the mailboxes (outgoing queues) of its occupants' sessions, and applies their block lists. All
+//! recipients of a stanza share its bytes.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use eider_xmpp::payload::hints;
 use eider_xmpp::stanza::{Kind, PresenceType, Stanza, error_reply};
 
 use crate::read_position::DeliveryState;
-use crate::room::{Ask, Event, Frame, Room};
+use crate::room::{Event, Frame, Incoming, Room};
 
 /// Sends a reply to a client. Returns false if the mailbox refused it.
 pub fn answer(to: &Arc<SessionHandle>, stanza: Stanza) -> bool {
@@ -50,7 +50,8 @@ fn forget_address(to: &SessionHandle, stanza: &Stanza) {
 pub fn send(to: &Arc<SessionHandle>, stanza: Stanza) -> Result<(), Refused> {
     forget_address(to, &stanza);
     let delivery = if is_farewell(&stanza) {
-        // This may exceed the mailbox's limit, since each one follows a join. It arrives before the stanzas of a later join.
+        // The notice that the client has left bypasses the mailbox's limit, which is safe because there is only one per join.
+        // It thus arrives before the stanzas of a later join.
         Delivery::answer(stanza)
     } else {
         Delivery::room(stanza, 0)
@@ -66,14 +67,12 @@ pub fn request(to: &Arc<SessionHandle>, stanza: Stanza) -> Option<Event> {
     let error = StanzaError::new(StanzaCondition::ServiceUnavailable);
     let stanza = error_reply(&stanza, &error)?;
     let from = to.clone();
-    Some(Event::Received(Ask { from, stanza }, None))
+    Some(Event::Received(Incoming { from, stanza }, None))
 }
 
 /// A client that did not get a broadcast together with the others.
-pub struct Late {
-    /// The client's session.
+pub struct Undelivered {
     pub to: Arc<SessionHandle>,
-    /// The stanza that it did not get.
     pub stanza: Stanza,
     /// Why the mailbox refused it. `None` if it was not offered, because the client is inactive or must get older stanzas first.
     pub refused: Option<Refused>,
@@ -81,31 +80,31 @@ pub struct Late {
 
 /// Whether a frame must be sent to an inactive client (XEP-0352). Messages must; joins and leaves can wait.
 pub fn wakes(frame: &Frame) -> bool {
-    frame.position > 0 || visible(&frame.forms.open).is_some() || is_only_live(frame)
+    frame.position > 0 || visible(&frame.forms.with_jid).is_some() || cannot_be_replayed(frame)
 }
 
 /// Whether a frame is a message that would be archived if the host allowed it. Such a message cannot be sent later.
-pub fn is_only_live(frame: &Frame) -> bool {
-    let stanza = &frame.forms.open;
+pub fn cannot_be_replayed(frame: &Frame) -> bool {
+    let stanza = &frame.forms.with_jid;
     frame.position == 0 && stanza.kind() == Kind::Message && hints::is_kept(stanza)
 }
 
 /// Broadcasts a frame to all occupants in the form that each may see, except those who block the sender (XEP-0191 §2.1). Returns
 /// the clients that did not get it and need individual handling.
-pub async fn tell(
+pub async fn broadcast(
     room: &Room,
     frame: &Frame,
     cache: &AccountCache,
     metrics: &Metrics,
-) -> Vec<Late> {
-    let (mut late, mut told, mut batch) = (Vec::new(), 0, Batch::default());
-    let (wakes, is_only_live) = (wakes(frame), is_only_live(frame));
+) -> Vec<Undelivered> {
+    let (mut late, mut delivered, mut batch) = (Vec::new(), 0, Batch::default());
+    let (wakes, cannot_be_replayed) = (wakes(frame), cannot_be_replayed(frame));
     for (client, stanza) in room.audience(frame) {
         // A client that can wait gets this frame later, when it catches up.
         let can_wait = match client.delivery_state {
             DeliveryState::Live => false,
             DeliveryState::Inactive(_) => !wakes,
-            DeliveryState::Behind(_) => !is_only_live,
+            DeliveryState::Behind(_) => !cannot_be_replayed,
         };
         if can_wait {
             continue;
@@ -118,17 +117,17 @@ pub async fn tell(
         let delivery = is_live.then(|| Delivery::room(stanza.clone(), frame.position));
         let pushed = delivery.map(|delivery| batch.push(&handle.mailbox, delivery));
         if let Some(Ok(())) = pushed {
-            told += 1;
+            delivered += 1;
             fault::reached(Point::RoomHalfTold);
             continue;
         }
-        late.push(Late {
+        late.push(Undelivered {
             to: handle.clone(),
             stanza: stanza.clone(),
             refused: pushed.and_then(Result::err),
         });
     }
-    metrics.room_deliveries.inc_by(told);
+    metrics.room_deliveries.inc_by(delivered);
     late
 }
 
@@ -136,7 +135,7 @@ pub async fn tell(
 ///
 /// # Errors
 /// The client's mailbox refused it.
-pub async fn tell_one(
+pub async fn send_missed(
     to: &Arc<SessionHandle>,
     (stanza, position): (Stanza, i64),
     cache: &AccountCache,
@@ -152,7 +151,7 @@ fn may_block(cache: &AccountCache, handle: &SessionHandle) -> bool {
 }
 
 async fn blocks(cache: &AccountCache, handle: &SessionHandle, stanza: &Stanza) -> bool {
-    // The client may have joined before the barrier was raised.
+    // An information barrier between the client and the room may have been configured after the client joined.
     if stanza
         .from()
         .is_some_and(|from| cache.barriers.separates(&handle.full, from))
@@ -167,7 +166,7 @@ async fn blocks(cache: &AccountCache, handle: &SessionHandle, stanza: &Stanza) -
         None => cache.load(&handle.bare).await.unwrap_or_default(),
     };
     let from = stanza.from();
-    known.is_some_and(|cache| from.is_some_and(|from| cache.blocks(from)))
+    known.is_some_and(|account| from.is_some_and(|from| account.blocks(from)))
 }
 
 /// Records whether a joining client blocks anyone. Broadcasts check the block list only for clients that do.
@@ -175,8 +174,9 @@ pub async fn note_blocks(cache: &AccountCache, handle: &SessionHandle) {
     // Cleared before the lookup, so that a concurrent change of the block list sets it again.
     handle.set_may_block(false);
     let known = cache.load(&handle.bare).await;
-    let is_open = known.is_ok_and(|known| known.is_none_or(|cache| !cache.blocks_anybody()));
-    if !is_open {
+    let blocks_nobody =
+        known.is_ok_and(|known| known.is_none_or(|account| !account.blocks_anybody()));
+    if !blocks_nobody {
         handle.set_may_block(true);
     }
 }

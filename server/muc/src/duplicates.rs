@@ -16,9 +16,9 @@ use eider_xmpp::stanza::Stanza;
 use foldhash::fast::FixedState;
 
 use crate::delivery;
-use crate::presence::is_the_rooms;
-use crate::room::{Ask, Effects};
-use crate::task::{Known, Task};
+use crate::presence::is_reserved_element;
+use crate::room::{Effects, Incoming};
+use crate::task::{RoomState, Task};
 
 /// The first page of a sender's earlier messages.
 const NEWEST: PageRequest = PageRequest {
@@ -31,7 +31,7 @@ const NEWEST: PageRequest = PageRequest {
 /// Maximum pages that are read for one sender. The room waits meanwhile.
 const PAGES_MAX: usize = 10;
 /// Older messages are not compared.
-const EARLIER_SECONDS: u64 = 7_200;
+const MAX_AGE_SECONDS: u64 = 7_200;
 /// Maximum clients whose earlier messages a room remembers, and the maximum of all their messages together.
 const CLIENTS_MAX: usize = 1_000;
 const REMEMBERED_MAX: usize = 200_000;
@@ -49,7 +49,7 @@ impl Earlier {
         let resource = row.peer_resource.as_deref().unwrap_or_default();
         let from = Jid::parse(&format!("{}/{resource}", row.peer)).ok()?;
         let stored = Stanza::parse_stored(row.bytes.clone()).ok()?;
-        let sent = stored.rewrite().strip(&is_the_rooms);
+        let sent = stored.rewrite().strip(&is_reserved_element);
         let sent = sent.from(from).to(room.to_jid()).build();
         let is_retracted = stored.has("retracted", ns::RETRACTION);
         Some(Earlier {
@@ -64,11 +64,12 @@ fn origin_hash(stanza: &Stanza) -> Option<u64> {
     stanza_id::origin_id(stanza).map(|id| FixedState::default().hash_one(id))
 }
 
-/// A client and the session that it failed to resume. A federated user keeps its key however often its stream breaks.
+/// The key of a client's session, and the session that it failed to resume. The second part is needed because a federated user
+/// keeps the same key across reconnections.
 pub type SenderKey = (u64, Option<Resumable>);
 
 /// The key under which the earlier messages of a stanza's sender are remembered.
-pub fn sender_key(ask: &Ask, failed: &[Resumable]) -> SenderKey {
+pub fn sender_key(ask: &Incoming, failed: &[Resumable]) -> SenderKey {
     (ask.from.key, failed.first().copied())
 }
 
@@ -88,7 +89,7 @@ impl Task {
     /// The archive position of the original, if this message is a duplicate. Each original is recognised once.
     pub(crate) async fn find_original(
         &mut self,
-        ask: &Ask,
+        ask: &Incoming,
         failed: &[Resumable],
     ) -> Result<Option<Position>, Error> {
         let session = sender_key(ask, failed);
@@ -115,13 +116,17 @@ impl Task {
     }
 
     /// The sender's recent messages, newest first.
-    async fn read_earlier(&self, ask: &Ask, failed: &[Resumable]) -> Result<Vec<Earlier>, Error> {
-        let Known::Room(room) = &self.known else {
+    async fn read_earlier(
+        &self,
+        ask: &Incoming,
+        failed: &[Resumable],
+    ) -> Result<Vec<Earlier>, Error> {
+        let RoomState::Room(room) = &self.state else {
             return Ok(Vec::new());
         };
         let own = ArchiveFilter {
             with: Some((ask.from.bare.as_str().to_owned(), None)),
-            start: Some(clock::timestamp().minus_seconds(EARLIER_SECONDS)),
+            start: Some(clock::timestamp().minus_seconds(MAX_AGE_SECONDS)),
             ..ArchiveFilter::default()
         };
         let (storage, mut request, mut earlier) = (&self.shared.storage, NEWEST, Vec::new());
@@ -138,19 +143,19 @@ impl Task {
     }
 
     /// Answers the sender of a duplicate, or of a message that could not be compared.
-    pub(crate) async fn repeat(
+    pub(crate) async fn answer_duplicate(
         &self,
-        ask: &Ask,
+        ask: &Incoming,
         first: Result<Option<Position>, Error>,
     ) -> Effects {
         let mut out = Effects::default();
-        let (Ok(Some(position)), Known::Room(room)) = (first, &self.known) else {
+        let (Ok(Some(position)), RoomState::Room(room)) = (first, &self.state) else {
             out.refuse(ask, &unconfirmed());
             return out;
         };
         self.shared.metrics.resends_recognised.inc();
         // A session that has rejoined gets the original in its place among the other messages.
-        if self.is_back(&ask.from) {
+        if self.has_rejoined(&ask.from) {
             return out;
         }
         let original = ArchiveFilter {
@@ -163,7 +168,7 @@ impl Task {
             .ok()
             .and_then(|page| room.for_late_delivery(page.rows.first()?))
         {
-            Some(told) => _ = delivery::answer(&ask.from, told),
+            Some(reflection) => _ = delivery::answer(&ask.from, reflection),
             None => out.refuse(ask, &unconfirmed()),
         }
         out

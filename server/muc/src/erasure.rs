@@ -41,16 +41,17 @@ impl Task {
             .with_attr("type", "groupchat")
             .with_child(retracted);
         let blank = Stanza::from_element(&blank);
-        let (mut commit, mut ids, mut burials) = (Commit::default(), Vec::new(), Vec::new());
+        let (mut commit, mut ids, mut redactions) = (Commit::default(), Vec::new(), Vec::new());
         for row in rows {
-            let said = Stanza::parse_stored(row.bytes.clone()).ok();
+            let message = Stanza::parse_stored(row.bytes.clone()).ok();
             let mut replacement = blank.clone();
-            // The sender's moderations stay in force, in the name of the room and without their reasons.
-            if let Some(said) = &said
-                && said.from().is_some_and(|from| from.is_bare())
-                && let Some((by, target)) = moderator_in(said, "retract")
+            // If the erased user moderated a message, that message stays retracted. The room replaces the user as the
+            // moderator, and the reason is removed.
+            if let Some(message) = &message
+                && message.from().is_some_and(|from| from.is_bare())
+                && let Some((by, target)) = moderator_in(message, "retract")
             {
-                let mark = (by, said.id().unwrap_or_default().into_owned());
+                let mark = (by, message.id().unwrap_or_default().into_owned());
                 let tombstones = self.moderated_rows(sender, &target, &mark).await?;
                 let room = self.room()?;
                 let occupant_id = room.occupant_id(&address);
@@ -60,14 +61,14 @@ impl Task {
                     reason: None,
                 };
                 let (announcement, retracted) = room.moderation(&moderated, &target, row.at);
-                let mut burial = room.burial(&tombstones, &retracted);
-                commit.tombstones.append(&mut burial.tombstones);
-                burials.push(burial);
+                let mut redaction = room.redaction_for(&tombstones, &retracted);
+                commit.tombstones.append(&mut redaction.tombstones);
+                redactions.push(redaction);
                 replacement = announcement;
             }
             let (pos, mut bytes) = (row.pos, replacement.as_bytes().clone());
             // Clients know an imported message by its old id.
-            let old_id = said.and_then(|said| imported_id(&said, address.as_str()));
+            let old_id = message.and_then(|message| imported_id(&message, address.as_str()));
             if let Some(id) = &old_id {
                 let id = stanza_id::fragment(address.as_str(), id);
                 bytes = replacement.rewrite().append(&id).build().into_bytes();
@@ -75,12 +76,12 @@ impl Task {
             ids.push(old_id.unwrap_or_else(|| self.shared.ids.messages.encode(owner, pos.0)));
             commit.tombstones.push(Tombstone { owner, pos, bytes });
         }
-        // The address goes last, so that an interrupted run finds the rows again.
+        // The sender's address is replaced last, so that a retry after an interruption still finds the rows.
         let storage = self.shared.storage.clone();
         storage.archive_commit(commit).await.ok()?;
         let room = self.room()?;
-        for burial in &burials {
-            room.bury(burial);
+        for redaction in &redactions {
+            room.replace_in_history(redaction);
         }
         for id in &ids {
             room.history.remove(&address, id);
@@ -120,10 +121,10 @@ impl Task {
         let mut tombstones = Vec::new();
         for row in rows {
             if row.peer != moderator.as_str()
-                && let Ok(said) = Stanza::parse_stored(row.bytes)
-                && moderator_in(&said, "retracted").as_ref() == Some(mark)
+                && let Ok(message) = Stanza::parse_stored(row.bytes)
+                && moderator_in(&message, "retracted").as_ref() == Some(mark)
             {
-                tombstones.push((row.pos, said));
+                tombstones.push((row.pos, message));
             }
         }
         Some(tombstones)

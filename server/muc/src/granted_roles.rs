@@ -16,7 +16,7 @@ const WAIT_SECONDS: u64 = 600;
 
 /// The granted roles of users who have not rejoined yet.
 #[derive(Default)]
-pub struct Granted {
+pub struct GrantedRoles {
     /// By account. A role is restored only if the affiliation is still the same.
     absent: BTreeMap<String, (Role, Affiliation)>,
     since: Timestamp,
@@ -43,7 +43,7 @@ impl Room {
     }
 
     /// Loads the stored roles of users who are not in the room.
-    pub(crate) fn await_granted(&mut self, stored: &[RoomOccupant], now: Timestamp) {
+    pub(crate) fn load_granted(&mut self, stored: &[RoomOccupant], now: Timestamp) {
         let read = |one: &RoomOccupant| {
             let affiliation = self.affiliations.of(&BareJid::parse(&one.jid).ok()?);
             Some((one.jid.clone(), (Role::from_name(&one.role)?, affiliation)))
@@ -53,7 +53,7 @@ impl Room {
         for (_, occupant) in self.occupants.iter() {
             absent.remove(occupant.account.as_str());
         }
-        self.granted = Granted { absent, since: now };
+        self.granted = GrantedRoles { absent, since: now };
     }
 
     /// Takes the role that was kept for a joining user.
@@ -63,9 +63,9 @@ impl Room {
     }
 }
 
-impl Granted {
+impl GrantedRoles {
     /// Drops the kept roles once the time to rejoin has passed.
-    pub(crate) fn forget_if_over(&mut self, now: Timestamp) {
+    pub(crate) fn drop_if_expired(&mut self, now: Timestamp) {
         if self.since <= now.minus_seconds(WAIT_SECONDS) {
             self.absent.clear();
         }

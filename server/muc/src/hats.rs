@@ -18,9 +18,9 @@ use eider_xmpp::stanza::{Child, Fragment, Stanza};
 use serde::{Deserialize, Serialize};
 
 use crate::affiliation::Entry;
-use crate::change::{Change, Lasting};
+use crate::change::{Change, Update};
 use crate::config::RoomConfig;
-use crate::room::{Ask, Effect, Effects, Room};
+use crate::room::{Effect, Effects, Incoming, Room};
 
 /// Maximum number of hats per room.
 const HATS_MAX: usize = 64;
@@ -52,12 +52,9 @@ const URI: &str = "hats#uri";
 const TITLE: &str = "hats#title";
 const HUE: &str = "hats#hue";
 
-/// A hat of a room.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hat {
-    /// The hat's identifier.
     pub uri: String,
-    /// The display name.
     pub title: String,
     /// The hue of its colour, in degrees.
     pub hue: Option<String>,
@@ -68,7 +65,7 @@ pub struct HatChange {
     config: RoomConfig,
     affiliations: Vec<RoomAffiliation>,
     /// The request that caused the change.
-    pub by: Ask,
+    pub by: Incoming,
     answer: Element,
 }
 
@@ -119,14 +116,14 @@ impl Hat {
 
 impl Entry {
     /// The URIs of the assigned hats.
-    fn worn(&self) -> impl Iterator<Item = &str> {
+    fn hat_uris(&self) -> impl Iterator<Item = &str> {
         self.hats.split_whitespace()
     }
 
     /// A copy of the entry with this hat added or removed.
-    fn with_hat(&self, uri: &str, wears: bool) -> Entry {
-        let others = self.worn().filter(|worn| *worn != uri);
-        let hats: Vec<&str> = others.chain(wears.then_some(uri)).collect();
+    fn with_hat(&self, uri: &str, is_assigned: bool) -> Entry {
+        let others = self.hat_uris().filter(|assigned| *assigned != uri);
+        let hats: Vec<&str> = others.chain(is_assigned.then_some(uri)).collect();
         Entry {
             hats: hats.join(" "),
             ..self.clone()
@@ -148,7 +145,7 @@ fn table(title: &str, columns: &[&str], rows: Vec<Vec<Field>>) -> Form {
 }
 
 impl Room {
-    fn may_use(&self, ask: &Ask, command: &str) -> bool {
+    fn may_use(&self, ask: &Incoming, command: &str) -> bool {
         match command {
             // Anyone who joins sees the hats anyway.
             LIST => self.admits(ask, None).is_ok(),
@@ -157,7 +154,7 @@ impl Room {
     }
 
     /// XEP-0050 §2.2: the commands that somebody may use.
-    pub(crate) fn commands(&self, ask: &Ask) -> impl Iterator<Item = Item> {
+    pub(crate) fn commands(&self, ask: &Incoming) -> impl Iterator<Item = Item> {
         let all = COMMANDS.into_iter();
         let usable = all.filter(|(node, _)| self.may_use(ask, node));
         usable.map(|(node, name)| Item {
@@ -168,7 +165,7 @@ impl Room {
     }
 
     /// XEP-0050 §2.2: describes the command list or one command. Returns `None` for other nodes.
-    pub(crate) fn command_info(&self, ask: &Ask, node: &str) -> Option<Info> {
+    pub(crate) fn command_info(&self, ask: &Incoming, node: &str) -> Option<Info> {
         let identity = if node == ns::COMMANDS {
             Identity::new("automation", "command-list")
         } else {
@@ -189,20 +186,20 @@ impl Room {
     /// Executes a command. No state is kept between its steps, so a client can submit the form without requesting it (§3.3).
     pub(crate) fn command(
         &self,
-        ask: &Ask,
+        ask: &Incoming,
         command: &Element,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        let asked = Request::parse(command).map_err(Error::to_error)?;
+        let request = Request::parse(command).map_err(Error::to_error)?;
         let mut all = COMMANDS.into_iter();
-        let found = all.find(|(node, _)| *node == asked.node);
+        let found = all.find(|(node, _)| *node == request.node);
         let (node, name) = found.ok_or_else(|| Error::NoSuchCommand.to_error())?;
         if !self.may_use(ask, node) {
             return Err(Error::Forbidden.to_error());
         }
-        let form = asked.form.as_ref().map(Form::parse).transpose();
+        let form = request.form.as_ref().map(Form::parse).transpose();
         let form = form.map_err(|_| Error::BadPayload.to_error())?;
-        let id = asked.session_id.map(Cow::Owned).or(ask.stanza.id());
+        let id = request.session_id.map(Cow::Owned).or(ask.stanza.id());
         let reply = |status, actions, form: Option<Form>| {
             Reply {
                 node,
@@ -214,7 +211,7 @@ impl Room {
             }
             .into_element()
         };
-        let answer = match (asked.action, node, form) {
+        let answer = match (request.action, node, form) {
             (Action::Prev | Action::Next, ..) => return Err(Error::BadAction.to_error()),
             (Action::Cancel, ..) => reply("canceled", &[], None),
             (_, LIST, _) => reply("completed", &[], Some(self.list_hats())),
@@ -233,8 +230,8 @@ impl Room {
                     by: ask.clone(),
                     answer: reply("completed", &[], None),
                 };
-                let lasting = Lasting::Hats(Box::new(hat_change));
-                out.0.push(Effect::Store(change, Box::new(lasting)));
+                let update = Update::Hats(Box::new(hat_change));
+                out.0.push(Effect::Store(change, Box::new(update)));
                 return Ok(());
             }
         };
@@ -264,17 +261,17 @@ impl Room {
         form.with(account.required()).with(hat)
     }
 
-    /// §3.4.
+    /// §3.4: the table of the room's hats.
     fn list_hats(&self) -> Form {
         let rows = self.config.hats.iter().map(|hat| hat.cells().into());
         table("Hats", &[TITLE, URI, HUE], rows.collect())
     }
 
-    /// §3.7.
+    /// §3.7: the table of the users who have hats.
     fn list_wearers(&self) -> Form {
         let mut rows = Vec::new();
         for (jid, entry) in self.affiliations.with_hats() {
-            for hat in entry.worn().filter_map(|uri| self.hat(uri)) {
+            for hat in entry.hat_uris().filter_map(|uri| self.hat(uri)) {
                 let mut row = vec![Field::new(JID, FieldKind::JidSingle).value(jid)];
                 row.extend(hat.cells());
                 rows.push(row);
@@ -312,7 +309,8 @@ impl Room {
         if command == DESTROY {
             config.hats.remove(known);
             let entries = self.affiliations.with_hats();
-            let wearers = entries.filter(|(_, entry)| entry.worn().any(|worn| worn == uri));
+            let wearers =
+                entries.filter(|(_, entry)| entry.hat_uris().any(|assigned| assigned == uri));
             let bare = wearers.map(|(jid, entry)| entry.with_hat(uri, false).stored(jid));
             return Ok((config, bare.collect()));
         }
@@ -324,7 +322,7 @@ impl Room {
         let entry = self.affiliations.get(account.as_str());
         let entry = entry.cloned().unwrap_or_default();
         let entry = entry.with_hat(uri, command == ASSIGN);
-        if entry.worn().count() > ASSIGNED_MAX {
+        if entry.hat_uris().count() > ASSIGNED_MAX {
             let text = format!("a user can have at most {ASSIGNED_MAX} hats");
             return Err(StanzaError::over("room_hats").text(text));
         }
@@ -332,7 +330,11 @@ impl Room {
     }
 
     /// Applies a stored change, and broadcasts the presence of occupants whose hats changed. Returns the old configuration.
-    pub(crate) fn fit(&mut self, hat_change: HatChange, out: &mut Effects) -> RoomConfig {
+    pub(crate) fn apply_hat_change(
+        &mut self,
+        hat_change: HatChange,
+        out: &mut Effects,
+    ) -> RoomConfig {
         let before = std::mem::replace(&mut self.config, hat_change.config);
         for new in &hat_change.affiliations {
             self.affiliations.set(new);
@@ -344,36 +346,37 @@ impl Room {
                 continue;
             };
             let clients = occupant.clients.iter();
-            let dressed = clients.map(|client| self.with_hats(&client.said(), &occupant.account));
-            let dressed: Vec<Bytes> = dressed.map(Stanza::into_bytes).collect();
-            let mut both = occupant.clients.iter().zip(&dressed);
+            let updated =
+                clients.map(|client| self.with_hats(&client.last_presence(), &occupant.account));
+            let updated: Vec<Bytes> = updated.map(Stanza::into_bytes).collect();
+            let mut both = occupant.clients.iter().zip(&updated);
             let role = occupant.role;
-            if both.all(|(client, said)| client.presence == *said) {
+            if both.all(|(client, presence)| client.presence == *presence) {
                 continue;
             }
             if let Some(occupant) = self.occupants.get_mut(&key) {
-                for (client, said) in occupant.clients.iter_mut().zip(dressed) {
-                    client.presence = said;
+                for (client, presence) in occupant.clients.iter_mut().zip(updated) {
+                    client.presence = presence;
                 }
-                occupant.renew();
+                occupant.clear_cached_presence();
             }
-            self.tell_changed(&key, role, None, out);
+            self.announce_presence(&key, role, None, out);
         }
         before
     }
 
     /// §3.1: adds the account's hats to a presence, replacing any that the client included.
-    pub(crate) fn with_hats(&self, said: &Stanza, account: &BareJid) -> Stanza {
+    pub(crate) fn with_hats(&self, presence: &Stanza, account: &BareJid) -> Stanza {
         let is_hats = |child: &Child<'_>| child.is("hats", ns::HATS);
-        let bare = said.rewrite().strip(&is_hats);
+        let bare = presence.rewrite().strip(&is_hats);
         let entry = self.affiliations.get(account.as_str());
-        let worn = entry.into_iter().flat_map(Entry::worn);
-        let worn = worn.filter_map(|uri| self.hat(uri));
-        let worn: Vec<Element> = worn.map(Hat::to_element).collect();
-        if worn.is_empty() {
+        let assigned = entry.into_iter().flat_map(Entry::hat_uris);
+        let assigned = assigned.filter_map(|uri| self.hat(uri));
+        let assigned: Vec<Element> = assigned.map(Hat::to_element).collect();
+        if assigned.is_empty() {
             return bare.build();
         }
-        let hats = Element::new("hats", ns::HATS).with_children(worn);
+        let hats = Element::new("hats", ns::HATS).with_children(assigned);
         bare.append(&Fragment::new(&hats)).build()
     }
 

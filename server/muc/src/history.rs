@@ -10,29 +10,30 @@ use eider_xmpp::payload::muc::HistoryWanted;
 use eider_xmpp::payload::{delay, stanza_id};
 use eider_xmpp::stanza::Stanza;
 
-use crate::slow_mode::Waits;
+use crate::slow_mode::SlowMode;
 
 /// Maximum total size of a room's history.
 const BYTES_MAX: usize = 1 << 20;
 
-struct Said {
+struct Entry {
     at: Timestamp,
     /// Includes the `<delay/>`.
     stanza: Stanza,
-    /// Archive rows from this message up to the next one of the history.
+    /// The number of archive rows from this message up to the next one in the history, such as receipts and reactions.
     rows: u64,
 }
 
-/// Limits what a room without an archive stores when it gets only markers and reactions.
+/// Caps `rows` of an entry. A room without an archive keeps that many rows, so read markers and reactions could otherwise pile
+/// up.
 const ROWS_PER_MESSAGE_MAX: u64 = 100;
 
 /// The latest messages of a room.
 #[derive(Default)]
 pub struct History {
-    said: VecDeque<Said>,
+    entries: VecDeque<Entry>,
     bytes: usize,
     /// The state of slow mode.
-    pub waits: Waits,
+    pub slow_mode: SlowMode,
 }
 
 /// Adds a `<delay/>`, unless the message has one because it was imported from a one-to-one chat (§7.9).
@@ -57,26 +58,26 @@ pub fn belongs(stanza: &Stanza) -> bool {
 impl History {
     /// The number of newest archive rows from which the history can be rebuilt.
     pub fn rows(&self) -> u64 {
-        self.said.iter().map(|said| said.rows).sum()
+        self.entries.iter().map(|entry| entry.rows).sum()
     }
 
     /// Adds an archived message, and forgets the oldest beyond `max`.
     pub fn push(&mut self, stanza: &Stanza, room: &BareJid, at: Timestamp, max: usize) {
         if !belongs(stanza) {
-            if let Some(newest) = self.said.back_mut() {
+            if let Some(newest) = self.entries.back_mut() {
                 newest.rows = (newest.rows + 1).min(ROWS_PER_MESSAGE_MAX);
             }
         } else if max > 0 {
             let stanza = delayed(stanza, room, at);
             self.bytes += stanza.as_bytes().len();
-            self.said.push_back(Said {
+            self.entries.push_back(Entry {
                 at,
                 stanza,
                 rows: 1,
             });
         }
-        while self.said.len() > max || self.bytes > BYTES_MAX {
-            let Some(oldest) = self.said.pop_front() else {
+        while self.entries.len() > max || self.bytes > BYTES_MAX {
+            let Some(oldest) = self.entries.pop_front() else {
                 break;
             };
             self.bytes -= oldest.stanza.as_bytes().len();
@@ -85,32 +86,33 @@ impl History {
 
     /// The message with this stanza-id.
     pub fn find(&self, room: &BareJid, id: &str) -> Option<&Stanza> {
-        let mut all = self.said.iter().map(|said| &said.stanza);
-        all.find(|said| stanza_id::id_by(said, room.as_str()).as_deref() == Some(id))
+        let mut all = self.entries.iter().map(|entry| &entry.stanza);
+        all.find(|stanza| stanza_id::id_by(stanza, room.as_str()).as_deref() == Some(id))
     }
 
     /// Replaces the message with this stanza-id.
     pub fn replace(&mut self, room: &BareJid, id: &str, with: impl FnOnce(&Stanza) -> Stanza) {
         let room = room.as_str();
-        let is_it = |said: &&mut Said| stanza_id::id_by(&said.stanza, room).as_deref() == Some(id);
-        if let Some(said) = self.said.iter_mut().find(is_it) {
-            self.bytes -= said.stanza.as_bytes().len();
-            said.stanza = with(&said.stanza);
-            self.bytes += said.stanza.as_bytes().len();
+        let has_id =
+            |entry: &&mut Entry| stanza_id::id_by(&entry.stanza, room).as_deref() == Some(id);
+        if let Some(entry) = self.entries.iter_mut().find(has_id) {
+            self.bytes -= entry.stanza.as_bytes().len();
+            entry.stanza = with(&entry.stanza);
+            self.bytes += entry.stanza.as_bytes().len();
         }
     }
 
     /// Removes the message with this stanza-id.
     pub fn remove(&mut self, room: &BareJid, id: &str) {
-        let is_it =
-            |said: &Said| stanza_id::id_by(&said.stanza, room.as_str()).as_deref() == Some(id);
-        let Some(place) = self.said.iter().position(is_it) else {
+        let has_id =
+            |entry: &Entry| stanza_id::id_by(&entry.stanza, room.as_str()).as_deref() == Some(id);
+        let Some(place) = self.entries.iter().position(has_id) else {
             return;
         };
-        if let Some(gone) = self.said.remove(place) {
+        if let Some(gone) = self.entries.remove(place) {
             self.bytes -= gone.stanza.as_bytes().len();
             // Its rows are still in the archive.
-            if let Some(earlier) = place.checked_sub(1).and_then(|at| self.said.get_mut(at)) {
+            if let Some(earlier) = place.checked_sub(1).and_then(|at| self.entries.get_mut(at)) {
                 earlier.rows += gone.rows;
             }
         }
@@ -124,14 +126,14 @@ impl History {
             .map(|seconds| now.minus_seconds(seconds.into()));
         let since = since.max(recent.map_or(i64::MIN, |recent| recent.0));
         let mut chars_left = wanted.max_chars.unwrap_or(usize::MAX);
-        let newest = self.said.iter().rev();
+        let newest = self.entries.iter().rev();
         let newest = newest.take(wanted.max_stanzas.unwrap_or(usize::MAX));
         let mut found: Vec<Stanza> = newest
-            .take_while(|said| said.at.0 >= since)
-            .map_while(|said| {
-                let text = String::from_utf8_lossy(said.stanza.as_bytes());
+            .take_while(|entry| entry.at.0 >= since)
+            .map_while(|entry| {
+                let text = String::from_utf8_lossy(entry.stanza.as_bytes());
                 chars_left = chars_left.checked_sub(text.chars().count())?;
-                Some(said.stanza.clone())
+                Some(entry.stanza.clone())
             })
             .collect();
         found.reverse();
@@ -154,7 +156,7 @@ mod tests {
 
     const SECOND: i64 = 1_000_000;
 
-    fn said(count: i64) -> History {
+    fn history_of(count: i64) -> History {
         let room = BareJid::parse("coven@x").expect("a JID");
         let mut history = History::default();
         for n in 0..count {
@@ -166,8 +168,8 @@ mod tests {
     }
 
     #[test]
-    fn the_smallest_that_fits_every_wish() {
-        let history = said(9);
+    fn history_respects_every_requested_limit() {
+        let history = history_of(9);
         let shown = |wanted: HistoryWanted| {
             let stanzas = history.wanted(&wanted, Timestamp(9 * SECOND));
             let ids = stanzas.iter().filter_map(Stanza::id);
@@ -192,7 +194,7 @@ mod tests {
             ..most(9)
         };
         assert_eq!(shown(since), "678");
-        let one = history.said[4].stanza.as_bytes().len();
+        let one = history.entries[4].stanza.as_bytes().len();
         let chars = |max_chars| HistoryWanted {
             max_chars: Some(max_chars),
             ..all

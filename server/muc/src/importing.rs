@@ -20,10 +20,10 @@ use crate::avatar::hashes;
 use crate::config::{RoomConfig, UNTIL_NEXT_MESSAGE};
 use crate::creating::initial_config;
 use crate::moderation::tombstone;
-use crate::presence::is_the_rooms;
+use crate::presence::is_reserved_element;
 use crate::room::occupant_id;
 use crate::service::Rooms;
-use crate::task::{Job, What};
+use crate::task::{Job, Work};
 
 /// The database entry with the key for occupant ids. The ids must stay the same for as long as a room exists.
 pub const OCCUPANT_ID_KEY: &str = "occupant_id_key";
@@ -60,7 +60,7 @@ pub fn locked() -> RoomSettings {
     }
 }
 
-/// A room's configuration in the form of [`configuration`], or `None` if the room is locked.
+/// A room's configuration as JSON that can be compared with the result of [`configuration`], or `None` if the room is locked.
 pub fn configuration_of(settings: &RoomSettings) -> Option<String> {
     Some(config_of(settings))
         .filter(|config| config.is_open)
@@ -136,22 +136,28 @@ pub fn with_card(settings: &RoomSettings, card: Option<&str>) -> RoomSettings {
 /// Checks that `jid` can have the affiliation of this name.
 ///
 /// # Errors
-/// Why it cannot.
+/// The affiliation is unknown, or would make a domain an admin or owner.
 pub fn check_affiliation(jid: &BareJid, name: &str) -> Result<(), String> {
     let affiliation = Affiliation::from_name(name).filter(|one| *one != Affiliation::None);
     let affiliation = affiliation.ok_or_else(|| format!("{name:?} is not an affiliation"))?;
     check_holder(jid, affiliation).map_err(|error| error.text.unwrap_or_default())
 }
 
-/// The tombstone of a message that the one with the id `by` has retracted. `None` if it is a tombstone or a retraction itself.
-pub fn retracted(said: &Stanza, room: &BareJid, by: Option<&str>, at: Timestamp) -> Option<Stanza> {
-    let stays =
+/// The tombstone that replaces a retracted message. `by` is the id of the retraction. Returns `None` if the message is itself a
+/// tombstone or a retraction.
+pub fn retracted(
+    stanza: &Stanza,
+    room: &BareJid,
+    by: Option<&str>,
+    at: Timestamp,
+) -> Option<Stanza> {
+    let is_retraction_element =
         |child: Child<'_>| child.is("retract", ns::RETRACTION) || retraction::is_the_rooms(&child);
-    if said.children().any(stays) {
+    if stanza.children().any(is_retraction_element) {
         return None;
     }
     let retracted = retraction::retracted(by, at.0, None);
-    Some(tombstone(said, room.as_str(), &[retracted.into()]))
+    Some(tombstone(stanza, room.as_str(), &[retracted.into()]))
 }
 
 /// Gives the imported messages of one room their occupant ids.
@@ -164,9 +170,6 @@ pub struct Speakers {
 
 impl Speakers {
     /// Reads the key for occupant ids, or generates it if no server has started yet.
-    ///
-    /// # Errors
-    /// If the database fails.
     pub async fn load(
         storage: &dyn Storage,
         room: &BareJid,
@@ -189,8 +192,8 @@ impl Speakers {
         })
     }
 
-    /// A message as the room would have archived it, without real JIDs, and its sender. If that is unknown, it is the occupant's
-    /// address, and the message keeps its old occupant id.
+    /// Returns a message as this room would have archived it (without real JIDs), and its sender. If the real sender is
+    /// unknown, the occupant JID is returned instead, and the message keeps its old occupant id.
     ///
     /// # Errors
     /// If the message is not from this room, or was not for all of its occupants.
@@ -209,37 +212,37 @@ impl Speakers {
         let id = sender
             .as_ref()
             .map(|sender| occupant_id(&self.key, self.id, self.anonymity_changes, &sender.bare()));
-        let goes = |child: &Child<'_>| {
+        let is_stripped = |child: &Child<'_>| {
             if child.is("occupant-id", ns::OCCUPANT_ID) {
                 id.is_some()
             } else {
-                is_the_rooms(child)
+                is_reserved_element(child)
             }
         };
-        let mut said = message
+        let mut stanza = message
             .rewrite()
             .type_attr("groupchat")
             .no_to()
-            .strip(&goes);
+            .strip(&is_stripped);
         if let Some(id) = &id {
-            said = said.append(id);
+            stanza = stanza.append(id);
         }
-        Ok((said.build(), sender.unwrap_or_else(|| from.clone())))
+        Ok((stanza.build(), sender.unwrap_or_else(|| from.clone())))
     }
 }
 
 impl Rooms {
-    /// Makes a room on this member, if it is loaded, read its stored state again. Its occupants stay.
+    /// Makes a room that is loaded on this server read its stored state again. Its occupants stay.
     pub async fn reload(&self, room: &BareJid) {
         if self.0.loaded(|loaded| loaded == room).is_empty() {
             return;
         }
         let (done, answer) = oneshot::channel();
         let job = Job {
-            what: What::Reload,
+            work: Work::Reload,
             done: Some(done),
         };
-        self.0.tell(room, job).await;
+        self.0.enqueue(room, job).await;
         let _ = answer.await;
     }
 }

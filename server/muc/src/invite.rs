@@ -12,8 +12,8 @@ use smallvec::SmallVec;
 
 use crate::affiliation::Entry;
 use crate::blocking::Party;
-use crate::change::{Change, Lasting, Ranks};
-use crate::room::{Ask, Effect, Effects, Notification, Room};
+use crate::change::{Change, RankChanges, Update};
+use crate::room::{Effect, Effects, Incoming, Notification, Room};
 use crate::{nick, refuse};
 
 impl Room {
@@ -40,7 +40,7 @@ impl Room {
     }
 
     /// Handles a message to the room that is not a groupchat message: an invitation, a decline or a form.
-    pub(crate) fn request(&mut self, ask: &Ask, out: &mut Effects) -> Result<(), StanzaError> {
+    pub(crate) fn request(&mut self, ask: &Incoming, out: &mut Effects) -> Result<(), StanzaError> {
         if let Some(form) = ask.stanza.child("x", ns::DATA_FORMS) {
             let form = Form::parse(&form).map_err(|_| refuse(StanzaCondition::BadRequest))?;
             return self.submitted(ask, &form, out);
@@ -69,22 +69,22 @@ impl Room {
     /// Forwards invitations. §9.5: in a members-only room, the invitees also become members.
     fn invite(
         &self,
-        ask: &Ask,
+        ask: &Incoming,
         invites: &[user::Letter],
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
         let inviter = self.speaker(ask)?;
-        let least = match (self.config.members_only, self.config.open_invitations) {
+        let min_affiliation = match (self.config.members_only, self.config.open_invitations) {
             (true, false) => Affiliation::Admin,
             (true, true) => Affiliation::Member,
             (false, _) => Affiliation::None,
         };
-        if inviter.affiliation < least {
+        if inviter.affiliation < min_affiliation {
             return Err(refuse(StanzaCondition::Forbidden));
         }
-        let mut ranks = Ranks {
+        let mut ranks = RankChanges {
             by: Some(ask.clone()),
-            ..Ranks::default()
+            ..RankChanges::default()
         };
         let from = self.inviter(ask);
         for invite in invites {
@@ -100,7 +100,7 @@ impl Room {
             if self.config.members_only && affiliation == Affiliation::None && is_account {
                 let member = Entry {
                     affiliation: Affiliation::Member,
-                    ..Entry::none_of(self.affiliations.get(account.as_str()))
+                    ..Entry::unaffiliated(self.affiliations.get(account.as_str()))
                 };
                 ranks.affiliations.push(member.stored(account.as_str()));
             }
@@ -118,14 +118,14 @@ impl Room {
             return Ok(());
         }
         let change = Change::Set(None, ranks.affiliations.clone());
-        let lasting = Box::new(Lasting::Ranks(ranks));
-        out.0.push(Effect::Store(change, lasting));
+        let update = Box::new(Update::RankChanges(ranks));
+        out.0.push(Effect::Store(change, update));
         Ok(())
     }
 
     /// The inviter's address as the invitee sees it. A room that hides real JIDs shows the occupant JID, or its own address if
     /// the inviter is not an occupant.
-    fn inviter<'a>(&'a self, by: &'a Ask) -> &'a str {
+    fn inviter<'a>(&'a self, by: &'a Incoming) -> &'a str {
         match self.occupants.of(by.from.key) {
             _ if self.config.shows_jids => by.from.bare.as_str(),
             Some(occupant) => occupant.jid.as_str(),
@@ -133,11 +133,11 @@ impl Room {
         }
     }
 
-    /// Forwards a decline, but only to an occupant or member, so that the room is not an open relay. The sender gets no reply
-    /// either way, because that would reveal who they are.
+    /// Forwards a declined invitation, but only to an occupant or member, so that the room is not an open relay. The sender
+    /// gets no reply either way, because that would reveal who belongs to the room.
     fn decline(
         &self,
-        ask: &Ask,
+        ask: &Incoming,
         declined: &user::Letter,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
@@ -153,7 +153,7 @@ impl Room {
         };
         let to = match occupant {
             Some(occupant) => occupant.newest().handle.full.clone(),
-            None if self.knows(&inviter) => inviter.to_jid(),
+            None if self.is_member_or_occupant(&inviter) => inviter.to_jid(),
             None => return Ok(()),
         };
         let x = declined.to_element("decline", ask.from.bare.as_str(), None);
@@ -169,7 +169,7 @@ impl Room {
         Ok(())
     }
 
-    fn knows(&self, account: &BareJid) -> bool {
+    fn is_member_or_occupant(&self, account: &BareJid) -> bool {
         let mut inside = self.occupants.iter();
         self.affiliations.of(account) > Affiliation::None
             || inside.any(|(_, occupant)| occupant.account == *account)
@@ -177,19 +177,19 @@ impl Room {
 
     /// The notification of a new affiliation for an absent user: an invitation if the user may now join (§9.5), and otherwise
     /// status 101.
-    pub(crate) fn tell_absent(
+    pub(crate) fn affiliation_notice(
         &self,
         account: &BareJid,
-        is: Affiliation,
-        by: &Ask,
+        new_affiliation: Affiliation,
+        by: &Incoming,
     ) -> Option<Notification> {
         let mut inside = self.occupants.iter();
-        let is_inside = inside.any(|(_, occupant)| occupant.account == *account);
-        if is_inside || account.localpart().is_none() || is == Affiliation::Outcast {
+        let is_occupant = inside.any(|(_, occupant)| occupant.account == *account);
+        if is_occupant || account.localpart().is_none() || new_affiliation == Affiliation::Outcast {
             return None;
         }
         let is_invited = self.config.members_only
-            && is == Affiliation::Member
+            && new_affiliation == Affiliation::Member
             && self.affiliations.of(account) == Affiliation::None;
         let x: Fragment = if is_invited {
             let invite = Element::new("invite", ns::MUC_USER).with_attr("from", self.inviter(by));
@@ -200,7 +200,7 @@ impl Room {
             x.with_children(password).into()
         } else {
             let item = Item {
-                affiliation: is,
+                affiliation: new_affiliation,
                 role: Role::None,
                 jid: Some(account.as_str()),
                 nick: None,

@@ -12,7 +12,7 @@ use eider_xmpp::payload::disco::{Identity, Info, Item, items};
 use eider_xmpp::payload::muc::Affiliation;
 use eider_xmpp::stanza::{IqType, Stanza};
 
-use crate::room::{Ask, Effect, Effects, Room};
+use crate::room::{Effect, Effects, Incoming, Room};
 use crate::{nick, refuse};
 
 /// Maximum number of unanswered requests between occupants.
@@ -28,22 +28,23 @@ struct Request {
     /// The id of the forwarded stanza.
     id: u64,
     /// The key of the session that received it.
-    asked: u64,
+    recipient: u64,
     /// The original request.
-    by: Ask,
+    by: Incoming,
 }
 
 /// Requests that wait for an answer, the oldest first.
 #[derive(Default)]
-pub struct Passed {
+pub struct ForwardedRequests {
     requests: VecDeque<Request>,
     last_id: u64,
 }
 
 impl Room {
+    /// Handles an IQ to the room or to an occupant.
     pub(crate) fn iq(
         &mut self,
-        ask: &Ask,
+        ask: &Incoming,
         now: Timestamp,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
@@ -70,7 +71,7 @@ impl Room {
                 let shown: Vec<Item> = match node {
                     Some(ns::COMMANDS) => self.commands(ask).collect(),
                     Some(_) => Vec::new(),
-                    None => self.inside(ask).collect(),
+                    None => self.occupant_items(ask).collect(),
                 };
                 out.result(ask, Some(items(node, shown)));
                 Ok(())
@@ -81,9 +82,9 @@ impl Room {
             }
             (ns::MUC_ADMIN, false) => self.show_list(ask, &query, out),
             (ns::MUC_ADMIN, true) => self.change_list(ask, &query, out),
-            (ns::MUC_OWNER, set) => self.own(ask, &query, set, now, out),
+            (ns::MUC_OWNER, set) => self.owner_request(ask, &query, set, now, out),
             (ns::REGISTER, set) => self.register(ask, &query, set, out),
-            (ns::MAM, _) => self.read(ask, out),
+            (ns::MAM, _) => self.query_archive(ask, out),
             (ns::COMMANDS, true) => self.command(ask, &query, out),
             (ns::MODERATION | ns::FASTENING, true) => self.moderate(ask, &query, now, out),
             (ns::VCARD, set) => self.card(ask, &query, set, out),
@@ -92,25 +93,26 @@ impl Room {
     }
 
     /// §6.5: lists the occupants, but only to an occupant.
-    fn inside(&self, ask: &Ask) -> impl Iterator<Item = Item> {
-        let is_inside = self.occupants.key_of(ask.from.key).is_some();
+    fn occupant_items(&self, ask: &Incoming) -> impl Iterator<Item = Item> {
+        let is_occupant = self.occupants.key_of(ask.from.key).is_some();
         let all = self.occupants.iter().map(|(_, occupant)| occupant);
-        let shown = all.filter(move |one| is_inside && self.config.broadcast.has(one.role));
+        let shown = all.filter(move |one| is_occupant && self.config.broadcast.has(one.role));
         shown.map(|one| Item {
             name: Some(one.nick().to_owned()),
             ..Item::new(one.jid.clone())
         })
     }
 
-    /// Anyone who may join may read the archive. Without a public log, a stranger has to join first.
-    fn read(&self, ask: &Ask, out: &mut Effects) -> Result<(), StanzaError> {
+    /// Handles an archive query, which is allowed for anyone who may join. Without a public log, a user with no affiliation has
+    /// to join first.
+    fn query_archive(&self, ask: &Incoming, out: &mut Effects) -> Result<(), StanzaError> {
         if !self.is_archived() {
             return Err(refuse(StanzaCondition::ServiceUnavailable));
         }
         let admitted = self.admits(ask, None);
         let affiliation = admitted.map_err(|_| refuse(StanzaCondition::Forbidden))?;
-        let is_inside = self.occupants.key_of(ask.from.key).is_some();
-        if !self.config.public_log && !is_inside && affiliation == Affiliation::None {
+        let is_occupant = self.occupants.key_of(ask.from.key).is_some();
+        if !self.config.public_log && !is_occupant && affiliation == Affiliation::None {
             let text = "this room has no public log; join it to read its archive";
             return Err(refuse(StanzaCondition::Forbidden).text(text));
         }
@@ -122,12 +124,12 @@ impl Room {
     /// §17.4: forwards a request to an occupant's client, or to its account for avatars and keys. Neither side learns a real JID.
     fn forward_request(
         &mut self,
-        ask: &Ask,
+        ask: &Incoming,
         query: &Element,
         nick: &str,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        let Some(asker) = self.occupants.of(ask.from.key) else {
+        let Some(requester) = self.occupants.of(ask.from.key) else {
             let is_disco = matches!(query.ns(), ns::DISCO_INFO | ns::DISCO_ITEMS);
             return Err(refuse(if is_disco {
                 StanzaCondition::BadRequest
@@ -143,55 +145,56 @@ impl Room {
             return Ok(());
         }
         if matches!(query.ns(), ns::VCARD | ns::PUBSUB) {
-            let (account, from) = (target.account.clone(), asker.jid.to_jid());
+            let (account, from) = (target.account.clone(), requester.jid.to_jid());
             out.0.push(Effect::Account(ask.clone(), account, from));
             return Ok(());
         }
         let clients = target.clients.iter().rev();
         let connected = clients.clone().find(|client| client.handle.has_stream());
         let client = connected.unwrap_or_else(|| target.newest());
-        self.passed.last_id += 1;
-        let id = self.passed.last_id;
-        let passed = ask.stanza.rewrite().from(asker.jid.clone());
-        let passed = passed
+        self.forwarded.last_id += 1;
+        let id = self.forwarded.last_id;
+        let forwarded = ask.stanza.rewrite().from(requester.jid.clone());
+        let forwarded = forwarded
             .to(client.handle.full.clone())
             .id(&id.to_string())
             .build();
-        out.send(&client.handle, passed);
-        if self.passed.requests.len() == FORWARDED_MAX
-            && let Some(oldest) = self.passed.requests.pop_front()
+        out.send(&client.handle, forwarded);
+        if self.forwarded.requests.len() == FORWARDED_MAX
+            && let Some(oldest) = self.forwarded.requests.pop_front()
         {
             out.refuse(&oldest.by, &unanswered());
         }
-        self.passed.requests.push_back(Request {
+        self.forwarded.requests.push_back(Request {
             id,
-            asked: client.handle.key,
+            recipient: client.handle.key,
             by: ask.clone(),
         });
         Ok(())
     }
 
     /// Fails the requests that were forwarded to clients that have since left.
-    pub(crate) fn answer_for_gone(&mut self, out: &mut Effects) {
+    pub(crate) fn fail_orphaned_requests(&mut self, out: &mut Effects) {
         let occupants = &self.occupants;
-        self.passed.requests.retain(|request| {
-            let is_inside = occupants.key_of(request.asked).is_some();
-            if !is_inside {
+        self.forwarded.requests.retain(|request| {
+            let is_occupant = occupants.key_of(request.recipient).is_some();
+            if !is_occupant {
                 out.refuse(&request.by, &unanswered());
             }
-            is_inside
+            is_occupant
         });
     }
 
     /// Forwards a client's response to the requester.
-    fn forward_response(&mut self, ask: &Ask, out: &mut Effects) {
+    fn forward_response(&mut self, ask: &Incoming, out: &mut Effects) {
         let id = ask.stanza.id().and_then(|id| id.parse::<u64>().ok());
-        let mut requests = self.passed.requests.iter();
-        let answers = |request: &Request| Some(request.id) == id && request.asked == ask.from.key;
+        let mut requests = self.forwarded.requests.iter();
+        let answers =
+            |request: &Request| Some(request.id) == id && request.recipient == ask.from.key;
         let Some(at) = requests.position(answers) else {
             return;
         };
-        let Some(Request { by, .. }) = self.passed.requests.remove(at) else {
+        let Some(Request { by, .. }) = self.forwarded.requests.remove(at) else {
             return;
         };
         let id = by.stanza.id().map(|id| id.into_owned()).unwrap_or_default();
@@ -201,16 +204,16 @@ impl Room {
             .id(&id)
             .to(by.from.full.clone())
             .build();
-        if let Some(asked) = by.stanza.to() {
-            answer = answer.rewrite().from(asked.clone()).build();
+        if let Some(recipient) = by.stanza.to() {
+            answer = answer.rewrite().from(recipient.clone()).build();
         }
         out.0.push(Effect::Answer(by.from, answer));
     }
 
-    /// §6.4, §7.12.
-    fn info(&self, ask: &Ask, node: Option<&str>) -> Result<Element, StanzaError> {
+    /// §6.4, §7.12: answers `disco#info` about the room, the requester's reserved nickname, or a command.
+    fn info(&self, ask: &Incoming, node: Option<&str>) -> Result<Element, StanzaError> {
         match node {
-            None => Ok(self.about()),
+            None => Ok(self.disco_info()),
             Some("x-roomuser-item") => {
                 let entry = self.affiliations.get(ask.from.bare.as_str());
                 let nick = entry.and_then(|entry| entry.nick.as_deref());
@@ -232,14 +235,14 @@ impl Room {
         }
     }
 
-    fn about(&self) -> Element {
+    fn disco_info(&self) -> Element {
         let config = &self.config;
         let named = if config.name.is_empty() {
             self.jid.localpart().unwrap_or_default()
         } else {
             &config.name
         };
-        let either = |holds, yes, no| if holds { yes } else { no };
+        let either = |condition, yes, no| if condition { yes } else { no };
         let mut features = vec![
             ns::MUC,
             ns::MUC_STABLE_ID,
@@ -281,7 +284,7 @@ impl Room {
         .to_element()
     }
 
-    /// §16.5.4. The subject is omitted, because only occupants may see it (§14.4).
+    /// §16.5.4: the form in the room's `disco#info`. The subject is omitted, because only occupants may see it (§14.4).
     fn room_info(&self) -> Form {
         let config = &self.config;
         let field = |var, value: String| Field::new(var, FieldKind::TextSingle).value(value);

@@ -2,6 +2,9 @@
 //!
 //! `room` is a state machine that turns events into effects and does no I/O. Most other files here implement one part of the
 //! specification on it. `task` runs one room and carries out its effects, and `service` finds or starts a room's task.
+//!
+//! In this crate, "member" alone is the affiliation of XEP-0045. A server of a cluster is a "cluster member", and the one that
+//! runs a room or a session is its "home". Section numbers refer to XEP-0045 unless a file names another specification.
 
 mod abandoned_rooms;
 mod absent_members;

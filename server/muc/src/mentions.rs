@@ -40,12 +40,12 @@ impl Room {
     pub(crate) fn mentioned(&self, message: &Stanza) -> BTreeSet<&str> {
         let mut found = BTreeSet::new();
         for jid in references::mentioned(message).take(MENTIONED_MAX) {
-            found.extend(self.referred(&jid));
+            found.extend(self.referenced_member(&jid));
         }
         if self.has_unused_nick()
             && let Some(text) = hints::body_text(message)
         {
-            self.named(&text, &mut found);
+            self.find_nicks_in_text(&text, &mut found);
         }
         found
     }
@@ -54,12 +54,12 @@ impl Room {
     fn has_unused_nick(&self) -> bool {
         let mut nicks = self.affiliations.nicks_from("");
         nicks.any(|(key, account)| {
-            let there = self.occupants.get(key);
-            there.is_none_or(|there| there.account.as_str() != account)
+            let occupant = self.occupants.get(key);
+            occupant.is_none_or(|occupant| occupant.account.as_str() != account)
         })
     }
 
-    fn referred(&self, jid: &Jid) -> Option<&str> {
+    fn referenced_member(&self, jid: &Jid) -> Option<&str> {
         let account = match jid.resource() {
             Some(nick) if jid.bare() == self.jid => self.affiliations.holder(&nick::key(nick)?)?,
             _ => jid.bare_str(),
@@ -68,7 +68,7 @@ impl Room {
     }
 
     /// Adds the members whose reserved nickname, of one or more words, occurs in the text.
-    fn named<'a>(&'a self, text: &str, found: &mut BTreeSet<&'a str>) {
+    fn find_nicks_in_text<'a>(&'a self, text: &str, found: &mut BTreeSet<&'a str>) {
         let keys = parts(text).take(PARTS_MAX);
         let keys: Vec<String> = keys.map(nick::fold).collect();
         for (at, first) in keys.iter().enumerate() {
@@ -95,10 +95,10 @@ impl Room {
 }
 
 /// Forwards a message to the absent members that it mentions, if the room is configured to.
-pub struct Notices;
+pub struct MentionNotifier;
 
-impl AbsenceNotifier for Notices {
-    fn said(&self, missed: &Missed<'_>) -> Vec<Notification> {
+impl AbsenceNotifier for MentionNotifier {
+    fn notifications_for(&self, missed: &Missed<'_>) -> Vec<Notification> {
         if !missed.room.config.forwards_mentions {
             return Vec::new();
         }
@@ -109,8 +109,8 @@ impl AbsenceNotifier for Notices {
         if accounts.is_empty() {
             return Vec::new();
         }
-        let said = missed.message.rewrite().to(missed.room().clone()).build();
-        let notice = mentions::fragment(&said, missed.at.0);
+        let forwarded = missed.message.rewrite().to(missed.room().clone()).build();
+        let notice = mentions::fragment(&forwarded, missed.at.0);
         let recipients = accounts.iter();
         recipients
             .map(|account| Notification {

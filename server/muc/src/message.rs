@@ -14,11 +14,11 @@ use eider_xmpp::stanza::{Child, MessageType, Stanza};
 use foldhash::fast::FixedState;
 use smallvec::SmallVec;
 
-use crate::change::{Change, Lasting};
+use crate::change::{Change, Update};
 use crate::history::delayed;
 use crate::occupant::Occupant;
-use crate::presence::{is_the_rooms, is_unreachable};
-use crate::room::{Ask, Effect, Effects, Notification, Room};
+use crate::presence::{is_reserved_element, is_unreachable};
+use crate::room::{Effect, Effects, Incoming, Notification, Room};
 use crate::{nick, refuse};
 
 /// §8.1: whether a message changes the subject. One that also has a body or a thread is an ordinary message.
@@ -35,7 +35,7 @@ const RECENT_PRIVATE_MAX: usize = 256;
 pub(crate) struct RecentPrivate(VecDeque<u64>);
 
 impl RecentPrivate {
-    fn name(client: u64, message: &Stanza) -> u64 {
+    fn fingerprint(client: u64, message: &Stanza) -> u64 {
         FixedState::default().hash_one((client, message.id()))
     }
 
@@ -43,18 +43,20 @@ impl RecentPrivate {
         if self.0.len() == RECENT_PRIVATE_MAX {
             self.0.pop_front();
         }
-        self.0.push_back(RecentPrivate::name(client, message));
+        self.0
+            .push_back(RecentPrivate::fingerprint(client, message));
     }
 
     pub(crate) fn has(&self, client: u64, error: &Stanza) -> bool {
-        self.0.contains(&RecentPrivate::name(client, error))
+        self.0.contains(&RecentPrivate::fingerprint(client, error))
     }
 }
 
 impl Room {
+    /// Handles a message to the room or to an occupant. `own` is the copy of a private message for the sender's own archive.
     pub(crate) fn message(
         &mut self,
-        ask: &Ask,
+        ask: &Incoming,
         own: Option<Box<Message>>,
         now: Timestamp,
         out: &mut Effects,
@@ -63,18 +65,18 @@ impl Room {
         let nick = stanza.to().and_then(Jid::resource);
         match (nick, stanza.message_type()) {
             (_, MessageType::Error) => {
-                self.answered(ask, out);
+                self.error_from_client(ask, out);
                 Ok(())
             }
             (Some(_), MessageType::Groupchat) => Err(refuse(StanzaCondition::BadRequest)),
-            (Some(nick), _) => self.whisper(ask, own, nick, out),
-            (None, MessageType::Groupchat) => self.speak(ask, now, out),
+            (Some(nick), _) => self.private_message(ask, own, nick, out),
+            (None, MessageType::Groupchat) => self.groupchat_message(ask, now, out),
             (None, _) => self.request(ask, out),
         }
     }
 
     /// The occupant who sent a request, or an error if the sender is not in the room.
-    pub(crate) fn speaker(&self, ask: &Ask) -> Result<&Occupant, StanzaError> {
+    pub(crate) fn speaker(&self, ask: &Incoming) -> Result<&Occupant, StanzaError> {
         let text = "you are not in the room";
         let speaker = self.occupants.of(ask.from.key);
         speaker.ok_or_else(|| refuse(StanzaCondition::NotAcceptable).text(text))
@@ -86,21 +88,26 @@ impl Room {
         let room = self.jid.as_str();
         let is_owner = speaker.affiliation == Affiliation::Owner;
         let is_forged = |child: &Child<'_>| {
-            is_the_rooms(child)
+            is_reserved_element(child)
                 || stanza_id::is_by(child, room)
                 || retraction::is_the_rooms(child)
                 || (child.is("delay", ns::DELAY) && !is_owner)
         };
-        let said = stanza.rewrite().from(speaker.jid.clone()).no_to();
-        said.strip(&is_forged).append(&speaker.id).build()
+        let message = stanza.rewrite().from(speaker.jid.clone()).no_to();
+        message.strip(&is_forged).append(&speaker.id).build()
     }
 
     /// Whether messages may be added to the archive. If the host disables archives, the existing rows stay (see `Task::trim`).
-    pub(crate) fn may_keep(&self) -> bool {
+    pub(crate) fn may_archive(&self) -> bool {
         self.bounds.archives || !self.config.archived
     }
 
-    fn speak(&mut self, ask: &Ask, now: Timestamp, out: &mut Effects) -> Result<(), StanzaError> {
+    fn groupchat_message(
+        &mut self,
+        ask: &Incoming,
+        now: Timestamp,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
         let speaker = self.speaker(ask)?;
         if is_subject(&ask.stanza) {
             return self.set_subject(ask, speaker, now, out);
@@ -109,9 +116,9 @@ impl Room {
             let text = "this room is moderated; ask a moderator for permission to speak (voice)";
             return Err(refuse(StanzaCondition::Forbidden).text(text));
         }
-        let said = self.reflected(speaker, &ask.stanza);
-        if let Some(retraction) = self.retraction(ask, &said, now) {
-            if said.id().is_none() {
+        let message = self.reflected(speaker, &ask.stanza);
+        if let Some(retraction) = self.retraction(ask, &message, now) {
+            if message.id().is_none() {
                 return Err(
                     refuse(StanzaCondition::BadRequest).text("a retraction must have an id")
                 );
@@ -120,20 +127,20 @@ impl Room {
             return Ok(());
         }
         self.check_slow_mode(ask, now)?;
-        if said.has("body", ns::CLIENT) {
-            self.pace.note_message(&ask.from.bare);
+        if message.has("body", ns::CLIENT) {
+            self.limiter.note_message(&ask.from.bare);
         }
-        let is_kept = self.may_keep() && hints::is_kept(&said);
+        let is_kept = self.may_archive() && hints::is_kept(&message);
         if is_kept {
             self.end_anonymous_period(out);
         }
         let real = ask.from.full.clone();
-        out.0.push(Effect::Commit(said, real, is_kept));
+        out.0.push(Effect::Commit(message, real, is_kept));
         Ok(())
     }
 
     /// An operator's message. Roles, affiliations and rate limits do not apply, but it cannot use somebody else's nickname.
-    pub(crate) fn posted(&self, ask: &Ask, out: &mut Effects) -> Result<(), StanzaError> {
+    pub(crate) fn posted(&self, ask: &Incoming, out: &mut Effects) -> Result<(), StanzaError> {
         if !self.config.is_open {
             let text = "the room's owner has not configured it yet";
             return Err(refuse(StanzaCondition::ItemNotFound).text(text));
@@ -144,45 +151,45 @@ impl Room {
         let (address, key) = address.zip(key).ok_or_else(invisible)?;
         self.check_nick(ask, &key)?;
         let id = self.occupant_id(&ask.from.bare);
-        let said = ask.stanza.rewrite().from(address.clone()).no_to();
-        let said = said.append(&id).build();
-        let is_kept = self.may_keep() && hints::is_kept(&said);
+        let message = ask.stanza.rewrite().from(address.clone()).no_to();
+        let message = message.append(&id).build();
+        let is_kept = self.may_archive() && hints::is_kept(&message);
         if is_kept {
             self.end_anonymous_period(out);
         }
         out.0
-            .push(Effect::Commit(said, ask.from.full.clone(), is_kept));
+            .push(Effect::Commit(message, ask.from.full.clone(), is_kept));
         Ok(())
     }
 
     fn set_subject(
         &self,
-        ask: &Ask,
+        ask: &Incoming,
         speaker: &Occupant,
         now: Timestamp,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        let least = if self.config.open_subject {
+        let min_role = if self.config.open_subject {
             Role::Participant
         } else {
             Role::Moderator
         };
-        if speaker.role < least {
+        if speaker.role < min_role {
             return Err(refuse(StanzaCondition::Forbidden));
         }
-        let said = self.reflected(speaker, &ask.stanza);
-        let lasts = delayed(&said, &self.jid, now);
-        let settings = self.config.stored(Some(&lasts));
+        let message = self.reflected(speaker, &ask.stanza);
+        let with_delay = delayed(&message, &self.jid, now);
+        let settings = self.config.stored(Some(&with_delay));
         let change = Change::Set(Some(settings), Vec::new());
-        let lasting = Lasting::Subject(said, lasts, ask.clone());
-        out.0.push(Effect::Store(change, Box::new(lasting)));
+        let update = Update::Subject(message, with_delay, ask.clone());
+        out.0.push(Effect::Store(change, Box::new(update)));
         Ok(())
     }
 
     /// §7.5: sends a private message to every client of another occupant.
-    fn whisper(
+    fn private_message(
         &mut self,
-        ask: &Ask,
+        ask: &Incoming,
         own: Option<Box<Message>>,
         nick: &str,
         out: &mut Effects,
@@ -195,8 +202,8 @@ impl Room {
         }
         // Clients and carbons recognise a private message by this element.
         let x = user::x(None, &[], None);
-        let said = self.reflected(speaker, &ask.stanza);
-        let said = said.rewrite().append(&x).build();
+        let message = self.reflected(speaker, &ask.stanza);
+        let message = message.rewrite().append(&x).build();
         let mut clients: SmallVec<[_; 1]> =
             target.clients.iter().map(|c| c.handle.clone()).collect();
         clients.sort_by_key(|handle| !handle.has_stream());
@@ -205,7 +212,7 @@ impl Room {
         }
         let first = clients.remove(0);
         let notification = Notification {
-            stanza: said,
+            stanza: message,
             to: first.full.clone(),
             copies: clients,
             by: Some(ask.clone()),
@@ -218,7 +225,7 @@ impl Room {
 
     /// Handles an error from a client. A reply to a private message is forwarded to that message's sender. Any other error
     /// removes the client from the room if it says that the client is unreachable.
-    fn answered(&mut self, ask: &Ask, out: &mut Effects) {
+    fn error_from_client(&mut self, ask: &Incoming, out: &mut Effects) {
         let Some(speaker) = self.occupants.of(ask.from.key) else {
             return;
         };
@@ -230,9 +237,9 @@ impl Room {
         }
         let nick = ask.stanza.to().and_then(Jid::resource).and_then(nick::key);
         let target = nick.and_then(|key| self.occupants.get(&key));
-        let said = self.reflected(speaker, &ask.stanza);
+        let message = self.reflected(speaker, &ask.stanza);
         for client in target.iter().flat_map(|target| &target.clients) {
-            out.send(&client.handle, said.clone());
+            out.send(&client.handle, message.clone());
         }
     }
 }

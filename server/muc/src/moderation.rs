@@ -17,8 +17,8 @@ use eider_xmpp::stanza::{Child, Fragment, Kind, Stanza, error_reply, iq_result};
 use tokio::sync::oneshot;
 
 use crate::delivery;
-use crate::room::{Ask, Effect, Effects, Room};
-use crate::task::{Committing, Known, Task};
+use crate::room::{Effect, Effects, Incoming, Room};
+use crate::task::{Committing, RoomState, Task};
 
 /// Number and total size of a sender's later messages that are searched for corrections.
 pub(crate) const CORRECTED_WITHIN: u32 = 1_000;
@@ -26,11 +26,11 @@ const CORRECTED_WITHIN_BYTES: u64 = 1 << 20;
 
 /// A request to retract a message.
 pub struct Retraction {
-    ask: Ask,
+    ask: Incoming,
     /// The stanza-id of the message to retract.
     id: String,
     /// The announcement for the occupants.
-    said: Stanza,
+    message: Stanza,
     /// The elements of the tombstone.
     retracted: Vec<Fragment>,
     /// Whether a moderator retracts the message, rather than its sender.
@@ -44,23 +44,23 @@ fn refuse(condition: StanzaCondition, text: &str) -> StanzaError {
 }
 
 /// XEP-0424 §4: reduces a message to its sender, time and ids. The origin-id stays so that a resend is recognised.
-pub(crate) fn tombstone(said: &Stanza, room: &str, retracted: &[Fragment]) -> Stanza {
-    let goes = |child: &Child<'_>| {
-        let is_left = child.is("occupant-id", ns::OCCUPANT_ID)
+pub(crate) fn tombstone(message: &Stanza, room: &str, retracted: &[Fragment]) -> Stanza {
+    let is_stripped = |child: &Child<'_>| {
+        let is_retained = child.is("occupant-id", ns::OCCUPANT_ID)
             || child.is("delay", ns::DELAY)
             || child.is("origin-id", ns::STANZA_ID);
-        !is_left && !stanza_id::is_by(child, room)
+        !is_retained && !stanza_id::is_by(child, room)
     };
-    let mut left = said.rewrite().strip(&goes);
+    let mut stripped = message.rewrite().strip(&is_stripped);
     for fragment in retracted {
-        left = left.append(fragment);
+        stripped = stripped.append(fragment);
     }
-    left.build()
+    stripped.build()
 }
 
 /// The tombstones that a retraction writes to the archive and the history.
 #[derive(Default)]
-pub struct Burial {
+pub struct Redaction {
     /// The replacements for the archive rows.
     pub tombstones: Vec<Tombstone>,
     /// The stanza-ids of the retracted messages.
@@ -70,48 +70,55 @@ pub struct Burial {
 }
 
 impl Room {
-    pub(crate) fn burial(&self, gone: &[(Position, Stanza)], retracted: &[Fragment]) -> Burial {
-        let tombstones = gone.iter().map(|(pos, said)| Tombstone {
+    pub(crate) fn redaction_for(
+        &self,
+        versions: &[(Position, Stanza)],
+        retracted: &[Fragment],
+    ) -> Redaction {
+        let tombstones = versions.iter().map(|(pos, message)| Tombstone {
             owner: self.id,
             pos: *pos,
-            bytes: tombstone(said, self.jid.as_str(), retracted)
+            bytes: tombstone(message, self.jid.as_str(), retracted)
                 .as_bytes()
                 .clone(),
         });
-        let id = |(pos, said): &(Position, Stanza)| {
-            self.ids.messages.of(self.id, self.jid.as_str(), *pos, said)
+        let id = |(pos, message): &(Position, Stanza)| {
+            self.ids
+                .messages
+                .of(self.id, self.jid.as_str(), *pos, message)
         };
-        Burial {
+        Redaction {
             tombstones: tombstones.collect(),
-            ids: gone.iter().map(id).collect(),
+            ids: versions.iter().map(id).collect(),
             retracted: retracted.to_vec(),
         }
     }
 
     /// Replaces the retracted messages in the history too.
-    pub(crate) fn bury(&mut self, burial: &Burial) {
-        for id in &burial.ids {
+    pub(crate) fn replace_in_history(&mut self, redaction: &Redaction) {
+        for id in &redaction.ids {
             let room = &self.jid;
-            let bury = |said: &Stanza| tombstone(said, room.as_str(), &burial.retracted);
-            self.history.replace(room, id, bury);
+            let to_tombstone =
+                |message: &Stanza| tombstone(message, room.as_str(), &redaction.retracted);
+            self.history.replace(room, id, to_tombstone);
         }
     }
 
     /// Returns the retraction that an occupant's message contains, if any.
     pub(crate) fn retraction(
         &self,
-        ask: &Ask,
-        said: &Stanza,
+        ask: &Incoming,
+        message: &Stanza,
         now: Timestamp,
     ) -> Option<Retraction> {
-        let retracted = retraction::retracted(said.id().as_deref(), now.0, None);
+        let retracted = retraction::retracted(message.id().as_deref(), now.0, None);
         Some(Retraction {
             ask: ask.clone(),
-            id: retraction::target(said)?,
-            said: said.clone(),
+            id: retraction::target(message)?,
+            message: message.clone(),
             retracted: vec![retracted.into()],
             is_moderated: false,
-            is_kept: self.may_keep(),
+            is_kept: self.may_archive(),
         })
     }
 
@@ -127,8 +134,8 @@ impl Room {
         let retract = Fragment::new(&moderated.retract(target));
         let older = Fragment::new(&moderated.older_retract(target));
         let empty = Stanza::empty(Kind::Message);
-        let said = empty.rewrite().type_attr("groupchat").id(&id);
-        let said = said
+        let message = empty.rewrite().type_attr("groupchat").id(&id);
+        let message = message
             .from(self.jid.clone())
             .append(&retract)
             .append(&older)
@@ -137,13 +144,13 @@ impl Room {
             Fragment::new(&retraction::retracted(Some(&id), now.0, Some(moderated))),
             Fragment::new(&moderated.older_retracted(now.0)),
         ];
-        (said, retracted)
+        (message, retracted)
     }
 
-    /// XEP-0425 §3.
+    /// XEP-0425 §3: handles a moderator's request to retract a message.
     pub(crate) fn moderate(
         &self,
-        ask: &Ask,
+        ask: &Incoming,
         moderate: &Element,
         now: Timestamp,
         out: &mut Effects,
@@ -164,14 +171,14 @@ impl Room {
             occupant_id: &moderator.id,
             reason: asked.reason.as_deref(),
         };
-        let (said, retracted) = self.moderation(&moderated, &asked.id, now);
+        let (message, retracted) = self.moderation(&moderated, &asked.id, now);
         let retraction = Retraction {
             ask: ask.clone(),
-            said,
+            message,
             retracted,
             id: asked.id,
             is_moderated: true,
-            is_kept: self.may_keep(),
+            is_kept: self.may_archive(),
         };
         out.0.push(Effect::Retract(Box::new(retraction)));
         Ok(())
@@ -186,8 +193,8 @@ impl Task {
         done: &mut Option<oneshot::Sender<Stored>>,
     ) -> Effects {
         let mut out = Effects::default();
-        let burial = match self.burial(&retraction).await {
-            Ok(burial) => burial,
+        let redaction = match self.redaction_for(&retraction).await {
+            Ok(redaction) => redaction,
             Err(error) => {
                 out.refuse(&retraction.ask, &error);
                 return out;
@@ -195,28 +202,29 @@ impl Task {
         };
         let from = retraction.ask.from.full.clone();
         if retraction.is_moderated {
-            let (told, answer) = oneshot::channel();
-            let handled = done.replace(told);
+            let (committed, answer) = oneshot::channel();
+            let handled = done.replace(committed);
             tasks::spawn(answer_moderator(retraction.ask, answer, handled));
         }
-        let (said, is_kept) = (retraction.said, retraction.is_kept);
-        self.commit(said, from, is_kept, burial, done.take()).await;
+        let (message, is_kept) = (retraction.message, retraction.is_kept);
+        self.commit(message, from, is_kept, redaction, done.take())
+            .await;
         out
     }
 
     /// Updates the room after a commit has succeeded or failed.
     pub(crate) fn settle(&mut self, next: &Committing, is_stored: bool) {
         match self.room() {
-            Some(room) if is_stored => room.bury(&next.burial),
+            Some(room) if is_stored => room.replace_in_history(&next.redaction),
             Some(room) => room.reset_slow_mode(&next.stanza),
             None => {}
         }
     }
 
     /// Checks a retraction and builds its tombstones. There are none if the message no longer exists.
-    async fn burial(&self, retraction: &Retraction) -> Result<Burial, StanzaError> {
-        let Known::Room(room) = &self.known else {
-            return Ok(Burial::default());
+    async fn redaction_for(&self, retraction: &Retraction) -> Result<Redaction, StanzaError> {
+        let RoomState::Room(room) = &self.state else {
+            return Ok(Redaction::default());
         };
         let (ids, storage) = (&self.shared.ids.messages, &*self.shared.storage);
         let found = ids
@@ -227,79 +235,84 @@ impl Task {
             return if retraction.is_moderated {
                 Err(StanzaError::new(StanzaCondition::ItemNotFound))
             } else {
-                // Clients may still recognise the id.
-                Ok(Burial::default())
+                // The retraction is broadcast anyway, because clients may still have a message with this id.
+                Ok(Redaction::default())
             };
         };
-        let this = ArchiveFilter {
+        let filter = ArchiveFilter {
             ids: Some(vec![position]),
             ..ArchiveFilter::default()
         };
-        let row = self.rows(room.id(), &this, 1).await?.into_iter().next();
+        let row = self.rows(room.id(), &filter, 1).await?.into_iter().next();
         let stored = row
             .as_ref()
             .and_then(|row| Stanza::parse_stored(row.bytes.clone()).ok());
         // The history may still contain a message that was deleted from the archive.
-        let said = stored.or_else(|| room.history.find(&room.jid, &retraction.id).cloned());
-        let Some(said) = said else {
-            return Ok(Burial::default());
+        let message = stored.or_else(|| room.history.find(&room.jid, &retraction.id).cloned());
+        let Some(message) = message else {
+            return Ok(Redaction::default());
         };
         let account = &retraction.ask.from.bare;
         let own = room.occupant_id(account);
-        // The occupant id may have changed since.
+        // The archive row is checked first, because the sender's occupant id may have changed since the message was sent.
         let is_own = row.as_ref().is_some_and(|row| row.peer == account.as_str())
-            || said
+            || message
                 .children()
                 .any(|child| child.bytes == own.as_str().as_bytes());
         if !retraction.is_moderated && !is_own {
             let text = "this is another user's message; only moderators can retract it";
             return Err(refuse(StanzaCondition::Forbidden, text));
         }
-        if said.has("retract", ns::RETRACTION) {
+        if message.has("retract", ns::RETRACTION) {
             let text = "a retraction cannot be retracted";
             return Err(refuse(StanzaCondition::NotAllowed, text));
         }
         // The tombstone stays, so that the sender cannot overwrite a moderator's reason.
-        if said.has("retracted", ns::RETRACTION) {
-            return Ok(Burial::default());
+        if message.has("retracted", ns::RETRACTION) {
+            return Ok(Redaction::default());
         }
-        let mut gone = vec![(position, said)];
+        let mut versions = vec![(position, message)];
         if let Some(row) = &row {
-            self.add_corrections(room, row, &mut gone).await?;
+            self.add_corrections(room, row, &mut versions).await?;
         }
-        Ok(room.burial(&gone, &retraction.retracted))
+        Ok(room.redaction_for(&versions, &retraction.retracted))
     }
 
-    /// XEP-0308: adds the sender's later corrections of a message to `gone`.
+    /// XEP-0308: adds the sender's later corrections of a message to `versions`.
     async fn add_corrections(
         &self,
         room: &Room,
         first: &ArchivedRow,
-        gone: &mut Vec<(Position, Stanza)>,
+        versions: &mut Vec<(Position, Stanza)>,
     ) -> Result<(), StanzaError> {
-        let theirs = ArchiveFilter {
+        let later_messages = ArchiveFilter {
             with: Some((first.peer.clone(), None)),
             after: Some(first.pos),
             ..ArchiveFilter::default()
         };
-        for row in self.rows(room.id(), &theirs, CORRECTED_WITHIN).await? {
-            let Ok(said) = Stanza::parse_stored(row.bytes) else {
+        for row in self
+            .rows(room.id(), &later_messages, CORRECTED_WITHIN)
+            .await?
+        {
+            let Ok(message) = Stanza::parse_stored(row.bytes) else {
                 continue;
             };
-            let replace = said.find("replace", ns::CORRECTION);
+            let replace = message.find("replace", ns::CORRECTION);
             let corrected = replace.and_then(|replace| Some(replace.attr("id")?.into_owned()));
             // Some clients name the first version, some the newest.
-            let is_theirs = corrected.is_some_and(|id| {
-                gone.iter()
+            let is_correction = corrected.is_some_and(|id| {
+                versions
+                    .iter()
                     .any(|(_, one)| one.id().as_deref() == Some(&*id))
             });
-            if is_theirs {
-                gone.push((row.pos, said));
+            if is_correction {
+                versions.push((row.pos, message));
             }
         }
         Ok(())
     }
 
+    /// Reads the oldest matching rows of a room's archive.
     pub(crate) async fn rows(
         &self,
         room: AccountId,
@@ -323,11 +336,11 @@ impl Task {
 
 /// Answers a moderator once the retraction has been broadcast or has failed.
 async fn answer_moderator(
-    ask: Ask,
-    told: oneshot::Receiver<Stored>,
+    ask: Incoming,
+    committed: oneshot::Receiver<Stored>,
     handled: Option<oneshot::Sender<Stored>>,
 ) {
-    let answer = match told.await {
+    let answer = match committed.await {
         Ok(Ok(_)) => Some(iq_result(&ask.stanza, None)),
         _ => {
             let error = StanzaError::new(StanzaCondition::ResourceConstraint);

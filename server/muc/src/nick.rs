@@ -14,7 +14,8 @@ fn is_invisible(c: char) -> bool {
         | '\u{FFF0}'..='\u{FFF8}' | '\u{1BCA0}'..='\u{1BCA3}' | '\u{1D173}'..='\u{1D17A}' | '\u{E0000}'..='\u{E0FFF}')
 }
 
-/// Maps look-alike texts to the same text. ASCII stands for itself: Unicode's table would equate "Arnie" and "Amie".
+/// Maps look-alike texts to the same text. ASCII is only lowercased, because Unicode's table of confusable characters would
+/// equate "Arnie" and "Amie".
 pub fn fold(text: &str) -> String {
     let mut folded = String::with_capacity(text.len());
     for c in text.nfkc().flat_map(char::to_lowercase) {

@@ -19,7 +19,7 @@ use crate::room::{Effect, Notification};
 use crate::service::Shared;
 use crate::task::{COMMITTING_MAX, Task};
 
-/// The part of a conversation in which a message that was just stored is looked for.
+/// The newest rows of a conversation, which are searched for a message that was just stored.
 const NEWEST: PageRequest = PageRequest {
     direction: Direction::Backward,
     anchor: None,
@@ -49,11 +49,13 @@ impl Task {
         {
             notifications.push(*next);
         }
-        // The previous task has panicked.
+        // A closed channel means that the sending task has panicked, so a new one is started.
         self.notifier.take_if(|sender| sender.is_closed());
         let sender = self.notifier.get_or_insert_with(|| {
             let (sender, posts) = mpsc::unbounded_channel();
-            self.shared.tasks.spawn(carry(self.shared.clone(), posts));
+            self.shared
+                .tasks
+                .spawn(send_queued(self.shared.clone(), posts));
             sender
         });
         // The receiver lives as long as the room's task. Each session limits how many of its messages are queued.
@@ -64,7 +66,7 @@ impl Task {
     }
 }
 
-async fn carry(shared: Arc<Shared>, mut posts: mpsc::UnboundedReceiver<Post>) {
+async fn send_queued(shared: Arc<Shared>, mut posts: mpsc::UnboundedReceiver<Post>) {
     while let Some(Post {
         notifications,
         done,
@@ -110,10 +112,10 @@ async fn deliver(shared: &Shared, notification: &Notification) -> Result<(), Sta
 async fn post(shared: &Shared, notification: Notification) {
     let posted = deliver(shared, &notification).await;
     let Err(error) = posted else {
-        let kept = notification
+        let sender_copy = notification
             .own
             .filter(|own| !own.rows.is_empty() || own.carbons.sent);
-        if let Some(own) = kept {
+        if let Some(own) = sender_copy {
             shared.post.keep_own(*own).await;
         }
         return;
@@ -122,9 +124,9 @@ async fn post(shared: &Shared, notification: Notification) {
         return;
     };
     let is_invitation = notification.own.is_none();
-    let is_nobody = error.condition == StanzaCondition::ServiceUnavailable;
-    // §7.8.2.
-    let error = if is_invitation && is_nobody {
+    let is_unknown_user = error.condition == StanzaCondition::ServiceUnavailable;
+    // §7.8.2: an invitation to an unknown user fails with `item-not-found`.
+    let error = if is_invitation && is_unknown_user {
         StanzaError::new(StanzaCondition::ItemNotFound)
     } else {
         error
@@ -134,8 +136,8 @@ async fn post(shared: &Shared, notification: Notification) {
     }
 }
 
-/// A private message as the recipient's further clients get it: with the stanza-id from the account's archive, by which they
-/// recognise it there. The id is looked up because another member may have stored the message.
+/// The copy of a private message for the recipient's other clients. It carries the stanza-id from the account's archive, so
+/// that they can detect duplicates. The id is looked up because another cluster member may have stored the message.
 async fn copy_for(shared: &Shared, client: &SessionHandle, message: &Stanza) -> Stanza {
     let by = client.bare.as_str();
     let is_forged = |child: &Child<'_>| stanza_id::is_by(child, by);

@@ -23,26 +23,26 @@ use crate::role::Rank;
 /// A client that has joined the room.
 #[derive(Clone)]
 pub struct Client {
-    /// Its session.
     pub handle: Arc<SessionHandle>,
-    /// Its last presence, from the occupant JID and without the elements that the room adds. See [`Client::said`].
+    /// Its last presence, from the occupant JID and without the elements that the room adds. See [`Client::last_presence`].
     pub presence: Bytes,
     /// Whether it is up to date with the room's broadcasts.
     pub delivery_state: DeliveryState,
-    /// Whether it has rejoined after its home or the room's changed. Such a client has missed nothing.
-    pub is_back: bool,
+    /// Whether it was readmitted after its session or the room moved to another cluster member. Such a client has missed
+    /// nothing.
+    pub has_rejoined: bool,
 }
 
 impl Client {
     /// Parses its last presence. Only the bytes are kept, because they need a fifth of the memory and this is rarely called.
-    pub fn said(&self) -> Stanza {
+    pub fn last_presence(&self) -> Stanza {
         Stanza::parse_stored(self.presence.clone()).expect("a stanza reads again")
     }
 }
 
 /// The details that the room adds to a presence.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Remark<'a> {
+pub struct PresenceDetails<'a> {
     /// Status codes (§16.6).
     pub codes: &'a [u16],
     /// The nickname of the occupant who made the change.
@@ -60,9 +60,9 @@ pub struct Remark<'a> {
 #[derive(Debug, Clone)]
 pub struct Forms {
     /// With the real JID.
-    pub open: Stanza,
+    pub with_jid: Stanza,
     /// Without the real JID.
-    pub closed: Stanza,
+    pub without_jid: Stanza,
 }
 
 /// A nickname in the room, with all clients of one account that have joined under it (§7.2.8).
@@ -82,15 +82,14 @@ pub struct Occupant {
     /// The cached presence in the form that most occupants get. See [`Occupant::shown`].
     pub usual: OnceLock<Stanza>,
     /// Whether most of the others see its real JID.
-    pub is_known: bool,
-    /// The step at which its presence was first broadcast; 0 if it has not been yet.
+    pub shows_jid: bool,
+    /// The number of the room's broadcast (its "step") that first announced this occupant, or 0 if there was none yet.
     pub since: u64,
-    /// The step at which its presence was last broadcast; 0 if it has not been yet.
+    /// The step of the latest broadcast of its presence, or 0 if there was none yet.
     pub changed: u64,
 }
 
 impl Occupant {
-    /// Its affiliation and role.
     pub fn rank(&self) -> Rank {
         Rank {
             affiliation: self.affiliation,
@@ -98,7 +97,8 @@ impl Occupant {
         }
     }
 
-    /// Whether its role was granted, or is shown in a room that hides ordinary occupants.
+    /// Whether it belongs in the index of exceptions: its role does not follow from its affiliation, or its presence is
+    /// broadcast in a room that hides ordinary occupants.
     fn is_notable(&self, config: &RoomConfig) -> bool {
         self.role != role::initial(self.affiliation, config)
             || (hides_most(config) && config.broadcast.has(self.role))
@@ -110,8 +110,14 @@ impl Occupant {
     }
 
     /// Adds the room's elements to a presence. `jid` is the real JID, if it is to be shown.
-    fn with(&self, said: &Stanza, jid: Option<&str>, codes: &[u16], remark: &Remark<'_>) -> Stanza {
-        let role = if remark.is_gone {
+    fn with_room_elements(
+        &self,
+        presence: &Stanza,
+        jid: Option<&str>,
+        codes: &[u16],
+        details: &PresenceDetails<'_>,
+    ) -> Stanza {
+        let role = if details.is_gone {
             Role::None
         } else {
             self.role
@@ -120,28 +126,33 @@ impl Occupant {
             affiliation: self.affiliation,
             role,
             jid,
-            nick: remark.nick,
-            actor: remark.actor,
-            reason: remark.reason,
+            nick: details.nick,
+            actor: details.actor,
+            reason: details.reason,
         };
-        let x = user::x(Some(&item), codes, remark.destroy);
-        said.rewrite().append(&x).append(&self.id).build()
+        let x = user::x(Some(&item), codes, details.destroy);
+        presence.rewrite().append(&x).append(&self.id).build()
     }
 
     /// A presence as the others get it.
-    pub fn forms(&self, said: &Stanza, real: &Jid, remark: &Remark<'_>) -> Forms {
+    pub fn forms(&self, presence: &Stanza, real: &Jid, details: &PresenceDetails<'_>) -> Forms {
         Forms {
-            open: self.with(said, Some(real.as_str()), remark.codes, remark),
-            closed: self.with(said, None, remark.codes, remark),
+            with_jid: self.with_room_elements(
+                presence,
+                Some(real.as_str()),
+                details.codes,
+                details,
+            ),
+            without_jid: self.with_room_elements(presence, None, details.codes, details),
         }
     }
 
     /// A presence as the occupant's own clients get it (status 110).
-    pub fn own(&self, said: &Stanza, real: &Jid, remark: &Remark<'_>) -> Stanza {
+    pub fn own(&self, presence: &Stanza, real: &Jid, details: &PresenceDetails<'_>) -> Stanza {
         let mut codes: SmallVec<[u16; 8]> = SmallVec::new();
         codes.push(110);
-        codes.extend_from_slice(remark.codes);
-        self.with(said, Some(real.as_str()), &codes, remark)
+        codes.extend_from_slice(details.codes);
+        self.with_room_elements(presence, Some(real.as_str()), &codes, details)
     }
 
     pub fn nick(&self) -> &str {
@@ -149,35 +160,42 @@ impl Occupant {
     }
 
     /// Drops the cached presence.
-    pub fn renew(&mut self) {
+    pub fn clear_cached_presence(&mut self) {
         self.usual.take();
     }
 
     /// Its current presence, with or without the real JID.
     pub fn shown(&self, sees_jids: bool) -> Stanza {
-        if sees_jids == self.is_known {
-            self.usual.get_or_init(|| self.seen(sees_jids)).clone()
+        if sees_jids == self.shows_jid {
+            self.usual
+                .get_or_init(|| self.render_presence(sees_jids))
+                .clone()
         } else {
-            self.seen(sees_jids)
+            self.render_presence(sees_jids)
         }
     }
 
     /// Its current presence in both forms.
     pub fn both(&self) -> Forms {
         Forms {
-            open: self.shown(true),
-            closed: self.shown(false),
+            with_jid: self.shown(true),
+            without_jid: self.shown(false),
         }
     }
 
-    fn seen(&self, sees_jids: bool) -> Stanza {
+    fn render_presence(&self, sees_jids: bool) -> Stanza {
         let newest = self.newest();
         let jid = sees_jids.then_some(newest.handle.full.as_str());
-        self.with(&newest.said(), jid, &[], &Remark::default())
+        self.with_room_elements(
+            &newest.last_presence(),
+            jid,
+            &[],
+            &PresenceDetails::default(),
+        )
     }
 
     /// An unavailable presence that the room generates for it.
-    pub fn farewell(&self) -> Stanza {
+    pub fn unavailable_presence(&self) -> Stanza {
         let presence = Stanza::empty(Kind::Presence);
         let gone = presence.rewrite().type_attr("unavailable");
         gone.from(self.jid.clone()).build()
@@ -229,12 +247,10 @@ impl Occupants {
         first.is_some_and(|first| self.is_mixed || first.account.domain() != domain)
     }
 
-    /// The number of occupants.
     pub fn len(&self) -> usize {
         self.by_nick.len()
     }
 
-    /// The number of clients.
     pub fn clients_len(&self) -> usize {
         self.by_session.len()
     }
@@ -253,7 +269,7 @@ impl Occupants {
         self.notable.iter().filter_map(|key| self.get(key))
     }
 
-    /// Those whose presence is broadcast, in the order of nicks.
+    /// The occupants whose presence is broadcast, ordered by nickname.
     pub fn shown<'a>(&'a self, config: &'a RoomConfig) -> impl Iterator<Item = &'a Occupant> {
         let few = hides_most(config).then(|| self.notable());
         let all = few.is_none().then(|| self.iter().map(|(_, one)| one));
@@ -309,22 +325,22 @@ impl Occupants {
         if let Some(occupant) = self.by_nick.get_mut(key) {
             let same = |other: &Client| other.handle.key == client.handle.key;
             // A client that could not resume its lost session replaces it.
-            let is_over = |other: &Client| {
+            let is_replaced = |other: &Client| {
                 other.handle.full == client.handle.full
                     && other.handle.mailbox.lost_since().is_some()
             };
-            for over in occupant
+            for replaced in occupant
                 .clients
                 .iter()
-                .filter(|other| is_over(other) && !same(other))
+                .filter(|other| is_replaced(other) && !same(other))
             {
-                self.by_session.remove(&over.handle.key);
+                self.by_session.remove(&replaced.handle.key);
             }
             occupant
                 .clients
-                .retain(|other| !same(other) && !is_over(other));
+                .retain(|other| !same(other) && !is_replaced(other));
             occupant.clients.push(client);
-            occupant.renew();
+            occupant.clear_cached_presence();
             return false;
         }
         self.version += 1;
@@ -343,7 +359,7 @@ impl Occupants {
         let client = clients.find(|client| client.handle.full == session.full)?;
         self.by_session.remove(&client.handle.key);
         self.by_session.insert(session.key, key.to_owned());
-        (client.handle, client.is_back) = (session.clone(), true);
+        (client.handle, client.has_rejoined) = (session.clone(), true);
         Some(client.delivery_state)
     }
 
@@ -360,13 +376,15 @@ impl Occupants {
             self.version += 1;
             return Some(Left::Occupant(occupant, client));
         }
-        occupant.renew();
+        occupant.clear_cached_presence();
         Some(Left::Client(key))
     }
 
     /// Drops all cached presences, which take a third of an occupant's memory.
-    pub fn rest(&mut self) {
-        self.by_nick.values_mut().for_each(|one| one.renew());
+    pub fn clear_cached_presences(&mut self) {
+        self.by_nick
+            .values_mut()
+            .for_each(|one| one.clear_cached_presence());
     }
 
     /// Removes an occupant with all its clients.

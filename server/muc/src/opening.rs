@@ -19,12 +19,12 @@ use eider_xmpp::payload::muc::Role;
 use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
 use futures_util::stream::{self, StreamExt};
 
-use crate::closing::Inside;
+use crate::closing::StoredOccupants;
 use crate::creating::{initial_config, may_create};
-use crate::presence::not_inside;
+use crate::presence::not_joined_presence;
 use crate::read_position::{DeliveryState, ReadPosition};
-use crate::room::{Ask, Effect, Effects, Event, Room};
-use crate::task::{Known, Task};
+use crate::room::{Effect, Effects, Event, Incoming, Room};
+use crate::task::{RoomState, Task};
 use crate::{delivery, history, nick};
 
 /// Number of occupants' accounts that are loaded concurrently.
@@ -76,15 +76,16 @@ impl Task {
     ) -> Result<Effects, eider_storage::Error> {
         let (service, name) = (self.jid.domain(), self.jid.localpart().unwrap_or_default());
         let storage = self.shared.storage.clone();
-        if let Known::Unread(Some(inside)) = &self.known {
-            // The occupants are in memory. Once this write succeeds, an earlier one with an unknown outcome is settled too.
+        if let RoomState::Unloaded(Some(inside)) = &self.state {
+            // The occupants are in memory, so the stored list can be cleared. Once this write has succeeded, an earlier write
+            // with an unknown outcome can no longer change what is read below.
             storage.room_occupants_set(inside.room, &[]).await?;
         }
         let found = storage.room_find(service, name, clock::timestamp()).await?;
         let (record, affiliations, mut occupants) = match found {
             Some(RoomFound::Room(room, affiliations, inside)) => (room, affiliations, inside),
-            Some(RoomFound::Gone(gone)) => return Ok(self.nothing(Some(gone))),
-            None => return Ok(self.nothing(None)),
+            Some(RoomFound::Gone(gone)) => return Ok(self.mark_nonexistent(Some(gone))),
+            None => return Ok(self.mark_nonexistent(None)),
         };
         let last = storage.archive_last_position(record.id).await?;
         let bounds = self.shared.bounds(service);
@@ -94,15 +95,15 @@ impl Task {
         let unstored = self.take_unstored(&occupants);
         occupants.extend(unstored);
         if !occupants.is_empty() {
-            occupants.append(&mut self.survivors());
+            occupants.append(&mut self.take_kept_occupants());
             // Keep the occupants in memory in case this write fails.
-            let (room, noted) = (record.id, self.outliving(&occupants));
-            self.known = Known::Unread(Some(Inside { room, occupants }));
-            storage.room_occupants_set(room, &noted).await?;
+            let (room, to_store) = (record.id, self.occupants_to_keep_stored(&occupants));
+            self.state = RoomState::Unloaded(Some(StoredOccupants { room, occupants }));
+            storage.room_occupants_set(room, &to_store).await?;
         }
-        let inside = self.survivors();
-        let news = self.readmit(&mut room, &inside, leaver);
-        room.await_granted(&inside, clock::timestamp());
+        let inside = self.take_kept_occupants();
+        let effects = self.readmit(&mut room, &inside, leaver);
+        room.load_granted(&inside, clock::timestamp());
         self.stored_roles.clear();
         let clients = room.occupants().clients();
         let clients: Vec<_> = clients.map(|(_, client)| client.handle.clone()).collect();
@@ -111,97 +112,99 @@ impl Task {
         if !absent.is_empty() {
             self.await_absent();
         }
-        self.given_up = HashMap::new();
+        self.sessions_to_readmit = HashMap::new();
         let cache = &self.shared.cache;
         stream::iter(&clients)
             .for_each_concurrent(READ_AT_ONCE, |client| delivery::note_blocks(cache, client))
             .await;
         fault::reached(Point::RoomLoaded);
-        self.known = Known::Room(Box::new(room));
+        self.state = RoomState::Room(Box::new(room));
         self.loaded_at = tokio::time::Instant::now();
-        if !absent.is_empty() || clients.iter().any(|client| self.is_noted(client)) {
+        if !absent.is_empty() || clients.iter().any(|client| self.must_be_stored(client)) {
             self.schedule_store();
         }
-        Ok(news)
+        Ok(effects)
     }
 
-    /// The occupants that remain stored after loading. In a cluster all do, because this home may fail too.
-    fn outliving(&self, inside: &[RoomOccupant]) -> Vec<RoomOccupant> {
+    /// The occupants that stay in the database after loading: all in a cluster, where this server may fail too, and otherwise
+    /// none.
+    fn occupants_to_keep_stored(&self, inside: &[RoomOccupant]) -> Vec<RoomOccupant> {
         let mut all = if self.shared.sessions.peers.is_member() {
             inside.to_vec()
         } else {
             Vec::new()
         };
-        let is_visitor = |who: &&mut RoomOccupant| {
-            who.jid
+        let is_federated = |occupant: &&mut RoomOccupant| {
+            occupant
+                .jid
                 .parse()
                 .is_ok_and(|jid| self.shared.remote_domains.has(&jid))
         };
         // Federated users are stored without presence, as in `store_occupants`.
         all.iter_mut()
-            .filter(is_visitor)
-            .for_each(|who| who.presence.clear());
+            .filter(is_federated)
+            .for_each(|occupant| occupant.presence.clear());
         all
     }
 
     /// Takes the occupants that were kept when the room's state was discarded.
-    fn survivors(&mut self) -> Vec<RoomOccupant> {
-        let inside = match &mut self.known {
-            Known::Unread(inside) => inside.take(),
-            Known::Nothing(_) | Known::Room(_) => None,
+    fn take_kept_occupants(&mut self) -> Vec<RoomOccupant> {
+        let inside = match &mut self.state {
+            RoomState::Unloaded(inside) => inside.take(),
+            RoomState::Nothing(_) | RoomState::Room(_) => None,
         };
         inside.map(|inside| inside.occupants).unwrap_or_default()
     }
 
     /// Records that the room does not exist, and notifies its former occupants.
-    fn nothing(&mut self, gone: Option<RoomGone>) -> Effects {
-        let mut news = Effects::default();
-        for was in self.survivors() {
-            if let Some(handle) = self.session(&was, None) {
-                self.tell_removed(&handle, &was, &mut news);
+    fn mark_nonexistent(&mut self, gone: Option<RoomGone>) -> Effects {
+        let mut effects = Effects::default();
+        for stored in self.take_kept_occupants() {
+            if let Some(handle) = self.session(&stored, None) {
+                self.notify_removed(&handle, &stored, &mut effects);
             }
         }
-        self.known = Known::Nothing(gone);
-        news
+        self.state = RoomState::Nothing(gone);
+        effects
     }
 
     /// Readmits each stored client whose session still exists, has not left, and may still join. Announces the others as gone.
     fn readmit(&self, room: &mut Room, inside: &[RoomOccupant], leaver: Option<u64>) -> Effects {
-        let (mut news, mut missing) = (Effects::default(), BTreeMap::new());
-        let mut back = Vec::new();
+        let (mut effects, mut missing) = (Effects::default(), BTreeMap::new());
+        let mut readmitted = Vec::new();
         let password = room.config.password.clone();
-        for was in inside {
-            let Some(key) = nick::key(&was.nick) else {
+        for stored in inside {
+            let Some(key) = nick::key(&stored.nick) else {
                 continue;
             };
-            let Some(from) = self.session(was, leaver) else {
-                missing.insert(key, was);
+            let Some(from) = self.session(stored, leaver) else {
+                missing.insert(key, stored);
                 continue;
             };
-            let said = Stanza::parse_stored(was.presence.clone()).ok();
+            let presence = Stanza::parse_stored(stored.presence.clone()).ok();
             let may_enter = room.may_enter(&from.bare, password.as_deref()).is_ok()
                 && self.shared.banned(&from.bare, self.jid.domain()).is_none();
-            if let Some(stanza) = said.filter(|_| may_enter) {
-                let role = Role::from_name(&was.role);
-                let ask = Ask { from, stanza };
-                room.place(&ask, &was.nick, &key, role);
+            if let Some(stanza) = presence.filter(|_| may_enter) {
+                let role = Role::from_name(&stored.role);
+                let ask = Incoming { from, stanza };
+                room.add_client(&ask, &stored.nick, &key, role);
                 room.mark_changed(&key);
-                back.push((ask.from, was));
+                readmitted.push((ask.from, stored));
             } else {
-                self.tell_removed(&from, was, &mut news);
-                missing.insert(key, was);
+                self.notify_removed(&from, stored, &mut effects);
+                missing.insert(key, stored);
             }
         }
         room.note_room_state();
         room.notes.mark();
         room.notes.mark();
         let now = room.now();
-        for (client, was) in back {
+        for (client, stored) in readmitted {
             let heard = ReadPosition {
-                position: was.heard.0,
-                step: if was.live { now.step } else { 0 },
+                position: stored.heard.0,
+                step: if stored.live { now.step } else { 0 },
             };
-            let is_waiting = !was.live && client.is_awake();
+            let is_waiting = !stored.live && client.is_awake();
             if let Some(address) = room.occupants.of(client.key).map(|one| one.jid.to_jid()) {
                 self.seat(&client, &address, heard.position);
             }
@@ -209,45 +212,51 @@ impl Task {
                 room.set_delivery_state(client.key, DeliveryState::Behind(heard));
             } else if heard.position < now.position || is_waiting {
                 room.set_delivery_state(client.key, DeliveryState::Behind(heard));
-                news.0.push(Effect::Read(client, heard));
-            } else if !was.live {
+                effects.0.push(Effect::Read(client, heard));
+            } else if !stored.live {
                 room.set_delivery_state(client.key, DeliveryState::Inactive(0));
             }
         }
         missing.retain(|key, _| room.occupants.get(key).is_none());
-        for was in missing.values() {
-            room.tell_missing(was, &mut news);
+        for stored in missing.values() {
+            room.announce_not_readmitted(stored, &mut effects);
         }
-        news
+        effects
     }
 
     /// The session of a stored occupant, if it still considers itself in the room. A closing session (`leaver`) withdraws its
     /// directed presence before the room is notified.
-    fn session(&self, was: &RoomOccupant, leaver: Option<u64>) -> Option<Arc<SessionHandle>> {
-        let full = FullJid::parse(&was.jid).ok()?;
+    fn session(&self, stored: &RoomOccupant, leaver: Option<u64>) -> Option<Arc<SessionHandle>> {
+        let full = FullJid::parse(&stored.jid).ok()?;
         // A federated user has no local session, so it is assumed to be still there.
         if self.shared.remote_domains.has(&full.to_jid()) {
             return Some(self.shared.remote_domains.visitor(&full.to_jid()));
         }
         let (sessions, room) = (&self.shared.sessions, self.jid.as_str());
         let known = self
-            .given_up
+            .sessions_to_readmit
             .get(&full.to_jid())
             .filter(|one| one.mailbox.home().is_some());
         let local = sessions.find(&full).filter(|handle| {
-            // If the room comes from another home, a session with a seat reports its own position.
-            let is_told = self.given_up.is_empty() && handle.is_seated(room);
-            (handle.has_directed(room) || leaver == Some(handle.key)) && !is_told
+            // If the room has moved here from another cluster member, a session that has recorded its place in the room rejoins
+            // by itself (see `rejoin.rs`).
+            let will_report = self.sessions_to_readmit.is_empty() && handle.is_seated(room);
+            (handle.has_directed(room) || leaver == Some(handle.key)) && !will_report
         });
-        let may_come = sessions.peers.is_member() && !was.presence.is_empty();
-        let absent = || may_come.then(|| Arc::new(absent(full.to_jid())));
+        let may_rejoin = sessions.peers.is_member() && !stored.presence.is_empty();
+        let absent = || may_rejoin.then(|| Arc::new(absent(full.to_jid())));
         known.cloned().or(local).or_else(absent)
     }
 
-    fn tell_removed(&self, handle: &Arc<SessionHandle>, was: &RoomOccupant, news: &mut Effects) {
-        let address = self.jid.with_resource(&was.nick).ok();
+    fn notify_removed(
+        &self,
+        handle: &Arc<SessionHandle>,
+        stored: &RoomOccupant,
+        effects: &mut Effects,
+    ) {
+        let address = self.jid.with_resource(&stored.nick).ok();
         let address = address.map(|address| address.to_jid());
-        news.send(handle, not_inside(address.as_ref()));
+        effects.send(handle, not_joined_presence(address.as_ref()));
     }
 
     /// Handles an event for a room that does not exist. A join creates the room (§7.2.11).
@@ -271,7 +280,7 @@ impl Task {
             return out;
         }
         if !ask.stanza.has("x", ns::MUC) {
-            out.send(&ask.from, not_inside(ask.stanza.to()));
+            out.send(&ask.from, not_joined_presence(ask.stanza.to()));
             return out;
         }
         match self.create(&ask).await {
@@ -283,9 +292,10 @@ impl Task {
         }
     }
 
-    /// The error for a requester who may not use the name of a destroyed room, with the room that replaces it.
-    fn reserved(&self, ask: &Ask) -> Option<StanzaError> {
-        let Known::Nothing(Some(gone)) = &self.known else {
+    /// The `gone` error if the name of a destroyed room is still reserved for somebody else. It names the replacement room, if
+    /// any.
+    fn reserved(&self, ask: &Incoming) -> Option<StanzaError> {
+        let RoomState::Nothing(Some(gone)) = &self.state else {
             return None;
         };
         if gone.owner.as_deref() == Some(ask.from.bare.as_str()) {
@@ -298,7 +308,7 @@ impl Task {
     }
 
     /// §10.1: creates the room. With `rooms.lock_new`, it is locked until its owner has configured it.
-    async fn create(&mut self, ask: &Ask) -> Result<(), StanzaError> {
+    async fn create(&mut self, ask: &Incoming) -> Result<(), StanzaError> {
         if let Some(error) = self.reserved(ask) {
             return Err(error);
         }
@@ -325,8 +335,10 @@ impl Task {
         }
         let bounds = self.shared.bounds(service);
         let now = clock::timestamp();
-        let pace = &self.shared.pace;
-        pace.lock().count(&ask.from.bare, 1, bounds.changes, now)?;
+        let limiter = &self.shared.limiter;
+        limiter
+            .lock()
+            .count(&ask.from.bare, 1, bounds.changes, now)?;
         let (rooms_max, config) = self.shared.with_host(service, |host| {
             let mut config = initial_config(host);
             config.is_open = !host.rooms.lock_new;
@@ -334,8 +346,8 @@ impl Task {
         });
         let (owner, settings) = (ask.from.bare.as_str(), config.stored(None));
         let storage = self.shared.storage.clone();
-        let made = storage.room_create(service, name, &settings, owner, rooms_max, now);
-        made.await.map_err(|error| match error {
+        let created = storage.room_create(service, name, &settings, owner, rooms_max, now);
+        created.await.map_err(|error| match error {
             eider_storage::Error::Full(_) => StanzaError::over("rooms_per_account")
                 .kind(ErrorType::Wait)
                 .text(format!(
@@ -346,7 +358,7 @@ impl Task {
         self.load(None)
             .await
             .map_err(|error| storage_error(&error))?;
-        if let Known::Room(room) = &mut self.known {
+        if let RoomState::Room(room) = &mut self.state {
             room.is_new = true;
         }
         Ok(())

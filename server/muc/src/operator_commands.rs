@@ -9,7 +9,7 @@ use eider_xmpp::payload::muc::Affiliation;
 use eider_xmpp::stanza::Stanza;
 
 use crate::affiliation::{Affiliations, Entry, check_holder};
-use crate::change::{Change, Lasting, Ranks};
+use crate::change::{Change, RankChanges, Update};
 use crate::config::RoomConfig;
 use crate::room::{Effect, Effects, Room};
 
@@ -18,12 +18,12 @@ fn refuse(text: impl Into<String>) -> StanzaError {
 }
 
 /// A field's name without its prefix, such as `muc#roomconfig_`.
-fn short(var: &str) -> &str {
+fn short_name(var: &str) -> &str {
     var.rsplit(['_', '#']).next().unwrap_or(var)
 }
 
 /// Computes the configuration and the affiliations after a change. `archives` is whether the host allows archives.
-fn result(
+fn apply_change(
     config: &RoomConfig,
     known: &Affiliations,
     change: &RoomChange,
@@ -38,9 +38,11 @@ fn result(
         .collect();
     let mut form = Form::new(FormKind::Submit);
     for (name, value) in &change.fields {
-        let var = vars.iter().find(|var| short(var) == name || *var == name);
+        let var = vars
+            .iter()
+            .find(|var| short_name(var) == name || *var == name);
         let Some(var) = var else {
-            let names: Vec<&str> = vars.iter().map(|var| short(var)).collect();
+            let names: Vec<&str> = vars.iter().map(|var| short_name(var)).collect();
             let names = names.join(", ");
             return Err(refuse(format!(
                 "{name} is not a room setting; the settings are {names}"
@@ -70,11 +72,11 @@ fn result(
         let entry = Entry {
             affiliation,
             nick: nick.filter(|_| affiliation > Affiliation::None),
-            ..Entry::none_of(old)
+            ..Entry::unaffiliated(old)
         };
         affiliations.push(entry.stored(jid.as_str()));
     }
-    if known.lose_the_last_owner(&affiliations) {
+    if known.would_lose_last_owner(&affiliations) {
         return Err(refuse("a room must keep at least one owner"));
     }
     Ok((config, affiliations))
@@ -92,7 +94,7 @@ pub fn change_stored(
 ) -> Result<(RoomSettings, Vec<RoomAffiliation>), String> {
     let text = |error: StanzaError| error.text.unwrap_or_default();
     let before = serde_json::from_slice(&settings.config).unwrap_or_default();
-    let result = result(&before, &Affiliations::new(known), change, archives);
+    let result = apply_change(&before, &Affiliations::new(known), change, archives);
     let (config, affiliations) = result.map_err(text)?;
     let subject = Stanza::parse_stored(settings.subject.clone()).ok();
     Ok((config.stored(subject.as_ref()), affiliations))
@@ -100,19 +102,19 @@ pub fn change_stored(
 
 impl Room {
     /// Applies an operator's change. An invalid one is ignored, because the command has already validated it.
-    pub(crate) fn ordered(&self, change: &RoomChange, out: &mut Effects) {
+    pub(crate) fn apply_operator_change(&self, change: &RoomChange, out: &mut Effects) {
         let archives = self.bounds.archives;
-        let result = result(&self.config, &self.affiliations, change, archives);
+        let result = apply_change(&self.config, &self.affiliations, change, archives);
         let Ok((config, affiliations)) = result else {
             return;
         };
         let settings = config.stored(self.subject.as_ref());
-        let ranks = Ranks {
+        let ranks = RankChanges {
             affiliations: affiliations.clone(),
-            ..Ranks::default()
+            ..RankChanges::default()
         };
-        let lasting = Lasting::Config(Box::new(config), ranks);
+        let update = Update::Config(Box::new(config), ranks);
         let change = Change::Set(Some(settings), affiliations);
-        out.0.push(Effect::Store(change, Box::new(lasting)));
+        out.0.push(Effect::Store(change, Box::new(update)));
     }
 }

@@ -10,15 +10,15 @@ use eider_xmpp::payload::muc::Affiliation;
 use eider_xmpp::payload::muc::owner::{self, Request};
 use eider_xmpp::payload::muc::user::Destroy;
 
-use crate::change::{Change, Lasting, Ranks};
-use crate::room::{Ask, Effect, Effects, Room};
+use crate::change::{Change, RankChanges, Update};
+use crate::room::{Effect, Effects, Incoming, Room};
 use crate::{refuse, slow_mode};
 
 impl Room {
     /// Handles a `muc#owner` get or set.
-    pub(crate) fn own(
+    pub(crate) fn owner_request(
         &mut self,
-        ask: &Ask,
+        ask: &Incoming,
         query: &Element,
         set: bool,
         now: Timestamp,
@@ -58,16 +58,17 @@ impl Room {
         }
     }
 
-    /// §10.9. The name of a temporary room is not reserved: it would be free after the last occupant anyway.
+    /// §10.9: destroys the room. The name of a temporary room is not reserved, since it would be free once the room is empty
+    /// anyway.
     pub(crate) fn destroy(
         &self,
-        by: Option<&Ask>,
+        by: Option<&Incoming>,
         gone: Option<RoomGone>,
         destroy: Destroy,
         out: &mut Effects,
     ) {
-        let gone = gone.filter(|_| self.config.lasts());
-        let end = Lasting::Destroyed {
+        let gone = gone.filter(|_| self.config.is_permanent());
+        let end = Update::Destroyed {
             destroy: Some(destroy),
             by: by.cloned(),
         };
@@ -86,25 +87,25 @@ impl Room {
     }
 
     /// §10.1.2, §10.2: applies a configuration form. An empty form accepts the current settings.
-    fn configure(&self, ask: &Ask, form: &Form, out: &mut Effects) -> Result<(), StanzaError> {
+    fn configure(&self, ask: &Incoming, form: &Form, out: &mut Effects) -> Result<(), StanzaError> {
         let mut submitted = self.config.submit(form)?;
         // The archive cannot be enabled if the host forbids archives.
         submitted.config.archived &= self.config.archived || self.bounds.archives;
         let mut affiliations = Vec::new();
         if let Some(owners) = &submitted.owners {
             // §10.2: a removed owner becomes an admin, unless the form also lists the admins.
-            let below = match submitted.admins {
+            let demoted_to = match submitted.admins {
                 None => Affiliation::Admin,
                 Some(_) => Affiliation::Member,
             };
-            let owner = (Affiliation::Owner, below);
-            self.listed(owner, owners, &mut affiliations);
+            let owner = (Affiliation::Owner, demoted_to);
+            self.changes_from_list(owner, owners, &mut affiliations);
         }
         if let Some(admins) = &submitted.admins {
             let admin = (Affiliation::Admin, Affiliation::Member);
-            self.listed(admin, admins, &mut affiliations);
+            self.changes_from_list(admin, admins, &mut affiliations);
         }
-        if self.affiliations.lose_the_last_owner(&affiliations) {
+        if self.affiliations.would_lose_last_owner(&affiliations) {
             return Err(
                 refuse(StanzaCondition::Conflict).text("a room must keep at least one owner")
             );
@@ -114,14 +115,14 @@ impl Room {
             return Ok(());
         }
         let settings = submitted.config.stored(self.subject.as_ref());
-        let ranks = Ranks {
+        let ranks = RankChanges {
             affiliations: affiliations.clone(),
             by: Some(ask.clone()),
-            ..Ranks::default()
+            ..RankChanges::default()
         };
-        let lasting = Lasting::Config(Box::new(submitted.config), ranks);
+        let update = Update::Config(Box::new(submitted.config), ranks);
         let change = Change::Set(Some(settings), affiliations);
-        out.0.push(Effect::Store(change, Box::new(lasting)));
+        out.0.push(Effect::Store(change, Box::new(update)));
         Ok(())
     }
 }

@@ -13,19 +13,19 @@ use eider_xmpp::payload::muc::{Affiliation, Join, Role};
 use eider_xmpp::stanza::{Child, Kind, PresenceType, Stanza};
 use smallvec::SmallVec;
 
-use crate::change::{Change, Lasting, Ranks};
+use crate::change::{Change, RankChanges, Update};
 use crate::config::RoomConfig;
 use crate::history::no_subject;
-use crate::occupant::{Client, Left, Occupant, Remark};
+use crate::occupant::{Client, Left, Occupant, PresenceDetails};
 use crate::read_position::DeliveryState;
-use crate::room::{Ask, Effect, Effects, Room};
+use crate::room::{Effect, Effects, Incoming, Room};
 use crate::{nick, role};
 
 /// A room that is still locked after this time is unlocked with its default configuration.
 const CONFIGURATION_SECONDS: u64 = 10 * 60;
 
 /// Whether an element must be stripped from a client's stanza: only the room may add it (§17.3, rule 6) or read it.
-pub(crate) fn is_the_rooms(child: &Child<'_>) -> bool {
+pub(crate) fn is_reserved_element(child: &Child<'_>) -> bool {
     matches!(
         (child.ns.as_ref(), child.name),
         (ns::MUC | ns::MUC_USER, "x") | (ns::OCCUPANT_ID, "occupant-id") | (ns::HATS, "hats")
@@ -37,14 +37,15 @@ fn malformed(text: &'static str) -> StanzaError {
 }
 
 impl Room {
+    /// Handles a presence that a client sends to the room.
     pub(crate) fn presence(
         &mut self,
-        ask: &Ask,
+        ask: &Incoming,
         now: Timestamp,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
         let stanza = &ask.stanza;
-        let is_inside = self.occupants.key_of(ask.from.key).is_some();
+        let is_occupant = self.occupants.key_of(ask.from.key).is_some();
         match stanza.presence_type() {
             Ok(PresenceType::Available) => {
                 let nick = stanza.to().and_then(Jid::resource);
@@ -53,16 +54,16 @@ impl Room {
                     .ok_or_else(|| malformed("the nickname has no visible characters"))?;
                 match stanza.child("x", ns::MUC) {
                     Some(x) => self.enter(ask, &Join::parse(&x), (nick, key), now, out),
-                    None if is_inside => self.present(ask, (nick, key), out),
+                    None if is_occupant => self.update_presence(ask, (nick, key), out),
                     None => {
-                        out.send(&ask.from, not_inside(stanza.to()));
+                        out.send(&ask.from, not_joined_presence(stanza.to()));
                         Ok(())
                     }
                 }
             }
             Ok(PresenceType::Unavailable) => {
-                let said = self.said(stanza);
-                self.leave(&ask.from, Some(&said), &[], out);
+                let presence = self.sanitized(stanza);
+                self.leave(&ask.from, Some(&presence), &[], out);
                 Ok(())
             }
             Ok(PresenceType::Error) if is_unreachable(stanza) => {
@@ -74,14 +75,14 @@ impl Room {
     }
 
     /// A client's presence without its `to` and without the elements that are reserved for the room.
-    fn said(&self, stanza: &Stanza) -> Stanza {
-        stanza.rewrite().no_to().strip(&is_the_rooms).build()
+    fn sanitized(&self, stanza: &Stanza) -> Stanza {
+        stanza.rewrite().no_to().strip(&is_reserved_element).build()
     }
 
     /// §7.2: handles a join. A client that has already joined gets the room's state again (§17.3, rule 3).
     fn enter(
         &mut self,
-        ask: &Ask,
+        ask: &Incoming,
         join: &Join,
         (wanted, mut key): (&str, String),
         now: Timestamp,
@@ -89,9 +90,9 @@ impl Room {
     ) -> Result<(), StanzaError> {
         let affiliation = self.admits(ask, join.password.as_deref())?;
         let mut nick = wanted.to_owned();
-        let only = self.enforced_nick(ask);
-        let may_change = self.config.nick_changes || only.is_some();
-        if let Some((own, own_key)) = only.filter(|(own, _)| own != wanted) {
+        let enforced = self.enforced_nick(ask);
+        let may_change = self.config.nick_changes || enforced.is_some();
+        if let Some((own, own_key)) = enforced.filter(|(own, _)| own != wanted) {
             (nick, key) = (own, own_key);
         }
         let before = self.occupants.of(ask.from.key).cloned();
@@ -110,46 +111,49 @@ impl Room {
         let role = role.or_else(|| self.take_granted(&ask.from.bare));
         let before = before.filter(|_| is_new_nick);
         let left = before.and_then(|before| self.rename(ask, &before, &nick, out));
-        let was = self.occupants.get(&key).map(|there| there.shown(true));
-        self.place(ask, &nick, &key, role);
+        let was = self
+            .occupants
+            .get(&key)
+            .map(|existing| existing.shown(true));
+        self.add_client(ask, &nick, &key, role);
         let Some(occupant) = self.occupants.get(&key) else {
             return Ok(());
         };
         let is_renamed = occupant.nick() != wanted;
         self.show_room(occupant, ask, now, join, is_renamed, out);
-        let is_news = was.is_none_or(|was| was != occupant.shown(true));
-        if is_news {
-            let remark = Remark::default();
-            self.tell_own(occupant, Some(ask.from.key), &remark, out);
+        let has_changed = was.is_none_or(|was| was != occupant.shown(true));
+        if has_changed {
+            let details = PresenceDetails::default();
+            self.send_self_presence(occupant, Some(ask.from.key), &details, out);
             if self.config.broadcast.has(occupant.role) {
-                out.tell(occupant.both(), occupant);
+                out.broadcast_presence(occupant.both(), occupant);
             }
         }
         self.show_requests(occupant, out);
-        self.tell_left(left, out);
+        self.announce_old_nick(left, out);
         self.is_new = false;
         Ok(())
     }
 
     /// Adds a client to the room. `role` applies only if it becomes a new occupant.
-    pub(crate) fn place(&mut self, ask: &Ask, nick: &str, key: &str, role: Option<Role>) {
+    pub(crate) fn add_client(&mut self, ask: &Incoming, nick: &str, key: &str, role: Option<Role>) {
         let (account, config) = (ask.from.bare.clone(), &self.config);
         let Ok(jid) = self.jid.with_resource(nick) else {
             return;
         };
         let affiliation = self.affiliations.of(&account);
         let role = role.unwrap_or_else(|| role::initial(affiliation, config));
-        let (id, is_known) = (self.occupant_id(&account), config.shows_jids);
-        let said = self.with_hats(&self.said(&ask.stanza), &account);
+        let (id, shows_jid) = (self.occupant_id(&account), config.shows_jids);
+        let presence = self.with_hats(&self.sanitized(&ask.stanza), &account);
         // All clients of an occupant share one occupant JID.
-        let there = self.occupants.get(key).map(|there| there.jid.clone());
-        let from: FullJid = there.unwrap_or_else(|| jid.clone());
+        let existing = self.occupants.get(key).map(|existing| existing.jid.clone());
+        let from: FullJid = existing.unwrap_or_else(|| jid.clone());
         let client = Client {
             handle: ask.from.clone(),
             // Copied, because a rewritten stanza keeps spare capacity for the stripped elements.
-            presence: Bytes::copy_from_slice(said.rewrite().from(from).build().as_bytes()),
+            presence: Bytes::copy_from_slice(presence.rewrite().from(from).build().as_bytes()),
             delivery_state: DeliveryState::Live,
-            is_back: false,
+            has_rejoined: false,
         };
         self.occupants
             .enter(key, client, config, |client| Occupant {
@@ -159,7 +163,7 @@ impl Room {
                 role,
                 id,
                 usual: OnceLock::new(),
-                is_known,
+                shows_jid,
                 clients: SmallVec::from_iter([client]),
                 since: 0,
                 changed: 0,
@@ -170,7 +174,7 @@ impl Room {
     fn show_room(
         &self,
         occupant: &Occupant,
-        ask: &Ask,
+        ask: &Incoming,
         now: Timestamp,
         join: &Join,
         is_renamed: bool,
@@ -184,7 +188,7 @@ impl Room {
             }
         }
         let mut codes: SmallVec<[u16; 4]> = SmallVec::new();
-        for (holds, code) in [
+        for (applies, code) in [
             (self.config.shows_jids, 100),
             (
                 self.bounds.archives && self.config.is_publicly_logged(),
@@ -193,18 +197,18 @@ impl Room {
             (self.is_new, 201),
             (is_renamed, 210),
         ] {
-            codes.extend(holds.then_some(code));
+            codes.extend(applies.then_some(code));
         }
-        let remark = Remark {
+        let details = PresenceDetails {
             codes: &codes,
-            ..Remark::default()
+            ..PresenceDetails::default()
         };
-        let said = occupant.newest().said();
-        let own = occupant.own(&said, &to.full, &remark);
+        let presence = occupant.newest().last_presence();
+        let own = occupant.own(&presence, &to.full, &details);
         out.0.push(Effect::Answer(to.clone(), own));
-        let said = self.history.wanted(&join.history, now).into_iter();
+        let history = self.history.wanted(&join.history, now).into_iter();
         out.0
-            .extend(said.map(|stanza| Effect::Show(to.clone(), stanza)));
+            .extend(history.map(|stanza| Effect::Show(to.clone(), stanza)));
         // Sent even if the client blocks its author, because clients wait for the subject.
         let subject = self.subject.clone();
         let subject = subject.unwrap_or_else(|| no_subject(&self.jid));
@@ -212,7 +216,7 @@ impl Room {
     }
 
     /// §7.10: the account's reserved nickname and its key, if the room enforces reserved nicknames.
-    fn enforced_nick(&self, ask: &Ask) -> Option<(String, String)> {
+    fn enforced_nick(&self, ask: &Incoming) -> Option<(String, String)> {
         let entry = self.affiliations.get(ask.from.bare.as_str());
         let entry = entry.filter(|entry| self.config.reserved_nicks && !entry.pending);
         let nick = entry?.nick.clone()?;
@@ -221,13 +225,16 @@ impl Room {
     }
 
     /// §7.2.8: refuses a nickname that another account uses or has reserved.
-    pub(crate) fn check_nick(&self, ask: &Ask, key: &str) -> Result<(), StanzaError> {
+    pub(crate) fn check_nick(&self, ask: &Incoming, key: &str) -> Result<(), StanzaError> {
         let account = ask.from.bare.as_str();
         let holder = self.affiliations.holder(key);
-        let there = self.occupants.get(key).map(|there| there.account.as_str());
+        let existing = self
+            .occupants
+            .get(key)
+            .map(|existing| existing.account.as_str());
         if holder
             .into_iter()
-            .chain(there)
+            .chain(existing)
             .all(|other| other == account)
         {
             return Ok(());
@@ -237,9 +244,9 @@ impl Room {
     }
 
     /// §7.6, §7.7: handles an occupant's presence update or nickname change.
-    fn present(
+    fn update_presence(
         &mut self,
-        ask: &Ask,
+        ask: &Incoming,
         (nick, key): (&str, String),
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
@@ -260,19 +267,19 @@ impl Room {
             role = Some(before.role);
             left = self.rename(ask, &before, nick, out);
         }
-        self.place(ask, nick, &key, role);
+        self.add_client(ask, nick, &key, role);
         self.set_delivery_state(ask.from.key, delivery_state);
         if let Some(occupant) = self.occupants.get(&key) {
-            let remark = Remark {
+            let details = PresenceDetails {
                 codes,
-                ..Remark::default()
+                ..PresenceDetails::default()
             };
-            self.tell_own(occupant, None, &remark, out);
+            self.send_self_presence(occupant, None, &details, out);
             if self.config.broadcast.has(occupant.role) {
-                out.tell(occupant.both(), occupant);
+                out.broadcast_presence(occupant.both(), occupant);
             }
         }
-        self.tell_left(left, out);
+        self.announce_old_nick(left, out);
         Ok(())
     }
 
@@ -280,22 +287,25 @@ impl Room {
     /// old nickname's key.
     fn rename(
         &mut self,
-        ask: &Ask,
+        ask: &Incoming,
         before: &Occupant,
         nick: &str,
         out: &mut Effects,
     ) -> Option<String> {
-        let remark = Remark {
+        let details = PresenceDetails {
             codes: &[303],
             nick: Some(nick),
-            ..Remark::default()
+            ..PresenceDetails::default()
         };
-        let farewell = before.farewell();
-        out.send(&ask.from, before.own(&farewell, &ask.from.full, &remark));
+        let unavailable = before.unavailable_presence();
+        out.send(
+            &ask.from,
+            before.own(&unavailable, &ask.from.full, &details),
+        );
         match self.occupants.leave(ask.from.key) {
             Some(Left::Occupant(gone, _)) if self.config.broadcast.has(gone.role) => {
-                let forms = before.forms(&farewell, &ask.from.full, &remark);
-                out.tell(forms, before);
+                let forms = before.forms(&unavailable, &ask.from.full, &details);
+                out.broadcast_presence(forms, before);
                 None
             }
             Some(Left::Client(key)) => Some(key),
@@ -305,50 +315,50 @@ impl Room {
 
     /// Broadcasts the presence of an occupant after one of its clients has changed nickname. That client needs it too, because it
     /// was told that the old nickname had left.
-    fn tell_left(&self, key: Option<String>, out: &mut Effects) {
+    fn announce_old_nick(&self, key: Option<String>, out: &mut Effects) {
         let occupant = key.and_then(|key| Some((self.occupants.get(&key)?.role, key)));
         if let Some((role, key)) = occupant {
-            self.tell_changed(&key, role, None, out);
+            self.announce_presence(&key, role, None, out);
         }
     }
 
-    /// §7.14: removes a client, and the occupant if it has no other. `said` is the client's unavailable presence.
+    /// §7.14: removes a client, and the occupant if it has no other. `presence` is the client's unavailable presence.
     pub(crate) fn leave(
         &mut self,
         handle: &Arc<SessionHandle>,
-        said: Option<&Stanza>,
+        presence: Option<&Stanza>,
         codes: &[u16],
         out: &mut Effects,
     ) {
         let Some(left) = self.occupants.leave(handle.key) else {
-            // §17.3, rule 5.
+            // §17.3, rule 5: unavailable presence from a non-occupant is ignored.
             return;
         };
-        let remark = Remark {
+        let details = PresenceDetails {
             codes,
             is_gone: true,
-            ..Remark::default()
+            ..PresenceDetails::default()
         };
-        let goodbye = |occupant: &Occupant| match said {
-            Some(said) => said.rewrite().from(occupant.jid.clone()).build(),
-            None => occupant.farewell(),
+        let goodbye = |occupant: &Occupant| match presence {
+            Some(presence) => presence.rewrite().from(occupant.jid.clone()).build(),
+            None => occupant.unavailable_presence(),
         };
         match left {
             Left::Occupant(mut occupant, client) => {
                 let goodbye = goodbye(&occupant);
-                out.send(handle, occupant.own(&goodbye, &handle.full, &remark));
+                out.send(handle, occupant.own(&goodbye, &handle.full, &details));
                 occupant.clients.push(client);
-                self.tell_gone(&occupant, &goodbye, &remark, out);
+                self.announce_departure(&occupant, &goodbye, &details, out);
             }
             Left::Client(key) => {
                 if let Some(occupant) = self.occupants.get(&key) {
-                    let own = occupant.own(&goodbye(occupant), &handle.full, &remark);
+                    let own = occupant.own(&goodbye(occupant), &handle.full, &details);
                     out.send(handle, own);
-                    self.tell_changed(&key, occupant.role, None, out);
+                    self.announce_presence(&key, occupant.role, None, out);
                 }
             }
         }
-        self.end_if_deserted(out);
+        self.destroy_if_abandoned(out);
     }
 
     /// §11.1: removes a client that is unreachable or has missed a stanza (status 333).
@@ -357,11 +367,13 @@ impl Room {
     }
 
     /// Broadcasts the departure of a stored occupant who was not readmitted.
-    pub(crate) fn tell_missing(&self, who: &RoomOccupant, out: &mut Effects) {
+    pub(crate) fn announce_not_readmitted(&self, stored: &RoomOccupant, out: &mut Effects) {
         let is_hidden =
-            Role::from_name(&who.role).is_some_and(|was| !self.config.broadcast.has(was));
-        let (Ok(from), Ok(real)) = (self.jid.with_resource(&who.nick), FullJid::parse(&who.jid))
-        else {
+            Role::from_name(&stored.role).is_some_and(|was| !self.config.broadcast.has(was));
+        let (Ok(from), Ok(real)) = (
+            self.jid.with_resource(&stored.nick),
+            FullJid::parse(&stored.jid),
+        ) else {
             return;
         };
         if !is_hidden {
@@ -378,9 +390,9 @@ impl Room {
                 .from(from)
                 .append(&x);
             // If the occupant left before the room was unloaded, only its occupant JID is known.
-            let is_known = real.bare() != self.jid;
-            let gone = if is_known { gone.append(&id) } else { gone };
-            out.tell_all(gone.build());
+            let has_real_jid = real.bare() != self.jid;
+            let gone = if has_real_jid { gone.append(&id) } else { gone };
+            out.broadcast(gone.build());
         }
     }
 
@@ -393,11 +405,11 @@ impl Room {
                 ..self.config.clone()
             };
             let settings = config.stored(self.subject.as_ref());
-            let lasting = Lasting::Config(Box::new(config), Ranks::default());
+            let update = Update::Config(Box::new(config), RankChanges::default());
             let change = Change::Set(Some(settings), Vec::new());
-            out.0.push(Effect::Store(change, Box::new(lasting)));
+            out.0.push(Effect::Store(change, Box::new(update)));
         }
-        self.end_if_deserted(out);
+        self.destroy_if_abandoned(out);
     }
 }
 
@@ -436,7 +448,7 @@ pub(crate) const NOT_AN_OCCUPANT: Item<'static> = Item {
 };
 
 /// §7.2.18: the presence that tells a client that it is not in the room under this address.
-pub(crate) fn not_inside(address: Option<&Jid>) -> Stanza {
+pub(crate) fn not_joined_presence(address: Option<&Jid>) -> Stanza {
     let item = Item {
         reason: Some("You are not in the room."),
         ..NOT_AN_OCCUPANT

@@ -1,5 +1,5 @@
-//! Selects the devices of a room's members and occupants that want to be woken for a message (XEP-0357). The account's home
-//! decides which of them have no live stream.
+//! Selects the devices of a room's members and occupants that want a push notification for a message (XEP-0357). The server
+//! that holds an account's sessions later skips the devices that are connected.
 //!
 //! A room keeps a list of its accounts with push, so that a message costs nothing for the others.
 
@@ -18,7 +18,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::nick;
 use crate::room::Room;
 use crate::service::Shared;
-use crate::task::{Known, Task};
+use crate::task::{RoomState, Task};
 
 /// How long a message waits for accounts that are not cached. The rest are then loaded and woken in the background.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(3);
@@ -26,7 +26,7 @@ const LOAD_TIMEOUT: Duration = Duration::from_secs(3);
 const TIMEOUT_PAUSE: Duration = Duration::from_secs(10);
 const LOADS_AT_ONCE: usize = 4;
 
-/// A room's members and occupants that may have push.
+/// A room's members and occupants that may have registered for push notifications.
 #[derive(Default)]
 pub(crate) struct Wakeable {
     /// Each with its current or reserved nickname.
@@ -46,7 +46,8 @@ impl Task {
     /// The devices that want to be notified of a message.
     pub(crate) async fn wakes(&mut self, message: &Stanza) -> Vec<Wake> {
         let shared = &*self.shared;
-        let (Known::Room(room), Some(push)) = (&mut self.known, shared.post.delivery.push()) else {
+        let (RoomState::Room(room), Some(push)) = (&mut self.state, shared.post.delivery.push())
+        else {
             return Vec::new();
         };
         let is_current = room.wakeable.built_for == versions(shared, room);

@@ -12,28 +12,28 @@ use eider_xmpp::stanza::{IqType, Kind, MessageType, PresenceType};
 
 use crate::message::is_subject;
 use crate::nick;
-use crate::room::{Ask, Room};
+use crate::room::{Incoming, Room};
 
 /// Counts each account's changes in the current minute.
 #[derive(Debug, Default)]
-pub struct Pace {
+pub struct RateLimiter {
     changes: PerMinute<BareJid>,
     /// Accounts that have sent a message since they last joined. Their next join is free, so that a bot which joins for each
     /// message can send as many as one that stays.
-    spoke: HashSet<BareJid>,
+    recent_senders: HashSet<BareJid>,
 }
 
-impl Pace {
+impl RateLimiter {
     /// Notes that the room has accepted a message from this account.
     pub fn note_message(&mut self, account: &BareJid) {
-        if !self.spoke.contains(account) {
-            self.spoke.insert(account.clone());
+        if !self.recent_senders.contains(account) {
+            self.recent_senders.insert(account.clone());
         }
     }
 
     /// Forgets who has sent messages, which keeps that set small.
     pub fn forget_messages(&mut self) {
-        self.spoke = HashSet::new();
+        self.recent_senders = HashSet::new();
     }
 
     /// Adds `changes` to the account's count.
@@ -60,13 +60,13 @@ impl Pace {
 
 impl Room {
     /// The number of rate-limited changes that a stanza requests.
-    pub(crate) fn changes(&mut self, ask: &Ask) -> u32 {
+    pub(crate) fn changes(&mut self, ask: &Incoming) -> u32 {
         let stanza = &ask.stanza;
         match stanza.kind() {
             Kind::Presence if stanza.presence_type() == Ok(PresenceType::Available) => {
                 let nick = stanza.to().and_then(Jid::resource).and_then(nick::key);
                 let current = self.occupants.key_of(ask.from.key);
-                if current.is_none() && self.pace.spoke.remove(&ask.from.bare) {
+                if current.is_none() && self.limiter.recent_senders.remove(&ask.from.bare) {
                     return 0;
                 }
                 u32::from(current != nick.as_ref() || stanza.has("x", ns::MUC))
@@ -98,14 +98,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_account_has_its_own_number_each_minute() {
-        let mut pace = Pace::default();
+    fn the_limit_applies_per_account_and_minute() {
+        let mut limiter = RateLimiter::default();
         let [anna, bert] = ["anna@x", "bert@x"].map(|jid| BareJid::parse(jid).expect("a JID"));
-        let mut takes = |account, changes, seconds: i64| {
+        let mut allows = |account, changes, seconds: i64| {
             let now = Timestamp(seconds * 1_000_000);
-            pace.count(account, changes, 3, now).is_ok()
+            limiter.count(account, changes, 3, now).is_ok()
         };
-        assert!(takes(&anna, 2, 0) && takes(&anna, 1, 59) && !takes(&anna, 1, 59));
-        assert!(takes(&bert, 3, 59) && takes(&anna, 3, 60) && !takes(&anna, 1, 61));
+        assert!(allows(&anna, 2, 0) && allows(&anna, 1, 59) && !allows(&anna, 1, 59));
+        assert!(allows(&bert, 3, 59) && allows(&anna, 3, 60) && !allows(&anna, 1, 61));
     }
 }

@@ -1,6 +1,9 @@
 //! Tracks what each client in a room has received, so that neither a client with a full mailbox nor an inactive one (XEP-0352)
-//! misses anything. Missed messages are read from the room's archive. Missed joins and leaves are replayed from the occupant list
-//! and from notes in memory. `catch_up.rs` sends them.
+//! misses anything. Missed messages are read from the room's archive. Missed joins and leaves are replayed from the occupant
+//! list and from notes in memory. `catch_up.rs` sends them.
+//!
+//! A note is a copy of a broadcast that is not archived. The room numbers all its broadcasts, and such a number is called a
+//! step.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -13,7 +16,7 @@ use eider_xmpp::stanza::{Kind, Stanza};
 use crate::delivery::is_farewell;
 use crate::message::is_subject;
 use crate::nick;
-use crate::occupant::{Forms, Occupant, Remark};
+use crate::occupant::{Forms, Occupant, PresenceDetails};
 use crate::room::{Frame, Room};
 
 /// Maximum number of notes. A client that needs older ones is removed and must join again.
@@ -58,13 +61,13 @@ pub struct Notes {
     now: ReadPosition,
     /// The step of the newest note that was dropped.
     forgotten: u64,
-    kept: VecDeque<Note>,
+    entries: VecDeque<Note>,
     /// The latest available presences, each with its step and its occupant's key. Every inactive client of a large room may need
     /// the same few.
     presences: VecDeque<(u64, String)>,
     /// The step of the newest presence that is not among them.
     presences_forgotten: u64,
-    /// The steps at the last two marks.
+    /// The steps at the last two calls of [`Notes::mark`], the older one first.
     marks: [u64; 2],
 }
 
@@ -83,7 +86,7 @@ impl Notes {
     }
 
     /// A step that is old enough for everything sent before it to have arrived.
-    pub fn lately(&self) -> u64 {
+    pub fn settled_step(&self) -> u64 {
         self.marks[0].max(self.forgotten)
     }
 
@@ -97,12 +100,12 @@ impl Notes {
     }
 
     fn keep(&mut self, note: Note) {
-        if self.kept.len() == NOTES_MAX
-            && let Some(oldest) = self.kept.pop_front()
+        if self.entries.len() == NOTES_MAX
+            && let Some(oldest) = self.entries.pop_front()
         {
             self.forgotten = oldest.step;
         }
-        self.kept.push_back(note);
+        self.entries.push_back(note);
     }
 }
 
@@ -128,15 +131,15 @@ impl Room {
         let message = Stanza::empty(Kind::Message);
         let message = message.rewrite().type_attr("groupchat");
         let x = user::x(None, &[104, code], None);
-        let said = message.from(self.jid.clone()).append(&x).build();
-        for stanza in self.subject.clone().into_iter().chain([said]) {
+        let announcement = message.from(self.jid.clone()).append(&x).build();
+        for stanza in self.subject.clone().into_iter().chain([announcement]) {
             self.notes.now.step += 1;
             self.notes.keep(Note {
                 step: self.notes.now.step,
                 since: 0,
                 forms: Forms {
-                    open: stanza.clone(),
-                    closed: stanza,
+                    with_jid: stanza.clone(),
+                    without_jid: stanza,
                 },
                 showed_jids: false,
             });
@@ -152,7 +155,7 @@ impl Room {
             self.notes.now.position = frame.position;
             return before;
         }
-        let stanza = &frame.forms.open;
+        let stanza = &frame.forms.with_jid;
         let speaker = stanza.from().and_then(Jid::resource);
         if stanza.kind() == Kind::Presence && !is_farewell(stanza) {
             let key = speaker.and_then(nick::key).unwrap_or_default();
@@ -183,15 +186,16 @@ impl Room {
         }
         let sees_jids = self.sees_jids(own.role);
         let saw_jids = |note: &Note| note.showed_jids || own.role == Role::Moderator;
-        let notes = self.notes.kept.iter();
+        let notes = self.notes.entries.iter();
         // Departures of occupants that the client never saw are skipped. After a rejoin, it is unknown whom it saw.
-        let is_back = (own.clients.iter()).any(|one| one.handle.key == session && one.is_back);
+        let has_rejoined =
+            (own.clients.iter()).any(|one| one.handle.key == session && one.has_rejoined);
         let saw = |note: &Note| {
-            if !is_back {
+            if !has_rejoined {
                 return note.since <= since;
             }
             // The others may have been told that this client had left, but the client itself must not be.
-            let stanza = &note.forms.open;
+            let stanza = &note.forms.with_jid;
             !(is_farewell(stanza) && stanza.from() == Some(&own.jid.to_jid()))
         };
         let notes = notes.filter(|note| note.step > since && saw(note));
@@ -230,8 +234,8 @@ impl Room {
     pub fn own_presence(&self, session: u64) -> Option<Stanza> {
         let own = self.occupants.of(session)?;
         let client = own.clients.iter().find(|one| one.handle.key == session)?;
-        let said = own.newest().said();
-        Some(own.own(&said, &client.handle.full, &Remark::default()))
+        let presence = own.newest().last_presence();
+        Some(own.own(&presence, &client.handle.full, &PresenceDetails::default()))
     }
 
     /// A client's delivery state, or `None` if it is not in the room.
@@ -245,12 +249,11 @@ impl Room {
     /// The archive position up to which a client has been sent all messages.
     pub fn position_of(&self, session: u64) -> i64 {
         match self.delivery_state(session) {
-            Some(DeliveryState::Behind(heard)) => heard.position,
+            Some(DeliveryState::Behind(read_position)) => read_position.position,
             _ => self.notes.now.position,
         }
     }
 
-    /// Sets a client's delivery state.
     pub fn set_delivery_state(&mut self, session: u64, delivery_state: DeliveryState) {
         let key = self.occupants.key_of(session).cloned();
         let occupant = key.and_then(|key| self.occupants.get_mut(&key));
@@ -264,22 +267,22 @@ impl Room {
     /// session will be found, so that loading the room announces the departure again.
     pub fn unsent_departures(&self) -> impl Iterator<Item = RoomOccupant> {
         let clients = self.occupants.clients();
-        let heard = clients.map(|(_, client)| {
+        let steps = clients.map(|(_, client)| {
             let step = match client.delivery_state {
                 DeliveryState::Live => u64::MAX,
                 DeliveryState::Inactive(step)
                 | DeliveryState::Behind(ReadPosition { step, .. }) => step,
             };
-            // The last stanzas sent to a session that has left its home may not have arrived.
+            // If the session has moved to another cluster member, the last stanzas sent to it may not have arrived.
             match client.handle.mailbox.lost_since() {
-                Some(_) => step.min(self.notes.lately()),
+                Some(_) => step.min(self.notes.settled_step()),
                 None => step,
             }
         });
-        let since = heard.min().unwrap_or(u64::MAX);
-        let notes = self.notes.kept.iter().filter(|note| note.step > since);
-        let gone = notes.filter(|note| is_farewell(&note.forms.open));
-        let gone = gone.filter_map(|note| note.forms.open.from()?.to_full());
+        let since = steps.min().unwrap_or(u64::MAX);
+        let notes = self.notes.entries.iter().filter(|note| note.step > since);
+        let gone = notes.filter(|note| is_farewell(&note.forms.with_jid));
+        let gone = gone.filter_map(|note| note.forms.with_jid.from()?.to_full());
         let gone: BTreeSet<FullJid> = gone.collect();
         gone.into_iter().map(|address| departed(&address))
     }

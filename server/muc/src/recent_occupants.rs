@@ -1,8 +1,8 @@
-//! Prevents ghost occupants after a failover.
+//! Prevents ghost occupants after a failover: users whom clients still display although the room no longer knows them.
 //!
-//! A room stores its occupants with a delay, so after a crash the next home may not know everybody whom clients were shown. The
-//! home therefore sends its successor the address of each occupant who joins or leaves. If the home fails, the successor reports
-//! those that were not stored as gone. Any that are still there are readmitted by `rejoin.rs`.
+//! A room stores its occupants with a delay, so the stored list may be incomplete after a crash. The cluster member that runs
+//! the room therefore sends each join and leave to its successor, which would take the room over. After a takeover, the
+//! successor announces those that were not stored as gone. `rejoin.rs` readmits any that are still connected.
 
 use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 use std::time::Duration;
@@ -23,12 +23,14 @@ use crate::task::Task;
 
 /// Addresses are kept at least this long: longer than storing the occupants and a takeover together.
 const RETENTION: Duration = Duration::from_secs(60);
-/// Addresses of one room; the oldest is dropped first. Reporting them all must fit into the room's notes.
+/// Maximum addresses per room; the oldest is dropped first. Their departures must all fit into `NOTES_MAX` of
+/// `read_position.rs`.
 const PER_ROOM_MAX: usize = 1_000;
-/// Addresses of all rooms; further ones are dropped.
+/// Maximum addresses of all rooms together; additional ones are dropped.
 const TOTAL_MAX: usize = 200_000;
 
-/// Occupants who recently came or went in rooms of other homes, with the run that reported each.
+/// Occupants who recently joined or left rooms on other cluster members, each with the [`Run`] (server process) that reported
+/// it.
 #[derive(Default)]
 pub(crate) struct Recent {
     rooms: HashMap<BareJid, VecDeque<(FullJid, Run, Instant)>>,
@@ -58,7 +60,8 @@ impl Recent {
         entries.push_back((address, run, now));
     }
 
-    /// Forgets a room, and returns the addresses that dead runs reported. A live run has stored the room before giving it away.
+    /// Forgets a room, and returns the addresses reported by processes that have died. A process that is still alive has stored
+    /// all occupants before handing the room over.
     fn take(&mut self, room: &BareJid, is_dead: impl Fn(Run) -> bool) -> BTreeSet<FullJid> {
         let entries = self.rooms.remove(room).unwrap_or_default();
         self.total -= entries.len();
@@ -66,14 +69,14 @@ impl Recent {
         of_dead.map(|(address, _, _)| address).collect()
     }
 
-    /// Reports its size.
     pub fn measure(&self, metrics: &Metrics) {
         metrics.cache("recent_occupants", self.total as u64, TOTAL_MAX as u64);
     }
 }
 
 impl Rooms {
-    /// Records that the member `run` has announced a join or leave at this address, in case this member takes over the room.
+    /// Records that the cluster member `run` has announced a join or leave at this address, in case this one takes over the
+    /// room.
     pub fn occupant_changed(&self, run: Run, address: &Jid) {
         if let Some(address) = address.to_full() {
             self.0.recent.lock().add(address, run, Instant::now());
@@ -82,9 +85,9 @@ impl Rooms {
 }
 
 impl Task {
-    /// Tells the heir if this frame announces that an occupant has come or gone.
+    /// If this broadcast announces a join or leave, reports it to the cluster member that would take over the room.
     pub(crate) fn inform_successor(&self, frame: &Frame) {
-        let (peers, stanza) = (&self.shared.sessions.peers, &frame.forms.open);
+        let (peers, stanza) = (&self.shared.sessions.peers, &frame.forms.with_jid);
         let is_arrival = stanza.kind() == Kind::Presence && frame.since == 0;
         if (is_arrival || is_farewell(stanza))
             && let Heir::Prompt(heir) | Heir::Slow(heir) = peers.heir(peers.slot(self.jid.as_str()))
@@ -94,7 +97,7 @@ impl Task {
         }
     }
 
-    /// Occupants that a dead home of this room announced and that are not among the stored ones.
+    /// The occupants that the room's failed previous server had announced but not yet stored.
     pub(crate) fn take_unstored(&self, stored: &[RoomOccupant]) -> Vec<RoomOccupant> {
         let peers = &self.shared.sessions.peers;
         let is_dead = |run: Run| peers.mailboxes(run).is_none();

@@ -1,8 +1,8 @@
-//! Keeps occupants in their rooms when a slot moves or a member fails.
+//! Keeps occupants in their rooms when rooms or sessions move between cluster members, after a failure or for rebalancing.
 //!
-//! In a cluster, a room and each of its occupants have their own homes, and any of these can change. Each session then reports
-//! its occupant address and the last message that it received (`core/src/sessions/joined_rooms.rs`), and the room continues from
-//! there. The other occupants notice nothing. An occupant whose session does not report back in time is removed.
+//! Each room and each session runs on one cluster member, its home. When either home changes, the session sends the room a
+//! report with its occupant address and the last message that it received (`core/src/sessions/joined_rooms.rs`), and the room
+//! continues from there. The other occupants notice nothing. An occupant whose session does not report in time is removed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,12 +17,12 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep};
 
 use crate::nick;
-use crate::presence::not_inside;
+use crate::presence::not_joined_presence;
 use crate::read_position::{DeliveryState, ReadPosition};
-use crate::room::{Ask, Effect, Effects, Event, Room};
+use crate::room::{Effect, Effects, Event, Incoming, Room};
 use crate::service::{Rooms, Shared};
-use crate::stored_occupants::Visitors;
-use crate::task::{Job, Known, Task, What};
+use crate::stored_occupants::FederatedUsers;
+use crate::task::{Job, RoomState, Task, Work};
 
 /// How long an occupant stays in the room after its session's home has failed.
 const GRACE_PERIOD: Duration = Duration::from_secs(15);
@@ -30,7 +30,7 @@ const GRACE_PERIOD: Duration = Duration::from_secs(15);
 const TIMER_SLACK: Duration = Duration::from_secs(1);
 /// For this long after a room is loaded on a new home, a session that it does not know can rejoin. The report may be delayed.
 const REJOIN_WINDOW: Duration = Duration::from_secs(120);
-/// A room with this many reports is loaded without waiting for its turn.
+/// A room with this many queued reports is loaded without waiting for its turn at the database.
 const REPORTS_MAX: usize = 1_024;
 
 impl Room {
@@ -53,7 +53,7 @@ impl Room {
         if was.is_none()
             && !(may_be_unknown && self.admit_unknown(session, address, &key, &mut out))
         {
-            out.send(session, not_inside(Some(address)));
+            out.send(session, not_joined_presence(Some(address)));
             return out;
         }
         let now = self.now();
@@ -64,11 +64,11 @@ impl Room {
             Some(DeliveryState::Live) | None => now.step,
         };
         // Stanzas that were in transit to the previous home are sent again. Duplicates of them are harmless.
-        let step = step.min(self.notes.lately());
+        let step = step.min(self.notes.settled_step());
         if position < now.position || (step < now.step && session.is_awake()) {
-            let heard = ReadPosition { position, step };
-            self.set_delivery_state(session.key, DeliveryState::Behind(heard));
-            out.0.push(Effect::Read(session.clone(), heard));
+            let read_position = ReadPosition { position, step };
+            self.set_delivery_state(session.key, DeliveryState::Behind(read_position));
+            out.0.push(Effect::Read(session.clone(), read_position));
         } else if step < now.step {
             self.set_delivery_state(session.key, DeliveryState::Inactive(step));
         } else {
@@ -92,15 +92,15 @@ impl Room {
             return false;
         }
         let presence = Stanza::empty(Kind::Presence);
-        let ask = Ask {
+        let ask = Incoming {
             from: session.clone(),
             stanza: presence.addressed(&session.full, address),
         };
         let role = self.take_granted(&session.bare);
-        self.place(&ask, address.resource().unwrap_or_default(), key, role);
+        self.add_client(&ask, address.resource().unwrap_or_default(), key, role);
         self.occupants.replace(key, session);
         if let Some(role) = self.occupants.get(key).map(|one| one.role) {
-            self.tell_changed(key, role, None, out);
+            self.announce_presence(key, role, None, out);
         }
         true
     }
@@ -109,8 +109,10 @@ impl Room {
 impl Task {
     /// Whether a job is a session's report to a room that is not loaded. After a failover, thousands of rooms get one at once.
     pub(crate) fn is_loaded_in_turn(&self, job: &Job) -> bool {
-        matches!((&job.what, &self.known), (What::Back(..), Known::Unread(_)))
-            && self.committing.is_empty()
+        matches!(
+            (&job.work, &self.state),
+            (Work::Rejoin(..), RoomState::Unloaded(_))
+        ) && self.committing.is_empty()
     }
 
     /// Collects reports until it is this room's turn at the database, or until any other job arrives. Then loads the room, and
@@ -130,7 +132,7 @@ impl Task {
                 () = self.shared.closing.cancelled() => None,
             };
             match job {
-                Some(job) if !matches!(job.what, What::Close) => jobs.push(job),
+                Some(job) if !matches!(job.work, Work::Close) => jobs.push(job),
                 close => {
                     self.held = close;
                     break;
@@ -141,7 +143,7 @@ impl Task {
         let loaded = self.load(None).await;
         drop(turn);
         match loaded {
-            Ok(news) => self.carry_all(news, &mut None).await,
+            Ok(news) => self.carry_out_all(news, &mut None).await,
             Err(error) => return self.refuse_waiting(jobs, &error).await,
         }
         for job in jobs {
@@ -168,7 +170,7 @@ impl Task {
                 .is_none();
         let Some(room) = self.room() else {
             let mut out = Effects::default();
-            out.send(session, not_inside(Some(address)));
+            out.send(session, not_joined_presence(Some(address)));
             return out;
         };
         room.come_back(session, (address, position), may_be_unknown)
@@ -176,7 +178,7 @@ impl Task {
 
     /// Whether a newer home has already reported for this client. A report from an older home can arrive after that.
     fn is_outdated(&self, session: &SessionHandle, address: &Jid) -> bool {
-        let Known::Room(room) = &self.known else {
+        let RoomState::Room(room) = &self.state else {
             return false;
         };
         let epoch = |session: &SessionHandle| self.shared.sessions.epoch(session);
@@ -192,8 +194,8 @@ impl Task {
     }
 
     /// Whether a session has rejoined after its home or the room's changed. Such a client has missed no messages.
-    pub(crate) fn is_back(&self, session: &SessionHandle) -> bool {
-        let Known::Room(room) = &self.known else {
+    pub(crate) fn has_rejoined(&self, session: &SessionHandle) -> bool {
+        let RoomState::Room(room) = &self.state else {
             return false;
         };
         let mut clients = room
@@ -201,11 +203,11 @@ impl Task {
             .of(session.key)
             .into_iter()
             .flat_map(|one| &one.clients);
-        clients.any(|client| client.handle.key == session.key && client.is_back)
+        clients.any(|client| client.handle.key == session.key && client.has_rejoined)
     }
 
     /// Removes the occupants whose grace period has expired.
-    pub(crate) fn give_up_absent(&mut self) -> Effects {
+    pub(crate) fn remove_absent(&mut self) -> Effects {
         let Some(room) = self.room() else {
             return Effects::default();
         };
@@ -239,8 +241,8 @@ impl Shared {
             let time = sleep(GRACE_PERIOD + TIMER_SLACK * 2);
             shared.closing.run_until_cancelled(time).await;
             for room in rooms {
-                let what = What::Absent;
-                shared.tell(&room, Job { what, done: None }).await;
+                let work = Work::Absent;
+                shared.enqueue(&room, Job { work, done: None }).await;
             }
         });
     }
@@ -250,8 +252,8 @@ impl Rooms {
     /// Passes a session's report that it is in a room to that room. Returns once the report is queued.
     pub async fn come_back(&self, session: Arc<SessionHandle>, address: Jid, position: i64) {
         let room = address.bare();
-        let what = What::Back(session, address, position);
-        self.0.tell(&room, Job { what, done: None }).await;
+        let work = Work::Rejoin(session, address, position);
+        self.0.enqueue(&room, Job { work, done: None }).await;
     }
 
     /// Starts the grace period in all loaded rooms after other members have failed, whose sessions may be occupants.
@@ -261,8 +263,8 @@ impl Rooms {
 
     /// Tells a room that a stanza for this federated user was lost, so that it removes the user.
     pub async fn has_missed(&self, room: &BareJid, visitor: Jid) {
-        let what = What::Missed(Visitors::One(visitor));
-        self.0.tell(room, Job { what, done: None }).await;
+        let work = Work::Missed(FederatedUsers::One(visitor));
+        self.0.enqueue(room, Job { work, done: None }).await;
     }
 
     /// Tells all loaded rooms that the home of these slots has failed, and with it the stanzas queued for their remote domains.
@@ -270,8 +272,8 @@ impl Rooms {
         let (shared, slots) = (self.0.clone(), Arc::new(slots));
         tasks::spawn(async move {
             for room in shared.loaded(|_| true) {
-                let what = What::Missed(Visitors::In(slots.clone()));
-                shared.tell(&room, Job { what, done: None }).await;
+                let work = Work::Missed(FederatedUsers::In(slots.clone()));
+                shared.enqueue(&room, Job { work, done: None }).await;
             }
         });
     }
@@ -290,7 +292,7 @@ impl Rooms {
 async fn close(queue: mpsc::Sender<Job>) {
     let (done, closed) = oneshot::channel();
     let job = Job {
-        what: What::Close,
+        work: Work::Close,
         done: Some(done),
     };
     if queue.send(job).await.is_ok() {

@@ -12,9 +12,9 @@ use eider_xmpp::payload::muc::{Affiliation, Role};
 use eider_xmpp::stanza::Fragment;
 
 use crate::affiliation::Entry;
-use crate::change::{Change, Lasting, NewRole, Ranks};
+use crate::change::{Change, NewRole, RankChanges, Update};
 use crate::occupant::Occupant;
-use crate::room::{Ask, Effect, Effects, Room};
+use crate::room::{Effect, Effects, Incoming, Room};
 use crate::{nick, refuse};
 
 const NICK: &str = "muc#register_roomnick";
@@ -32,7 +32,7 @@ impl Room {
     /// §7.10: `jabber:iq:register` to the room.
     pub(crate) fn register(
         &self,
-        ask: &Ask,
+        ask: &Incoming,
         query: &Element,
         set: bool,
         out: &mut Effects,
@@ -59,7 +59,7 @@ impl Room {
                     "admins and owners cannot unregister; ask an owner to change your affiliation";
                 return Err(refuse(StanzaCondition::NotAllowed).text(text));
             }
-            self.store_entry(ask, account.as_str(), &Entry::none_of(entry), out);
+            self.store_entry(ask, account.as_str(), &Entry::unaffiliated(entry), out);
             return Ok(());
         }
         let form = query.child("x", ns::DATA_FORMS);
@@ -74,24 +74,24 @@ impl Room {
             return Err(refuse(StanzaCondition::Conflict));
         }
         // A user who could not join needs an admin's approval, because members receive the messages that mention them.
-        let is_inside = self.occupants.of(ask.from.key).is_some();
-        let lacks_password = self.config.password.is_some() && !is_inside;
+        let is_occupant = self.occupants.of(ask.from.key).is_some();
+        let lacks_password = self.config.password.is_some() && !is_occupant;
         let entry = Entry {
             affiliation: affiliation.max(Affiliation::Member),
             pending: !is_known && (self.config.members_only || lacks_password),
             nick: Some(nick.to_owned()),
-            ..Entry::none_of(entry)
+            ..Entry::unaffiliated(entry)
         };
         self.store_entry(ask, account.as_str(), &entry, out);
         Ok(())
     }
 
-    fn store_entry(&self, ask: &Ask, jid: &str, entry: &Entry, out: &mut Effects) {
+    fn store_entry(&self, ask: &Incoming, jid: &str, entry: &Entry, out: &mut Effects) {
         let new = entry.stored(jid);
-        let mut ranks = Ranks {
+        let mut ranks = RankChanges {
             affiliations: vec![new.clone()],
             by: Some(ask.clone()),
-            ..Ranks::default()
+            ..RankChanges::default()
         };
         if entry.pending {
             let admins = self.occupants.clients();
@@ -101,9 +101,9 @@ impl Room {
                 ranks.then.push(notification);
             }
         }
-        let lasting = Box::new(Lasting::Ranks(ranks));
+        let update = Box::new(Update::RankChanges(ranks));
         out.0
-            .push(Effect::Store(Change::Set(None, vec![new]), lasting));
+            .push(Effect::Store(Change::Set(None, vec![new]), update));
     }
 
     /// §9.9: sends an admin the form for approving a membership request.
@@ -148,7 +148,7 @@ impl Room {
     /// Handles a form that was submitted to the room in a message.
     pub(crate) fn submitted(
         &mut self,
-        ask: &Ask,
+        ask: &Incoming,
         form: &Form,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
@@ -166,12 +166,17 @@ impl Room {
     }
 
     /// §7.13, §8.6: sends every moderator the form for approving a voice request.
-    fn ask_for_voice(&self, ask: &Ask, form: &Form, out: &mut Effects) -> Result<(), StanzaError> {
-        let asker = self.speaker(ask)?;
+    fn ask_for_voice(
+        &self,
+        ask: &Incoming,
+        form: &Form,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        let requester = self.speaker(ask)?;
         if form.value(ROLE) != Some(Role::Participant.as_str()) {
             return Err(refuse(StanzaCondition::BadRequest));
         }
-        if asker.role >= Role::Participant {
+        if requester.role >= Role::Participant {
             return Ok(());
         }
         let field = |var, kind, label, value: &str| Field::new(var, kind).label(label).value(value);
@@ -184,7 +189,7 @@ impl Room {
                 ROOM_NICK,
                 FieldKind::TextSingle,
                 "Nickname",
-                asker.nick(),
+                requester.nick(),
             ))
             .with(field(
                 ALLOW_VOICE,
@@ -201,7 +206,7 @@ impl Room {
 
     fn decide_on_voice(
         &mut self,
-        ask: &Ask,
+        ask: &Incoming,
         form: &Form,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
@@ -214,16 +219,16 @@ impl Room {
         // Somebody else may have decided by now.
         let is_waiting = target.role == Role::Visitor;
         if let (Some(key), Some(true), true) = (key, form.boolean(ALLOW_VOICE), is_waiting) {
-            let ranks = Ranks {
+            let ranks = RankChanges {
                 roles: vec![NewRole {
                     key,
                     role: Role::Participant,
                     reason: None,
                 }],
                 by: Some(ask.clone()),
-                ..Ranks::default()
+                ..RankChanges::default()
             };
-            self.rank(ranks, 321, out);
+            self.apply_ranks(ranks, 321, out);
         }
         Ok(())
     }
@@ -231,7 +236,7 @@ impl Room {
     /// §9.9: approves or discards a membership request.
     fn decide_on_member(
         &self,
-        ask: &Ask,
+        ask: &Incoming,
         form: &Form,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
@@ -251,22 +256,22 @@ impl Room {
                 pending: false,
                 ..waiting.clone()
             },
-            _ => Entry::none_of(Some(waiting)),
+            _ => Entry::unaffiliated(Some(waiting)),
         };
         let new = entry.stored(jid);
         let account = BareJid::parse(jid).ok();
         let notification =
-            account.and_then(|account| self.tell_absent(&account, entry.affiliation, ask));
+            account.and_then(|account| self.affiliation_notice(&account, entry.affiliation, ask));
         let then = notification.map(|notification| Effect::Post(Box::new(notification)));
-        let ranks = Ranks {
+        let ranks = RankChanges {
             affiliations: vec![new.clone()],
             by: Some(ask.clone()),
             then: then.into_iter().collect(),
-            ..Ranks::default()
+            ..RankChanges::default()
         };
-        let lasting = Box::new(Lasting::Ranks(ranks));
+        let update = Box::new(Update::RankChanges(ranks));
         out.0
-            .push(Effect::Store(Change::Set(None, vec![new]), lasting));
+            .push(Effect::Store(Change::Set(None, vec![new]), update));
         Ok(())
     }
 }

@@ -24,22 +24,22 @@ pub fn initial(affiliation: Affiliation, config: &RoomConfig) -> Role {
 }
 
 /// An occupant's role after a change of affiliation. It can only rise, unless the occupant is no longer an admin or owner.
-pub fn after(role: Role, was: Affiliation, is: Affiliation, config: &RoomConfig) -> Role {
-    let initial = initial(is, config);
-    if was >= Affiliation::Admin && is < Affiliation::Admin {
+pub fn after(role: Role, old: Affiliation, new: Affiliation, config: &RoomConfig) -> Role {
+    let initial = initial(new, config);
+    if old >= Affiliation::Admin && new < Affiliation::Admin {
         initial
     } else {
         role.max(initial)
     }
 }
 
-/// §5.1.3: checks that `asker` may give `target` the role `new`.
+/// §5.1.3: checks that `requester` may give `target` the role `new`.
 ///
 /// # Errors
 /// `forbidden` if the requester's rank is too low, and `not-allowed` if the target ranks as high or higher.
-pub fn may_change(asker: Rank, target: Rank, new: Role) -> Result<(), StanzaCondition> {
-    let is_admin = asker.affiliation >= Affiliation::Admin;
-    if asker.role != Role::Moderator || (new == Role::Moderator && !is_admin) {
+pub fn may_change(requester: Rank, target: Rank, new: Role) -> Result<(), StanzaCondition> {
+    let is_admin = requester.affiliation >= Affiliation::Admin;
+    if requester.role != Role::Moderator || (new == Role::Moderator && !is_admin) {
         return Err(StanzaCondition::Forbidden);
     }
     if new >= target.role {
@@ -47,7 +47,7 @@ pub fn may_change(asker: Rank, target: Rank, new: Role) -> Result<(), StanzaCond
     }
     let is_protected = new != Role::None && target.affiliation >= Affiliation::Admin;
     let is_unaffiliated = target.affiliation <= Affiliation::None;
-    let outranks = is_unaffiliated || asker.affiliation > target.affiliation;
+    let outranks = is_unaffiliated || requester.affiliation > target.affiliation;
     let is_moderator = target.role == Role::Moderator;
     if is_protected || !outranks || (is_moderator && !is_admin) {
         return Err(StanzaCondition::NotAllowed);

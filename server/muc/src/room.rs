@@ -27,34 +27,33 @@ use smallvec::SmallVec;
 
 use crate::affiliation::Affiliations;
 use crate::blocking::Parties;
-use crate::change::{Change, Lasting};
+use crate::change::{Change, Update};
 use crate::config::RoomConfig;
 use crate::contact_policies::PolicyCheck;
-use crate::granted_roles::Granted;
+use crate::granted_roles::GrantedRoles;
 use crate::history::{History, delayed};
-use crate::iq::Passed;
+use crate::iq::ForwardedRequests;
 use crate::message::RecentPrivate;
 use crate::moderation::Retraction;
 use crate::occupant::{Client, Forms, Occupant, Occupants};
 use crate::push::Wakeable;
-use crate::rate_limit::Pace;
+use crate::rate_limit::RateLimiter;
 use crate::read_position::{Notes, ReadPosition};
 
 /// A stanza from a client to the room or to one of its occupants. Both `from` and `to` are set.
 #[derive(Clone)]
-pub struct Ask {
+pub struct Incoming {
     /// The sender's session.
     pub from: Arc<SessionHandle>,
-    /// The stanza.
     pub stanza: Stanza,
 }
 
 /// An input to the room's state machine.
 pub enum Event {
     /// A client sent a stanza. A private message comes with the copy for the sender's own archive and carbons.
-    Received(Ask, Option<Box<Message>>),
+    Received(Incoming, Option<Box<Message>>),
     /// A persistent change has been stored and can be applied.
-    Stored(Box<Lasting>),
+    Stored(Box<Update>),
     /// A message has been committed at this archive position, or at 0 if it is not archived.
     Committed(Stanza, i64),
     /// A client has missed something that can no longer be sent to it, so it must be removed.
@@ -65,8 +64,8 @@ pub enum Event {
     Banned(Arc<Hashes>, Arc<str>),
     /// An operator destroys or changes the room.
     Ordered(RoomOrder),
-    /// An operator sends a message under the nickname that it is addressed to, without joining.
-    Posted(Ask),
+    /// An operator sends a message without joining. The stanza's `to` holds the nickname to show as its sender.
+    Posted(Incoming),
     /// The host's group chat service was disabled.
     SwitchedOff,
     /// A periodic timer expired.
@@ -82,19 +81,17 @@ pub struct Frame {
     /// For a presence, the step at which its occupant was first announced ([`Occupant::since`]); otherwise 0.
     pub since: u64,
     /// The keys of the sessions that do not get it.
-    pub but: SmallVec<[u64; 2]>,
+    pub except: SmallVec<[u64; 2]>,
 }
 
 /// A message for an account, which need not be in the room.
 pub struct Notification {
-    /// The message, from the room or an occupant.
     pub stanza: Stanza,
-    /// The recipient.
     pub to: Jid,
     /// Additional clients that get a copy if the delivery succeeds.
     pub copies: SmallVec<[Arc<SessionHandle>; 1]>,
     /// The request that gets an error reply if the delivery fails.
-    pub by: Option<Ask>,
+    pub by: Option<Incoming>,
     /// The copy for the sender's own archive and carbons, used if the delivery succeeds.
     pub own: Option<Box<Message>>,
     /// The people whose policies and lists apply, unless the message comes from the room alone.
@@ -110,21 +107,21 @@ pub enum Effect {
     /// Sends a stanza to one client.
     Send(Arc<SessionHandle>, Stanza),
     /// Broadcasts to all occupants.
-    Tell(Frame),
+    Broadcast(Frame),
     /// Sends a client what it has missed since this position.
     Read(Arc<SessionHandle>, ReadPosition),
     /// Commits a message from this real JID. If the flag is false, the message is only ordered and not archived.
     Commit(Stanza, Jid, bool),
     /// Stores a change, which then returns to the room as [`Event::Stored`].
-    Store(Change, Box<Lasting>),
+    Store(Change, Box<Update>),
     /// Sends a message to an account.
     Post(Box<Notification>),
-    /// Answers a request from an occupant's account instead of from its client.
-    Account(Ask, BareJid, Jid),
+    /// Answers an IQ to an occupant from this account's data, such as its vCard. The JID is the requester's occupant JID.
+    Account(Incoming, BareJid, Jid),
     /// Answers from the archive, with the real JIDs that the requester may see.
-    Archive(Ask, Senders),
+    Archive(Incoming, Senders),
     /// Answers with the room's vCard.
-    Card(Ask),
+    Card(Incoming),
     /// Retracts a message.
     Retract(Box<Retraction>),
     /// Notifies absent members about a message, given with its archive position and time.
@@ -137,13 +134,13 @@ pub struct Effects(pub Vec<Effect>);
 
 impl Effects {
     /// Answers an IQ with a result.
-    pub fn result(&mut self, ask: &Ask, payload: Option<Element>) {
+    pub fn result(&mut self, ask: &Incoming, payload: Option<Element>) {
         let result = iq_result(&ask.stanza, payload);
         self.0.push(Effect::Answer(ask.from.clone(), result));
     }
 
     /// Answers a stanza of any kind with an error.
-    pub fn refuse(&mut self, ask: &Ask, error: &StanzaError) {
+    pub fn refuse(&mut self, ask: &Incoming, error: &StanzaError) {
         let Some(mut reply) = error_reply(&ask.stanza, error) else {
             return;
         };
@@ -155,44 +152,43 @@ impl Effects {
         self.0.push(Effect::Answer(ask.from.clone(), reply));
     }
 
-    /// Sends a stanza to one client.
     pub fn send(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
         self.0.push(Effect::Send(to.clone(), stanza));
     }
 
-    /// Broadcasts a presence to everyone except the clients of the occupant `but`.
-    pub fn tell(&mut self, forms: Forms, but: &Occupant) {
-        let own = but.clients.iter().map(|client| client.handle.key);
-        self.0.push(Effect::Tell(Frame {
+    /// Broadcasts a presence to everyone except the clients of the occupant `except`.
+    pub fn broadcast_presence(&mut self, forms: Forms, except: &Occupant) {
+        let own = except.clients.iter().map(|client| client.handle.key);
+        self.0.push(Effect::Broadcast(Frame {
             forms,
             position: 0,
-            since: but.since,
-            but: own.collect(),
+            since: except.since,
+            except: own.collect(),
         }));
     }
 
     /// Broadcasts a stanza that is not archived.
-    pub fn tell_all(&mut self, stanza: Stanza) {
+    pub fn broadcast(&mut self, stanza: Stanza) {
         self.reflect(stanza, 0);
     }
 
     /// Broadcasts a message that is stored at this archive position.
     pub fn reflect(&mut self, stanza: Stanza, position: i64) {
-        self.0.push(Effect::Tell(Frame {
+        self.0.push(Effect::Broadcast(Frame {
             forms: Forms {
-                open: stanza.clone(),
-                closed: stanza,
+                with_jid: stanza.clone(),
+                without_jid: stanza,
             },
             position,
             since: 0,
-            but: SmallVec::new(),
+            except: SmallVec::new(),
         }));
     }
 }
 
 /// The host's limits, which a room's owner cannot exceed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Bounds {
+pub struct HostLimits {
     /// Maximum number of occupants, counted by nickname.
     pub occupants: u32,
     /// Maximum number of history messages sent on joining.
@@ -218,19 +214,19 @@ pub(crate) fn occupant_id(
     anonymity_changes: u32,
     account: &BareJid,
 ) -> Fragment {
-    let mut of = room.0.to_be_bytes().to_vec();
-    of.extend_from_slice(account.as_str().as_bytes());
+    let mut input = room.0.to_be_bytes().to_vec();
+    input.extend_from_slice(account.as_str().as_bytes());
     if anonymity_changes > 0 {
         // No bare JID contains a slash.
-        of.push(b'/');
-        of.extend_from_slice(&anonymity_changes.to_be_bytes());
+        input.push(b'/');
+        input.extend_from_slice(&anonymity_changes.to_be_bytes());
     }
-    let tag = hmac::sign(key, &of);
+    let tag = hmac::sign(key, &input);
     occupant_id::fragment(&URL_SAFE_NO_PAD.encode(&tag.as_ref()[..16]))
 }
 
 /// §7.2.9: admins and owners can join a full room until it exceeds its limit by this many.
-const BEYOND_FULL: usize = 50;
+const EXTRA_PLACES_FOR_ADMINS: usize = 50;
 
 /// How long rendered presences and other short-lived state are cached.
 const CACHE_SECONDS: u64 = 30;
@@ -243,7 +239,7 @@ pub struct Room {
     pub(crate) affiliations: Affiliations,
     pub(crate) occupants: Occupants,
     pub(crate) wakeable: Wakeable,
-    pub(crate) granted: Granted,
+    pub(crate) granted: GrantedRoles,
     pub(crate) history: History,
     pub(crate) notes: Notes,
     /// The message that set the subject, with its delay.
@@ -252,15 +248,15 @@ pub struct Room {
     /// Nobody has joined since the room was created, so the next join gets status 201.
     pub(crate) is_new: bool,
     /// The room has been destroyed.
-    pub(crate) is_over: bool,
-    pub(crate) passed: Passed,
+    pub(crate) is_destroyed: bool,
+    pub(crate) forwarded: ForwardedRequests,
     pub(crate) recent_private: RecentPrivate,
     /// When the cached presences were last dropped.
     caches_dropped_at: Timestamp,
     /// `None` if the occupants' contact policies must be checked before the next stanza.
     pub(crate) policies_checked: Option<PolicyCheck>,
-    pub(crate) pace: Pace,
-    pub(crate) bounds: Bounds,
+    pub(crate) limiter: RateLimiter,
+    pub(crate) bounds: HostLimits,
     pub(crate) ids: Arc<Ids>,
 }
 
@@ -271,7 +267,7 @@ impl Room {
         record: &RoomRecord,
         affiliations: &[RoomAffiliation],
         last: Position,
-        bounds: Bounds,
+        bounds: HostLimits,
         ids: Arc<Ids>,
     ) -> Room {
         let settings = &record.settings;
@@ -287,18 +283,18 @@ impl Room {
             affiliations: Affiliations::new(affiliations),
             occupants: Occupants::default(),
             wakeable: Wakeable::default(),
-            granted: Granted::default(),
+            granted: GrantedRoles::default(),
             history: History::default(),
             notes: Notes::from(last.0),
             subject,
             created_at: record.created_at,
             is_new: false,
-            is_over: false,
-            passed: Passed::default(),
+            is_destroyed: false,
+            forwarded: ForwardedRequests::default(),
             recent_private: RecentPrivate::default(),
             caches_dropped_at: Timestamp::default(),
             policies_checked: None,
-            pace: Pace::default(),
+            limiter: RateLimiter::default(),
             bounds,
             ids,
         }
@@ -312,11 +308,11 @@ impl Room {
             Event::Received(ask, own) => {
                 let (account, changes) = (&ask.from.bare, self.changes(&ask));
                 let max = self.bounds.changes;
-                let may = match changes {
+                let within_limit = match changes {
                     0 => Ok(()),
-                    changes => self.pace.count(account, changes, max, now),
+                    changes => self.limiter.count(account, changes, max, now),
                 };
-                let done = may.and_then(|()| match ask.stanza.kind() {
+                let done = within_limit.and_then(|()| match ask.stanza.kind() {
                     Kind::Presence => self.presence(&ask, now, &mut out),
                     _ if self.is_locked(&ask) => {
                         Err(StanzaError::new(StanzaCondition::ItemNotFound))
@@ -328,12 +324,12 @@ impl Room {
                     out.refuse(&ask, &error.by(self.jid.to_jid()));
                 }
             }
-            Event::Stored(lasting) => self.stored(*lasting, &mut out),
+            Event::Stored(update) => self.stored(*update, &mut out),
             Event::Committed(stanza, position) => self.committed(&stanza, position, now, &mut out),
             Event::Lost(handle) => self.lost(&handle, &mut out),
             Event::AccountGone(account) => self.account_gone(&account, &mut out),
             Event::Banned(hashes, list) => self.remove_banned(&hashes, &list, &mut out),
-            Event::Ordered(RoomOrder::Set(change)) => self.ordered(&change, &mut out),
+            Event::Ordered(RoomOrder::Set(change)) => self.apply_operator_change(&change, &mut out),
             Event::Ordered(RoomOrder::End(gone)) => {
                 let destroy = Destroy {
                     jid: gone.address.clone(),
@@ -351,13 +347,13 @@ impl Room {
             Event::Tick => self.tick(now, &mut out),
         }
         if self.occupants.clients_len() < clients {
-            self.answer_for_gone(&mut out);
+            self.fail_orphaned_requests(&mut out);
         }
         if self.caches_dropped_at <= now.minus_seconds(CACHE_SECONDS) {
             self.caches_dropped_at = now;
-            self.granted.forget_if_over(now);
-            self.occupants.rest();
-            self.pace.forget_messages();
+            self.granted.drop_if_expired(now);
+            self.occupants.clear_cached_presences();
+            self.limiter.forget_messages();
             self.notes.mark();
         }
         out
@@ -452,19 +448,19 @@ impl Room {
     }
 
     /// §17.2, rule 3: until a room is configured, it does not exist for anyone but its owners.
-    fn is_locked(&self, ask: &Ask) -> bool {
+    fn is_locked(&self, ask: &Incoming) -> bool {
         !self.config.is_open && self.affiliations.of(&ask.from.bare) != Affiliation::Owner
     }
 
     /// Like [`Room::may_enter`], for the sender of a request. An occupant need not give the password again.
     pub(crate) fn admits(
         &self,
-        ask: &Ask,
+        ask: &Incoming,
         password: Option<&str>,
     ) -> Result<Affiliation, StanzaError> {
-        let is_inside = self.occupants.key_of(ask.from.key).is_some();
-        let said = self.config.password.as_deref().filter(|_| is_inside);
-        self.may_enter(&ask.from.bare, said.or(password))
+        let is_occupant = self.occupants.key_of(ask.from.key).is_some();
+        let known_password = self.config.password.as_deref().filter(|_| is_occupant);
+        self.may_enter(&ask.from.bare, known_password.or(password))
     }
 
     /// §7.2.9: checks that the room has space for one more occupant.
@@ -472,7 +468,7 @@ impl Room {
         let max = self.config.occupants_max.unwrap_or(u32::MAX);
         let mut max = max.min(self.bounds.occupants) as usize;
         if affiliation >= Affiliation::Admin {
-            max += BEYOND_FULL;
+            max += EXTRA_PLACES_FOR_ADMINS;
         }
         if self.occupants.len() < max {
             return Ok(());
@@ -487,9 +483,9 @@ impl Room {
     }
 
     /// §10.1.3, §7.14: destroys an empty room if it is temporary, or if its creator left without configuring it.
-    pub(crate) fn end_if_deserted(&mut self, out: &mut Effects) {
-        if self.occupants.is_empty() && !self.config.lasts() && !self.is_over {
-            let end = Box::new(Lasting::Destroyed {
+    pub(crate) fn destroy_if_abandoned(&mut self, out: &mut Effects) {
+        if self.occupants.is_empty() && !self.config.is_permanent() && !self.is_destroyed {
+            let end = Box::new(Update::Destroyed {
                 destroy: None,
                 by: None,
             });
@@ -502,12 +498,10 @@ impl Room {
         self.occupants.is_empty()
     }
 
-    /// Whether the room has been destroyed.
-    pub fn is_over(&self) -> bool {
-        self.is_over
+    pub fn is_destroyed(&self) -> bool {
+        self.is_destroyed
     }
 
-    /// The current occupants.
     pub fn occupants(&self) -> &Occupants {
         &self.occupants
     }
@@ -518,7 +512,7 @@ impl Room {
         frame: &'a Frame,
     ) -> impl Iterator<Item = (&'a Client, &'a Stanza)> {
         let clients = self.occupants.clients();
-        let clients = clients.filter(|(_, client)| !frame.but.contains(&client.handle.key));
+        let clients = clients.filter(|(_, client)| !frame.except.contains(&client.handle.key));
         clients.map(|(occupant, client)| {
             let form = frame.forms.of(self.sees_jids(occupant.role));
             (client, form)

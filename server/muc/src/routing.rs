@@ -1,4 +1,4 @@
-//! Routes presence and operator commands to a room. If the room's home is another member, they are sent there as peer messages.
+//! Routes presence and operator commands to a room. If the room runs on another cluster member, they are forwarded there.
 
 use std::sync::{Arc, Weak};
 
@@ -15,12 +15,12 @@ use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 
 use crate::delivery;
-use crate::room::{Ask, Event};
+use crate::room::{Event, Incoming};
 use crate::service::{Rooms, Shared};
-use crate::task::{Job, What};
+use crate::task::{Job, Work};
 
 impl Rooms {
-    /// Queues a presence for a room whose home is this member. The receiver completes when the room has handled it.
+    /// Queues a presence for a room that runs on this server. The receiver completes when the room has handled it.
     pub async fn presence_locally(
         &self,
         from: &Arc<SessionHandle>,
@@ -31,66 +31,67 @@ impl Rooms {
         answer
     }
 
-    /// Tells a room on this member that a client is active again (XEP-0352), so that it sends the presence that it held back.
-    /// Does nothing if the client is a remote session that has become inactive again.
+    /// Tells a room on this server that a client is active again (XEP-0352), so that it sends the presence that it held back.
+    /// Does nothing if the session is on another cluster member and has become inactive again.
     pub async fn awake_locally(&self, client: &Arc<SessionHandle>, room: &BareJid) {
         if client.is_awake() || client.mailbox.home().is_none() {
-            let what = What::Awake(client.clone());
-            self.0.tell(room, Job { what, done: None }).await;
+            let work = Work::Awake(client.clone());
+            self.0.enqueue(room, Job { work, done: None }).await;
         }
     }
 
-    /// Tells the rooms that are loaded on this member that an account was removed.
+    /// Tells the rooms that are loaded on this server that an account was removed.
     pub async fn account_gone_locally(&self, account: &BareJid) {
         for room in self.0.loaded(|_| true) {
-            let what = What::Event(Event::AccountGone(account.clone()));
-            self.0.tell(&room, Job { what, done: None }).await;
+            let work = Work::Event(Event::AccountGone(account.clone()));
+            self.0.enqueue(&room, Job { work, done: None }).await;
         }
     }
 
-    /// Has a room on this member store and broadcast an operator's message, which is addressed to the nickname that it is to
-    /// come from. If the room refuses it, `from` gets the error.
+    /// Stores and broadcasts an operator's message in a room on this server. The stanza's `to` is `room@service/nickname`, and
+    /// occupants see that nickname as the sender. If the room refuses the message, `from` gets the error.
     ///
     /// # Errors
-    /// If the room is not on this member, or the message is not known to be stored.
+    /// The room is not on this server, or storing the message failed or was not confirmed.
     pub async fn post(&self, from: &Arc<SessionHandle>, stanza: Stanza) -> Result<(), StanzaError> {
-        let later = |text: &str| {
+        let retry_error = |text: &str| {
             let error = StanzaError::new(StanzaCondition::ResourceConstraint);
             error.kind(ErrorType::Wait).text(text)
         };
         let room = stanza.to().map(Jid::bare);
         let room = room.ok_or_else(|| StanzaError::new(StanzaCondition::BadRequest))?;
         let peers = &self.0.sessions.peers;
-        let stay = peers.stay(peers.slot(room.as_str()));
-        let stay = stay.ok_or_else(|| later("the room is moving to another member"))?;
+        let slot_guard = peers.stay(peers.slot(room.as_str()));
+        let slot_guard =
+            slot_guard.ok_or_else(|| retry_error("the room is moving to another member"))?;
         let (done, answer) = oneshot::channel();
         let from = from.clone();
         let job = Job {
-            what: What::Event(Event::Posted(Ask { from, stanza })),
+            work: Work::Event(Event::Posted(Incoming { from, stanza })),
             done: Some(done),
         };
-        self.0.tell(&room, job).await;
-        drop(stay);
+        self.0.enqueue(&room, job).await;
+        drop(slot_guard);
         match answer.await {
             Ok(Ok(_)) => Ok(()),
-            Ok(Err(_)) => Err(later("the message could not be stored")),
+            Ok(Err(_)) => Err(retry_error("the message could not be stored")),
             Err(_) => Err(unconfirmed()),
         }
     }
 
-    /// Runs an operator's command on a room whose home is this member, and waits until it is done.
+    /// Runs an operator's command in a room on this server, and waits until it is done.
     pub async fn obey(&self, room: &BareJid, order: RoomOrder) {
         let (done, answer) = oneshot::channel();
         let job = Job {
-            what: What::Event(Event::Ordered(order)),
+            work: Work::Event(Event::Ordered(order)),
             done: Some(done),
         };
-        self.0.tell(room, job).await;
+        self.0.enqueue(room, job).await;
         let _ = answer.await;
     }
 }
 
-/// The group chat service as presence handling holds it.
+/// The weak reference through which the presence service calls [`Rooms`]. Calls do nothing once the rooms have been dropped.
 pub struct WeakRooms(pub Weak<Shared>);
 
 impl RoomPresence for WeakRooms {
@@ -99,32 +100,33 @@ impl RoomPresence for WeakRooms {
             let (Some(rooms), Some(to)) = (self.0.upgrade().map(Rooms), stanza.to()) else {
                 return;
             };
-            let (sessions, enters) = (&rooms.0.sessions, stanza.has("x", ns::MUC));
+            let (sessions, is_join) = (&rooms.0.sessions, stanza.has("x", ns::MUC));
             match sessions.peers.enter(to) {
-                Ok(stay) => {
+                Ok(slot_guard) => {
                     let answer = rooms.presence_locally(from, stanza).await;
-                    drop(stay);
-                    if enters {
+                    drop(slot_guard);
+                    if is_join {
                         let _ = answer.await;
                     }
                 }
                 Err(slot) => {
-                    let parcel = messages::SessionStanza {
+                    let peer_message = messages::SessionStanza {
                         who: sessions.who(from),
                         stanza,
                     };
-                    let answer = sessions.peers.ask(slot, &parcel);
-                    if !enters {
+                    let answer = sessions.peers.ask(slot, &peer_message);
+                    if !is_join {
                         handled([answer]).await;
                     } else if answer.get().await.is_none()
-                        && let Some(error) = error_reply(&parcel.stanza, &unconfirmed())
+                        && let Some(error) = error_reply(&peer_message.stanza, &unconfirmed())
                     {
                         delivery::answer(from, error);
                     }
                 }
             }
-            if enters {
-                // A join produces many stanzas. The session must take them before it can join again, which limits its mailbox.
+            if is_join {
+                // A join produces many stanzas. Waiting until the session has taken them keeps repeated joins from growing its
+                // queue without limit.
                 from.mailbox.taken().await;
             }
         })

@@ -21,11 +21,11 @@ use tokio::sync::Semaphore;
 
 use crate::config::RoomConfig;
 use crate::service::Rooms;
-use crate::task::{Known, Task};
+use crate::task::{RoomState, Task};
 
 /// Rooms per query, and the maximum number of results per page.
 const PAGE_ROOMS: u32 = 100;
-/// The most rooms whose numbers of occupants one member reports.
+/// Maximum number of rooms for which one cluster member reports occupant counts.
 const COUNTED_MAX: usize = 10_000;
 /// A slower search fails, because a partial result would look complete.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(20);
@@ -62,7 +62,7 @@ impl Rooms {
         let set = set.map_err(|_| bad())?.unwrap_or_default();
         let after = match &set.position {
             rsm::Position::First => None,
-            rsm::Position::After(id) => Some(Place::parse(id, &query).ok_or_else(bad)?),
+            rsm::Position::After(id) => Some(SortKey::parse(id, &query).ok_or_else(bad)?),
             _ => return Err(StanzaError::new(StanzaCondition::FeatureNotImplemented)),
         };
         let limit = set.max.unwrap_or(PAGE_ROOMS).min(PAGE_ROOMS) as usize;
@@ -73,7 +73,7 @@ impl Rooms {
         let found = tokio::time::timeout(SEARCH_TIMEOUT, self.find(service, &query, after, limit));
         let found = found.await.map_err(|_| busy())?;
         let found = found.map_err(|error| storage_error(&error))?;
-        let id = |(place, _): &(Place, Element)| place.id(service, &query);
+        let id = |(key, _): &(SortKey, Element)| key.id(service, &query);
         let ends = found.first().map(id).zip(found.last().map(id));
         let set = rsm::Page {
             ends: ends
@@ -88,35 +88,36 @@ impl Rooms {
         Ok(Some(result.with_child(set)))
     }
 
-    /// The first `limit` matching rooms after a place, in the query's order.
+    /// The first `limit` matching rooms that sort after `after`, in the query's order.
     async fn find(
         &self,
         service: &str,
         query: &Query,
-        after: Option<Place>,
+        after: Option<SortKey>,
         limit: usize,
-    ) -> Result<Vec<(Place, Element)>, eider_storage::Error> {
+    ) -> Result<Vec<(SortKey, Element)>, eider_storage::Error> {
         let counts = self.counts(service).await;
-        let mut read = match &after {
-            Some(place) if !query.by_occupants => place.name.clone(),
+        let mut last_name = match &after {
+            Some(key) if !query.by_occupants => key.name.clone(),
             _ => String::new(),
         };
-        let mut found = Vec::<(Place, Element)>::new();
-        // The rooms are read by name, so the fullest can be the last.
+        let mut found = Vec::<(SortKey, Element)>::new();
+        // The database lists rooms by name, so sorting by occupants has to read all of them.
         while query.by_occupants || found.len() < limit {
             let storage = &self.0.storage;
-            let page = storage.room_list(service, RoomsListed::Public, Some(&read), PAGE_ROOMS);
+            let page =
+                storage.room_list(service, RoomsListed::Public, Some(&last_name), PAGE_ROOMS);
             let page = page.await?;
             let Some(last) = page.last() else { break };
-            read = last.name.clone();
+            last_name = last.name.clone();
             for room in &page {
                 let occupants = counts.of(&room.name);
-                let place = Place {
+                let key = SortKey {
                     occupants: Reverse(occupants.filter(|_| query.by_occupants).unwrap_or(0)),
                     name: room.name.clone(),
                 };
-                if after.as_ref().is_none_or(|after| *after < place) {
-                    found.extend(item(room, service, query, occupants).map(|item| (place, item)));
+                if after.as_ref().is_none_or(|after| *after < key) {
+                    found.extend(item(room, service, query, occupants).map(|item| (key, item)));
                 }
             }
             found.sort_by(|a, b| a.0.cmp(&b.0));
@@ -137,7 +138,7 @@ impl Rooms {
             .collect()
     }
 
-    /// Collects these numbers from all members.
+    /// Collects the occupant counts from all cluster members.
     async fn counts(&self, service: &str) -> Counts {
         let message = messages::OccupantCounts {
             service: service.to_owned(),
@@ -158,7 +159,7 @@ impl Rooms {
 impl Task {
     /// Updates the number of occupants that searches show.
     pub(crate) fn list_occupants(&self) {
-        if let Known::Room(room) = &self.known {
+        if let RoomState::Room(room) = &self.state {
             let count = if room.config.public {
                 room.occupants.len()
             } else {
@@ -172,7 +173,7 @@ impl Task {
 /// The numbers of occupants of a service's rooms.
 struct Counts {
     occupied: HashMap<String, u32>,
-    /// Whether all members have answered, so that every other room is empty.
+    /// Whether all cluster members have answered. If so, a room that is not in `occupied` is empty.
     is_complete: bool,
 }
 
@@ -183,14 +184,14 @@ impl Counts {
     }
 }
 
-/// A room's place in the results. If they are ordered by address, all rooms count as empty.
+/// The key by which results are sorted. For sorting by address, `occupants` is always 0.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Place {
+struct SortKey {
     occupants: Reverse<u32>,
     name: String,
 }
 
-impl Place {
+impl SortKey {
     /// The id by which a client asks for the next page (XEP-0059).
     fn id(&self, service: &str, query: &Query) -> String {
         if query.by_occupants {
@@ -200,14 +201,14 @@ impl Place {
         }
     }
 
-    fn parse(id: &str, query: &Query) -> Option<Place> {
+    fn parse(id: &str, query: &Query) -> Option<SortKey> {
         let (occupants, address) = if query.by_occupants {
             id.split_once(' ')?
         } else {
             ("0", id)
         };
         let address = BareJid::parse(address).ok()?;
-        Some(Place {
+        Some(SortKey {
             occupants: Reverse(occupants.parse().ok()?),
             name: address.localpart().unwrap_or_default().to_owned(),
         })

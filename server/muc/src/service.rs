@@ -42,10 +42,10 @@ use tokio_util::task::TaskTracker;
 use crate::absent_members::AbsenceNotifier;
 use crate::config::RoomConfig;
 use crate::database_turns::DatabaseTurns;
-use crate::rate_limit::Pace;
+use crate::rate_limit::RateLimiter;
 use crate::recent_occupants::Recent;
-use crate::room::{Ask, Bounds, Event, Ids};
-use crate::task::{Job, Task, What};
+use crate::room::{Event, HostLimits, Ids, Incoming};
+use crate::task::{Job, Task, Work};
 use crate::{abandoned_rooms, delivery, mentions};
 
 /// Capacity of a room's job queue. Senders wait while it is full.
@@ -53,21 +53,14 @@ const JOBS_MAX: usize = 64;
 /// Maximum number of rooms on one page of the room list.
 const PAGE_ROOMS: u32 = 100;
 
-/// The dependencies of [`Rooms`].
 pub struct RoomsParts {
-    /// The current configuration.
     pub config: ConfigWatch,
-    /// The database.
     pub storage: Arc<dyn Storage>,
-    /// Bound sessions.
     pub sessions: Arc<Sessions>,
-    /// The account cache.
     pub cache: Arc<AccountCache>,
-    /// Rosters.
     pub rosters: Arc<Rosters>,
     /// Delivery to local accounts.
     pub delivery: Arc<LocalDelivery>,
-    /// The archive writer.
     pub writer: Writer,
     /// Federation with remote servers.
     pub remote_domains: Arc<RemoteDomains>,
@@ -75,7 +68,6 @@ pub struct RoomsParts {
     pub ids: Arc<StanzaIds>,
     /// The HMAC key from which occupant ids are derived.
     pub occupant_key: Vec<u8>,
-    /// The server's metrics.
     pub metrics: Arc<Metrics>,
 }
 
@@ -105,7 +97,7 @@ pub struct Shared {
     routes: OnceLock<Weak<Routes>>,
     rooms: Mutex<HashMap<BareJid, Running, RandomState>>,
     /// Limits how fast each account creates rooms.
-    pub(crate) pace: Mutex<Pace>,
+    pub(crate) limiter: Mutex<RateLimiter>,
     pub(crate) recent: Mutex<Recent>,
     pub(crate) turns: DatabaseTurns,
     pub(crate) tasks: TaskTracker,
@@ -116,7 +108,6 @@ pub struct Shared {
 pub struct Rooms(pub(crate) Arc<Shared>);
 
 impl Rooms {
-    /// Creates the service, with no room loaded.
     pub fn new(parts: RoomsParts) -> Rooms {
         let RoomsParts {
             config,
@@ -160,11 +151,11 @@ impl Rooms {
             remote_domains,
             metrics,
             closing: CancellationToken::new(),
-            absence_notifiers: vec![Box::new(mentions::Notices)],
+            absence_notifiers: vec![Box::new(mentions::MentionNotifier)],
             ban_lists: Arc::default(),
             routes: OnceLock::new(),
             rooms: Mutex::default(),
-            pace: Mutex::default(),
+            limiter: Mutex::default(),
             recent: Mutex::default(),
             turns: DatabaseTurns::default(),
             tasks: TaskTracker::new(),
@@ -196,25 +187,25 @@ impl Rooms {
     ) -> Result<oneshot::Receiver<Stored>, Box<Message>> {
         let (done, answer) = oneshot::channel();
         let room = message.to.bare();
-        let ask = Ask {
+        let ask = Incoming {
             from: from.clone(),
             stanza: message.stanza.clone(),
         };
         let message = Some(Box::new(message));
-        let what = match failed {
-            Some(failed) => What::MaybeResent(ask, message, failed),
-            None => What::Event(Event::Received(ask, message)),
+        let work = match failed {
+            Some(failed) => Work::MaybeResent(ask, message, failed),
+            None => Work::Event(Event::Received(ask, message)),
         };
         let job = Job {
-            what,
+            work,
             done: Some(done),
         };
         match self.0.queue(&room).try_send(job) {
             Ok(()) => Ok(answer),
             Err(mpsc::error::TrySendError::Full(job) | mpsc::error::TrySendError::Closed(job)) => {
-                match job.what {
-                    What::Event(Event::Received(_, Some(message)))
-                    | What::MaybeResent(_, Some(message), _)
+                match job.work {
+                    Work::Event(Event::Received(_, Some(message)))
+                    | Work::MaybeResent(_, Some(message), _)
                         if !self.0.closing.is_cancelled() =>
                     {
                         Err(message)
@@ -240,6 +231,7 @@ impl Rooms {
         let _ = answer.await;
     }
 
+    /// Queues a client's stanza for the room to which it is addressed.
     pub(crate) async fn ask(
         &self,
         from: &Arc<SessionHandle>,
@@ -249,12 +241,12 @@ impl Rooms {
         let Some(room) = stanza.to().map(Jid::bare) else {
             return;
         };
-        let ask = Ask {
+        let ask = Incoming {
             from: from.clone(),
             stanza,
         };
-        let what = What::Event(Event::Received(ask, None));
-        self.0.tell(&room, Job { what, done }).await;
+        let work = Work::Event(Event::Received(ask, None));
+        self.0.enqueue(&room, Job { work, done }).await;
     }
 
     /// Starts the periodic removal of abandoned temporary rooms. Call it after the saved sessions have been restored.
@@ -321,7 +313,7 @@ pub fn name_of(settings: &RoomSettings) -> String {
 impl Shared {
     fn is_served(&self, room: &BareJid) -> bool {
         let peers = &self.sessions.peers;
-        // An address without a localpart is the service and not a room. Any member can refuse such a stanza.
+        // An address without a localpart is the service and not a room. Any cluster member can refuse such a stanza.
         let is_here = room.localpart().is_none() || peers.keeps(peers.slot(room.as_str()));
         is_here && !self.closing.is_cancelled()
     }
@@ -356,7 +348,8 @@ impl Shared {
         queue
     }
 
-    pub(crate) async fn tell(self: &Arc<Self>, room: &BareJid, mut job: Job) {
+    /// Queues a job for a room, and waits if its queue is full.
+    pub(crate) async fn enqueue(self: &Arc<Self>, room: &BareJid, mut job: Job) {
         while self.is_served(room) {
             match self.queue(room).send(job).await {
                 Ok(()) => return,
@@ -365,7 +358,7 @@ impl Shared {
             }
         }
         // The room has closed since the stanza was routed. Its sender would wait forever for the answer to a request or a join.
-        if let What::Event(Event::Received(ask, _)) = &job.what
+        if let Work::Event(Event::Received(ask, _)) = &job.work
             && (ask.stanza.kind() == Kind::Iq || ask.stanza.has("x", ns::MUC))
         {
             let error = StanzaError::new(StanzaCondition::ResourceConstraint)
@@ -378,11 +371,11 @@ impl Shared {
     /// Unregisters an idle room, unless a job is queued or about to be sent. Returns whether the task may exit.
     pub(crate) fn forget(&self, room: &BareJid, jobs: &mpsc::Receiver<Job>) -> bool {
         let mut rooms = self.rooms.lock();
-        let is_alone = jobs.is_empty() && jobs.sender_strong_count() <= 1;
-        if is_alone {
+        let is_unused = jobs.is_empty() && jobs.sender_strong_count() <= 1;
+        if is_unused {
             rooms.remove(room);
         }
-        is_alone
+        is_unused
     }
 
     /// Calls `ask` with the settings of the host that owns this service. Returns the default if there is no such host.
@@ -391,8 +384,8 @@ impl Shared {
         Component::of(&config, service).map_or_else(T::default, |(_, host)| ask(host))
     }
 
-    pub(crate) fn bounds(&self, service: &str) -> Bounds {
-        self.with_host(service, |host| Bounds {
+    pub(crate) fn bounds(&self, service: &str) -> HostLimits {
+        self.with_host(service, |host| HostLimits {
             occupants: host.rooms.occupants,
             history: host.rooms.history,
             archives: host.archives(),
@@ -425,7 +418,7 @@ impl Shared {
     }
 
     /// §17.4: answers a request to an occupant from its account (for example for the vCard) instead of from its client.
-    pub(crate) async fn ask_account(&self, ask: &Ask, account: BareJid, from: Jid) {
+    pub(crate) async fn ask_account(&self, ask: &Incoming, account: BareJid, from: Jid) {
         let payload = ask.stanza.children().next().map(|child| child.element());
         let (Some(payload), Some(routes)) = (payload, self.routes()) else {
             return;
@@ -437,8 +430,8 @@ impl Shared {
                 .ask(|id| stanza.rewrite().id(id).build())
                 .await;
             // Only the condition is kept, because the rest of an error could reveal the real JID.
-            let plain = |error: StanzaError| StanzaError::new(error.condition);
-            return self.answer(ask, answer.map_err(plain));
+            let condition_only = |error: StanzaError| StanzaError::new(error.condition);
+            return self.answer(ask, answer.map_err(condition_only));
         }
         let request = Request {
             stanza,
@@ -457,7 +450,7 @@ impl Shared {
     }
 
     /// XEP-0313: answers a query to a room's archive.
-    pub(crate) async fn read_archive(&self, ask: &Ask, room: AccountId, senders: Senders) {
+    pub(crate) async fn read_archive(&self, ask: &Incoming, room: AccountId, senders: Senders) {
         let payload = ask.stanza.children().next().map(|child| child.element());
         let (Some(payload), Some(jid)) = (payload, ask.stanza.to().map(Jid::bare)) else {
             return;
@@ -479,7 +472,7 @@ impl Shared {
         self.answer(ask, answer);
     }
 
-    fn answer(&self, ask: &Ask, answer: Answer) {
+    fn answer(&self, ask: &Incoming, answer: Answer) {
         let reply = match answer {
             Ok(payload) => Some(iq_result(&ask.stanza, payload)),
             Err(error) => {
@@ -514,7 +507,7 @@ impl Shared {
             self.storage
                 .room_list(service, RoomsListed::Public, after.as_deref(), limit + 1);
         let mut found = found.await.map_err(|error| storage_error(&error))?;
-        let is_part = found.len() > limit as usize;
+        let has_more = found.len() > limit as usize;
         found.truncate(limit as usize);
         let item = |room: &RoomRecord| {
             let jid = BareJid::new(Some(&room.name), service).ok()?;
@@ -531,7 +524,7 @@ impl Shared {
             index: None,
             count: None,
         };
-        let is_page = is_part || request.payload.has("set", ns::RSM);
+        let is_page = has_more || request.payload.has("set", ns::RSM);
         let set: Option<Element> = is_page.then(|| set.to_element());
         Ok(Some(items(None, shown.iter().cloned()).with_children(set)))
     }

@@ -1,6 +1,6 @@
-//! Stores the occupants that can outlive the room's home, together with granted roles. On a single server these are the federated
-//! users (called visitors here); in a cluster, all occupants. A federated client does not notice a crash of this server, so the
-//! room must tell it when it is no longer an occupant.
+//! Stores the occupants whose connections can survive a crash of the server that runs the room, together with granted roles. On
+//! a single server these are the federated users; in a cluster, all occupants. A federated client does not notice the crash, so
+//! the room must tell it afterwards that it is no longer an occupant.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -14,26 +14,26 @@ use eider_xmpp::jid::Jid;
 use eider_xmpp::stanza::{Kind, Stanza};
 use tokio::time::sleep;
 
-use crate::closing::Inside;
+use crate::closing::StoredOccupants;
 use crate::database_turns::Turn;
 use crate::delivery;
 use crate::read_position::DeliveryState;
 use crate::room::{Effects, Event};
-use crate::task::{Job, Known, Task, What};
+use crate::task::{Job, RoomState, Task, Work};
 
 /// Joins and leaves within this time are stored in one commit.
 const STORE_DELAY: Duration = Duration::from_secs(2);
 /// Additional delay per client, because the room waits while the whole list is written.
 const STORE_DELAY_PER_CLIENT: Duration = Duration::from_millis(4);
-/// The longest delay before the room asks for its turn. It must stay below the minute for which the successor remembers joins and
-/// leaves (`recent_occupants.rs`).
+/// The longest delay before the room queues for the database. It must stay below the minute for which another cluster member
+/// remembers the room's joins and leaves (`recent_occupants.rs`).
 const STORE_DELAY_MAX: Duration = Duration::from_secs(30);
 
 /// When the occupant list is stored next.
 pub(crate) enum Storing {
     /// The stored list is up to date.
     Done,
-    /// After a delay, when it is this room's turn.
+    /// After a delay, when it is this room's turn at the database (see `database_turns.rs`).
     Later(Pin<Box<dyn Future<Output = Turn> + Send + Sync>>),
     /// Before the next job.
     Now,
@@ -55,22 +55,22 @@ impl Storing {
 }
 
 /// A selection of federated users or users of components.
-pub enum Visitors {
+pub enum FederatedUsers {
     /// The user with this JID.
     One(Jid),
-    /// All whose domains have these slots.
+    /// All users whose domains belong to these slots of the cluster.
     In(Arc<Slots>),
 }
 
 impl Task {
     /// Whether a client belongs to a remote server or a component.
-    pub(crate) fn is_visitor(&self, client: &SessionHandle) -> bool {
+    pub(crate) fn is_federated(&self, client: &SessionHandle) -> bool {
         client.account.is_none() && self.shared.remote_domains.has(&client.full)
     }
 
-    /// Whether a client may outlive this home.
-    pub(crate) fn is_noted(&self, client: &SessionHandle) -> bool {
-        self.shared.sessions.peers.is_member() || self.is_visitor(client)
+    /// Whether a client must be in the stored occupant list, because it can survive a crash of this server.
+    pub(crate) fn must_be_stored(&self, client: &SessionHandle) -> bool {
+        self.shared.sessions.peers.is_member() || self.is_federated(client)
     }
 
     /// Records in a session its occupant address and the archive position that it has been sent.
@@ -96,7 +96,7 @@ impl Task {
 
     /// Schedules a write if the granted roles have changed. `at_once` is for explicit changes, as opposed to joins and leaves.
     pub(crate) fn roles_changed(&mut self, at_once: bool) {
-        if !matches!(&self.known, Known::Room(room) if room.granted() != self.stored_roles) {
+        if !matches!(&self.state, RoomState::Room(room) if room.granted() != self.stored_roles) {
             return;
         }
         if at_once {
@@ -110,21 +110,21 @@ impl Task {
     /// crash, it is unknown what they have received.
     pub(crate) async fn store_occupants(&mut self) {
         self.storing = Storing::Done;
-        let Known::Room(room) = &self.known else {
+        let RoomState::Room(room) = &self.state else {
             return;
         };
         let clients = room.occupants().clients().map(|(_, client)| &client.handle);
-        let mut noted = Vec::new();
-        for (mut who, client) in Inside::clients(room, room.now()).zip(clients) {
-            if self.is_visitor(client) {
-                who.presence = Bytes::new();
+        let mut to_store = Vec::new();
+        for (mut entry, client) in StoredOccupants::clients(room, room.now()).zip(clients) {
+            if self.is_federated(client) {
+                entry.presence = Bytes::new();
             }
-            noted.extend(self.is_noted(client).then_some(who));
+            to_store.extend(self.must_be_stored(client).then_some(entry));
         }
         self.stored_roles = room.granted();
-        noted.extend_from_slice(&self.stored_roles);
+        to_store.extend_from_slice(&self.stored_roles);
         let storage = &self.shared.storage;
-        if let Err(error) = storage.room_occupants_set(room.id(), &noted).await {
+        if let Err(error) = storage.room_occupants_set(room.id(), &to_store).await {
             tracing::warn!(room = %self.jid, %error, "cannot store a room's occupants; will retry");
             self.schedule_store();
         }
@@ -132,46 +132,49 @@ impl Task {
 
     /// Sends a reply. A local session always accepts it, but the queue for a remote server may be full.
     pub(crate) fn answer(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
-        if stanza.kind() == Kind::Presence && self.is_noted(to) {
+        if stanza.kind() == Kind::Presence && self.must_be_stored(to) {
             self.schedule_store();
         }
         if !delivery::answer(to, stanza) {
-            self.lose(to);
+            self.remove_if_federated(to);
         }
     }
 
     /// Sends a stanza to one client.
     pub(crate) fn send(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
-        if stanza.kind() == Kind::Presence && self.is_noted(to) {
+        if stanza.kind() == Kind::Presence && self.must_be_stored(to) {
             self.schedule_store();
         }
         if let Err(refused) = delivery::send(to, stanza) {
-            self.missed(to, refused);
+            self.handle_refusal(to, refused);
         }
     }
 
     /// Removes these federated users from the room, because stanzas for them may have been lost.
-    pub(crate) fn lose_visitors(&mut self, meant: &Visitors) -> Effects {
+    pub(crate) fn remove_federated_users(&mut self, selected: &FederatedUsers) -> Effects {
         let peers = self.shared.sessions.peers.clone();
-        let is_meant = |client: &Jid| match meant {
-            Visitors::One(jid) => client == jid,
-            Visitors::In(slots) => slots.contains(&peers.slot_of_domain(client.domain())),
+        let is_selected = |client: &Jid| match selected {
+            FederatedUsers::One(jid) => client == jid,
+            FederatedUsers::In(slots) => slots.contains(&peers.slot_of_domain(client.domain())),
         };
         let clients = self
             .room()
             .into_iter()
             .flat_map(|room| room.occupants().clients());
-        let meant = clients.filter(|(_, one)| is_meant(&one.handle.full));
-        for client in meant.map(|(_, one)| one.handle.clone()).collect::<Vec<_>>() {
-            self.lose(&client);
+        let selected = clients.filter(|(_, one)| is_selected(&one.handle.full));
+        for client in selected
+            .map(|(_, one)| one.handle.clone())
+            .collect::<Vec<_>>()
+        {
+            self.remove_if_federated(&client);
         }
         Effects::default()
     }
 
     /// Removes a federated user who has missed a stanza that cannot be resent, once its queue has space for the notice.
-    pub(crate) fn lose(&mut self, client: &Arc<SessionHandle>) {
-        let is_visitor = self.is_visitor(client);
-        let Some(room) = self.room().filter(|_| is_visitor) else {
+    pub(crate) fn remove_if_federated(&mut self, client: &Arc<SessionHandle>) {
+        let is_federated = self.is_federated(client);
+        let Some(room) = self.room().filter(|_| is_federated) else {
             return;
         };
         if !matches!(
@@ -184,12 +187,12 @@ impl Task {
         room.set_delivery_state(client.key, DeliveryState::Behind(room.now()));
         let (shared, jid, client) = (self.shared.clone(), self.jid.clone(), client.clone());
         tasks::spawn(async move {
-            let room = shared
+            let has_space = shared
                 .closing
                 .run_until_cancelled(client.mailbox.half_empty());
-            if room.await.is_some() {
-                let what = What::Event(Event::Lost(client));
-                shared.tell(&jid, Job { what, done: None }).await;
+            if has_space.await.is_some() {
+                let work = Work::Event(Event::Lost(client));
+                shared.enqueue(&jid, Job { work, done: None }).await;
             }
         });
     }

@@ -13,10 +13,10 @@ use eider_xmpp::payload::hints;
 use eider_xmpp::stanza::Stanza;
 use tokio::sync::oneshot;
 
-use crate::change::{Change, Lasting};
-use crate::moderation::Burial;
+use crate::change::{Change, Update};
+use crate::moderation::Redaction;
 use crate::room::{Effects, Event, Room};
-use crate::task::{Committing, Known, Task};
+use crate::task::{Committing, RoomState, Task};
 
 /// Rows deleted in one step.
 const TRIM_ROWS: u32 = 500;
@@ -29,7 +29,7 @@ impl Task {
         stanza: Stanza,
         from: Jid,
         is_kept: bool,
-        mut burial: Burial,
+        mut redaction: Redaction,
         done: Option<oneshot::Sender<Stored>>,
     ) {
         let wakes = if is_kept {
@@ -37,7 +37,7 @@ impl Task {
         } else {
             Vec::new()
         };
-        let Known::Room(room) = &self.known else {
+        let RoomState::Room(room) = &self.state else {
             return;
         };
         let row = Row {
@@ -53,40 +53,41 @@ impl Task {
             events: hooks.room_message(&self.jid, &from, &stanza, is_kept),
             rows: is_kept.then_some(row).into_iter().collect(),
             text: full_text.then(|| hints::readable_text(&stanza)).flatten(),
-            tombstones: std::mem::take(&mut burial.tombstones),
+            tombstones: std::mem::take(&mut redaction.tombstones),
             ..Message::new(stanza.clone(), from, self.jid.to_jid())
         };
         let answer = self.shared.post.writer.submit(message, SERVICE_WEIGHT);
         self.committing.push_back(Committing {
             answer,
             stanza,
-            burial,
+            redaction,
             done,
         });
     }
 
-    /// Sends a message that is not stored and has no earlier one to wait for.
-    pub(crate) fn pass(&mut self, stanza: Stanza, from: &Jid) -> Effects {
+    /// Broadcasts a message at once. Used if it is not archived and no earlier message is waiting for its commit.
+    pub(crate) fn broadcast_unstored(&mut self, stanza: Stanza, from: &Jid) -> Effects {
         let hooks = &self.shared.sessions.hooks;
         hooks.delivered(&hooks.room_message(&self.jid, from, &stanza, false), false);
         self.apply(Event::Committed(stanza, 0))
     }
 
-    /// Checks a user's change against state that the room does not have.
-    async fn check_change(&self, room: &Room, lasting: &Lasting) -> Result<(), StanzaError> {
-        if let Lasting::Ranks(ranks) | Lasting::Config(_, ranks) = lasting {
+    /// Checks a user's change against the block lists and policies of the affected accounts, which the state machine cannot
+    /// read.
+    async fn check_change(&self, room: &Room, update: &Update) -> Result<(), StanzaError> {
+        if let Update::RankChanges(ranks) | Update::Config(_, ranks) = update {
             self.shared.check_new_members(room, ranks).await?;
         }
         Ok(())
     }
 
     /// Stores a change and then applies it. If the outcome of the write is unknown, the room is reloaded.
-    pub(crate) async fn store(&mut self, change: &Change, lasting: Box<Lasting>) -> Effects {
-        let Known::Room(room) = &self.known else {
+    pub(crate) async fn store(&mut self, change: &Change, update: Box<Update>) -> Effects {
+        let RoomState::Room(room) = &self.state else {
             return Effects::default();
         };
-        if let Some(by) = lasting.by()
-            && let Err(error) = Box::pin(self.check_change(room, &lasting)).await
+        if let Some(by) = update.by()
+            && let Err(error) = Box::pin(self.check_change(room, &update)).await
         {
             let mut out = Effects::default();
             out.refuse(by, &error);
@@ -105,21 +106,22 @@ impl Task {
         };
         let Err(error) = stored else {
             fault::reached(Point::RoomChanged);
-            return self.apply(Event::Stored(lasting));
+            return self.apply(Event::Stored(update));
         };
         if matches!(error, eider_storage::Error::Unknown(_)) {
-            self.doubt(change);
+            self.discard_uncertain_state(change);
         }
         let mut out = Effects::default();
-        if let Some(by) = lasting.by() {
+        if let Some(by) = update.by() {
             out.refuse(by, &storage_error(&error));
         }
         out
     }
 
-    /// Deletes the rows of a room without an archive that its history does not need, once over `after` messages were added.
+    /// In a room whose archive is disabled, deletes the stored messages that are no longer needed for the history on joining.
+    /// Does nothing unless more than `after` messages were added since the last time.
     pub(crate) async fn trim(&mut self, after: u32) {
-        let Known::Room(room) = &self.known else {
+        let RoomState::Room(room) = &self.state else {
             return;
         };
         if room.config.archived || self.since_trim <= after {

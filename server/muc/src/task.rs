@@ -26,18 +26,18 @@ use futures_util::FutureExt;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
-use crate::bulk_retraction::Order;
+use crate::bulk_retraction::RetractJob;
 use crate::catch_up::MissedPage;
-use crate::closing::Inside;
+use crate::closing::StoredOccupants;
 use crate::database_turns::Turn;
 use crate::delivery;
 use crate::duplicates::{Earlier, SenderKey, sender_key};
-use crate::moderation::Burial;
+use crate::moderation::Redaction;
 use crate::notifications::Post;
 use crate::read_position::ReadPosition;
-use crate::room::{Ask, Effect, Effects, Event, Frame, Room};
+use crate::room::{Effect, Effects, Event, Frame, Incoming, Room};
 use crate::service::Shared;
-use crate::stored_occupants::{Storing, Visitors};
+use crate::stored_occupants::{FederatedUsers, Storing};
 
 /// Maximum number of messages that wait for their commit at once.
 pub(crate) const COMMITTING_MAX: usize = 256;
@@ -51,33 +51,31 @@ const RESEND_WINDOW: Duration = Duration::from_secs(5 * 60);
 const TRIM_AFTER: u32 = 100;
 
 /// The kinds of job that a room's task receives.
-pub enum What {
-    /// An event for the room's state machine.
+pub enum Work {
     Event(Event),
     /// A message that may be a duplicate, with the sessions that its sender could not resume.
-    MaybeResent(Ask, Option<Box<Message>>, Lineage),
+    MaybeResent(Incoming, Option<Box<Message>>, Lineage),
     /// A client is active again (XEP-0352), and gets the presence that was held back.
     Awake(Arc<SessionHandle>),
     /// A page of messages that a client has missed, read from the archive.
     Read(Arc<SessionHandle>, MissedPage),
     /// A session reports its occupant address and the last archive position that it received (see `rejoin.rs`).
-    Back(Arc<SessionHandle>, Jid, i64),
-    /// The grace period of occupants whose home has failed may have expired.
+    Rejoin(Arc<SessionHandle>, Jid, i64),
+    /// Checks for occupants that have not rejoined in time after their cluster member failed.
     Absent,
     /// Stanzas for these federated users may have been lost.
-    Missed(Visitors),
+    Missed(FederatedUsers),
     /// An administrator retracts one sender's messages.
-    RetractPage(Box<Order>),
+    RetractPage(Box<RetractJob>),
     /// An import has changed the stored room.
     Reload,
-    /// The room's slot moves to another member, so the task must stop.
+    /// The room moves to another cluster member, so the task must stop.
     Close,
 }
 
 /// An entry in a room's job queue.
 pub struct Job {
-    /// The work to do.
-    pub what: What,
+    pub work: Work,
     /// Notified when the job has been handled.
     pub done: Option<oneshot::Sender<Stored>>,
 }
@@ -86,31 +84,30 @@ pub struct Job {
 pub(crate) struct Committing {
     pub(crate) answer: oneshot::Receiver<Stored>,
     pub(crate) stanza: Stanza,
-    pub(crate) burial: Burial,
+    pub(crate) redaction: Redaction,
     pub(crate) done: Option<oneshot::Sender<Stored>>,
 }
 
-/// The task's knowledge of the room at its address.
-pub(crate) enum Known {
+/// Whether the task's room is loaded, and whether it exists.
+pub(crate) enum RoomState {
     /// The room is not loaded. If its state in memory was discarded, this holds the occupants to readmit.
-    Unread(Option<Inside>),
+    Unloaded(Option<StoredOccupants>),
     /// The room does not exist. If it was destroyed, its name may still be reserved.
     Nothing(Option<RoomGone>),
-    /// The room is loaded.
     Room(Box<Room>),
 }
 
+/// The reason why the task woke up.
 enum Next {
     Job(Job),
     Committed(Result<Stored, oneshot::error::RecvError>),
-    Visitors(Turn),
-    Pause,
+    StoreOccupants(Turn),
+    Idle,
     Close,
 }
 
-/// What the task does after a step.
 enum Step {
-    On,
+    Continue,
     Unload,
     /// Stores the occupants and exits, then notifies the requester.
     Close(Option<oneshot::Sender<Stored>>),
@@ -121,7 +118,7 @@ pub struct Task {
     pub(crate) shared: Arc<Shared>,
     pub(crate) jid: BareJid,
     pub(crate) jobs: mpsc::Receiver<Job>,
-    pub(crate) known: Known,
+    pub(crate) state: RoomState,
     pub(crate) committing: VecDeque<Committing>,
     /// A job that must wait until all pending messages have been committed and sent.
     pub(crate) held: Option<Job>,
@@ -130,14 +127,13 @@ pub struct Task {
     /// Wakes the task when the configuration changes.
     reloads: ConfigWatch,
     pub(crate) since_trim: u32,
-    /// When the last message was stored.
-    said_at: Instant,
+    last_message_at: Instant,
     /// The queue for messages to accounts, created on first use.
     pub(crate) notifier: Option<mpsc::UnboundedSender<Post>>,
     /// The host's group chat service has been disabled.
     is_off: bool,
     /// During a broadcast, the position before it. After a panic, the occupants continue from there.
-    pub(crate) telling: Option<ReadPosition>,
+    pub(crate) broadcast_start: Option<ReadPosition>,
     /// Recent messages of clients that may resend them, for duplicate detection.
     pub(crate) earlier: HashMap<SenderKey, Vec<Earlier>>,
     /// When the occupant list must be stored next.
@@ -145,10 +141,9 @@ pub struct Task {
     /// The granted roles that were last stored with the occupant list.
     pub(crate) stored_roles: Vec<RoomOccupant>,
     /// The occupants' sessions, kept from when the room's state is discarded until it is reloaded.
-    pub(crate) given_up: HashMap<Jid, Arc<SessionHandle>>,
+    pub(crate) sessions_to_readmit: HashMap<Jid, Arc<SessionHandle>>,
     /// When the last timer for absent occupants was started.
     pub(crate) awaits_absent: Option<Instant>,
-    /// When the room was loaded.
     pub(crate) loaded_at: Instant,
     /// The number of occupants that searches show.
     pub(crate) listed_occupants: Arc<AtomicU32>,
@@ -163,18 +158,18 @@ impl Task {
             shared,
             jid,
             jobs,
-            known: Known::Unread(None),
+            state: RoomState::Unloaded(None),
             committing: VecDeque::new(),
             held: None,
             since_trim: 0,
-            said_at: Instant::now(),
+            last_message_at: Instant::now(),
             notifier: None,
             is_off: false,
-            telling: None,
+            broadcast_start: None,
             earlier: HashMap::new(),
             storing: Storing::Done,
             stored_roles: Vec::new(),
-            given_up: HashMap::new(),
+            sessions_to_readmit: HashMap::new(),
             awaits_absent: None,
             loaded_at: Instant::now(),
             listed_occupants: Arc::default(),
@@ -186,7 +181,7 @@ impl Task {
     pub async fn run(mut self) {
         loop {
             match AssertUnwindSafe(self.step()).catch_unwind().await {
-                Ok(Step::On) => {}
+                Ok(Step::Continue) => {}
                 Ok(Step::Unload) => return,
                 Ok(Step::Close(done)) => {
                     self.close().await;
@@ -195,7 +190,7 @@ impl Task {
                 Err(_) => {
                     tracing::error!(room = %self.jid, "a room's task panicked; reloading the room");
                     self.shared.metrics.panics.inc();
-                    self.give_up();
+                    self.discard_state();
                 }
             }
         }
@@ -204,37 +199,37 @@ impl Task {
     async fn step(&mut self) -> Step {
         match self.next().await {
             Next::Job(Job {
-                what: What::Close,
+                work: Work::Close,
                 done,
             }) => return Step::Close(done),
             Next::Job(job) if self.is_loaded_in_turn(&job) => {
                 Box::pin(self.load_in_turn(job)).await
             }
-            Next::Job(job) if self.committing.is_empty() || self.overlaps(&job.what) => {
+            Next::Job(job) if self.committing.is_empty() || self.may_overlap(&job.work) => {
                 self.work(job).await;
             }
             Next::Job(job) => self.held = Some(job),
             Next::Committed(answer) => self.committed(answer).await,
-            Next::Visitors(_turn) => self.store_occupants().await,
-            Next::Pause if self.pause().await => return Step::Unload,
-            Next::Pause => {}
+            Next::StoreOccupants(_turn) => self.store_occupants().await,
+            Next::Idle if self.on_idle().await => return Step::Unload,
+            Next::Idle => {}
             Next::Close => return Step::Close(None),
         }
-        Step::On
+        Step::Continue
     }
 
     /// Whether a job may be handled while messages wait for their commit. This is true of groupchat messages, except subject
     /// changes and retractions. A possible duplicate must wait until its sender's earlier messages have been read, because the
-    /// original may be among the pending ones. A page for a client that is behind never waits: see [`Task::tell_read`].
-    fn overlaps(&self, what: &What) -> bool {
-        let ask = match what {
-            What::Event(Event::Received(ask, _)) => ask,
-            What::MaybeResent(ask, _, failed)
+    /// original may be among the pending ones. A page for a client that is behind never waits: see [`Task::send_missed_page`].
+    fn may_overlap(&self, work: &Work) -> bool {
+        let ask = match work {
+            Work::Event(Event::Received(ask, _)) => ask,
+            Work::MaybeResent(ask, _, failed)
                 if self.earlier.contains_key(&sender_key(ask, failed)) =>
             {
                 ask
             }
-            What::Read(..) => return true,
+            Work::Read(..) => return true,
             _ => return false,
         };
         ask.stanza.kind() == Kind::Message
@@ -243,11 +238,10 @@ impl Task {
             && !ask.stanza.has("retract", ns::RETRACTION)
     }
 
-    /// The room, if it is loaded.
     pub(crate) fn room(&mut self) -> Option<&mut Room> {
-        match &mut self.known {
-            Known::Room(room) => Some(room),
-            Known::Unread(_) | Known::Nothing(_) => None,
+        match &mut self.state {
+            RoomState::Room(room) => Some(room),
+            RoomState::Unloaded(_) | RoomState::Nothing(_) => None,
         }
     }
 
@@ -259,8 +253,8 @@ impl Task {
         }
         let may_take = self.held.is_none() && self.committing.len() < COMMITTING_MAX;
         let is_waiting = !self.committing.is_empty();
-        let pause = match self.known {
-            Known::Unread(Some(_)) => RELOAD_INTERVAL,
+        let pause = match self.state {
+            RoomState::Unloaded(Some(_)) => RELOAD_INTERVAL,
             _ => IDLE_INTERVAL,
         };
         let first = self.committing.front_mut();
@@ -272,12 +266,12 @@ impl Task {
         };
         tokio::select! {
             biased;
-            turn = self.storing.due() => Next::Visitors(turn),
+            turn = self.storing.due() => Next::StoreOccupants(turn),
             answer = committed => Next::Committed(answer),
             job = self.jobs.recv(), if may_take => job.map_or(Next::Close, Next::Job),
             () = self.shared.closing.cancelled(), if !is_waiting => Next::Close,
-            () = tokio::time::sleep(pause), if !is_waiting => Next::Pause,
-            Ok(()) = self.reloads.changed(), if !is_waiting => Next::Pause,
+            () = tokio::time::sleep(pause), if !is_waiting => Next::Idle,
+            Ok(()) = self.reloads.changed(), if !is_waiting => Next::Idle,
         }
     }
 
@@ -289,10 +283,10 @@ impl Task {
         let Committing { stanza, done, .. } = next;
         match answer {
             Ok(Ok(position)) => {
-                let what = What::Event(Event::Committed(stanza, position));
-                self.work(Job { what, done }).await;
+                let work = Work::Event(Event::Committed(stanza, position));
+                self.work(Job { work, done }).await;
                 self.since_trim += 1;
-                self.said_at = Instant::now();
+                self.last_message_at = Instant::now();
                 self.trim(TRIM_AFTER).await;
             }
             // The message was refused, or the writer stopped without storing it.
@@ -304,45 +298,46 @@ impl Task {
         }
     }
 
-    pub(crate) async fn work(&mut self, Job { what, done }: Job) {
-        if matches!(self.known, Known::Unread(_)) {
-            let leaver = match &what {
-                What::Event(Event::Received(ask, _)) if delivery::is_farewell(&ask.stanza) => {
+    /// Handles one job, after loading the room if necessary.
+    pub(crate) async fn work(&mut self, Job { work, done }: Job) {
+        if matches!(self.state, RoomState::Unloaded(_)) {
+            let leaver = match &work {
+                Work::Event(Event::Received(ask, _)) if delivery::is_farewell(&ask.stanza) => {
                     Some(ask.from.key)
                 }
                 _ => None,
             };
             match self.load(leaver).await {
-                Ok(news) => self.carry_all(news, &mut None).await,
-                Err(error) => return self.refuse_waiting(vec![Job { what, done }], &error).await,
+                Ok(news) => self.carry_out_all(news, &mut None).await,
+                Err(error) => return self.refuse_waiting(vec![Job { work, done }], &error).await,
             }
         }
         let news = self.reconfigure();
-        self.carry_all(news, &mut None).await;
-        let is_talk = self.overlaps(&what) || matches!(what, What::Event(Event::Committed(..)));
-        if let Some(refusal) = self.refuse_banned(&what) {
+        self.carry_out_all(news, &mut None).await;
+        let is_chat = self.may_overlap(&work) || matches!(work, Work::Event(Event::Committed(..)));
+        if let Some(refusal) = self.refuse_banned(&work) {
             return self.carry_out(refusal, done).await;
         }
-        let event = match what {
-            What::Event(event) => event,
-            What::MaybeResent(ask, own, failed) => match self.find_original(&ask, &failed).await {
+        let event = match work {
+            Work::Event(event) => event,
+            Work::MaybeResent(ask, own, failed) => match self.find_original(&ask, &failed).await {
                 Ok(None) => Event::Received(ask, own),
                 known => {
-                    let out = self.repeat(&ask, known).await;
+                    let out = self.answer_duplicate(&ask, known).await;
                     return self.carry_out(out, done).await;
                 }
             },
-            What::RetractPage(order) => {
+            Work::RetractPage(order) => {
                 Box::pin(self.retract_page(*order)).await;
                 return self.carry_out(Effects::default(), done).await;
             }
-            What::Reload => return self.give_up(),
-            of_clients => {
-                let out = self.tell_client(of_clients).await;
+            Work::Reload => return self.discard_state(),
+            delivery_job => {
+                let out = self.handle_delivery_job(delivery_job).await;
                 return self.carry_out(out, done).await;
             }
         };
-        if let Some(refusal) = self.screen(&event).await {
+        if let Some(refusal) = self.check_policies(&event).await {
             return self.carry_out(refusal, done).await;
         }
         let client = match &event {
@@ -354,29 +349,29 @@ impl Task {
             }
             _ => None,
         };
-        let out = match &self.known {
+        let out = match &self.state {
             // The event was already queued when the service was disabled.
             _ if self.is_off => refused(&event),
-            Known::Room(_) => self.apply(event),
-            Known::Nothing(_) | Known::Unread(_) => self.without_room(event).await,
+            RoomState::Room(_) => self.apply(event),
+            RoomState::Nothing(_) | RoomState::Unloaded(_) => self.without_room(event).await,
         };
-        // Update a remote session's record before the effects too. A client that sees its join confirmed can then rejoin,
-        // whichever home fails.
+        // A session on another cluster member records the join before the client sees it confirmed. It can then rejoin,
+        // whichever of the two servers fails.
         if let Some(client) = client.as_ref().filter(|one| one.mailbox.home().is_some()) {
             self.update_seat(client);
         }
         self.carry_out(out, done).await;
-        if !is_talk {
+        if !is_chat {
             self.roles_changed(client.is_none());
         }
-        // An unavailable presence from an earlier leave may have erased what the session has recorded since.
+        // Recorded again, because delivering the unavailable presence of an earlier leave may have erased the record.
         if let Some(client) = client {
             self.update_seat(&client);
         }
     }
 
     fn update_seat(&self, client: &SessionHandle) {
-        if let Known::Room(room) = &self.known
+        if let RoomState::Room(room) = &self.state
             && let Some(occupant) = room.occupants().of(client.key)
         {
             self.seat(client, &occupant.jid.to_jid(), room.position_of(client.key));
@@ -393,27 +388,29 @@ impl Task {
         for _ in 0..self.jobs.len() {
             jobs.extend(self.jobs.try_recv().ok());
         }
-        self.held = (jobs.pop_if(|last| matches!(last.what, What::Close))).or(self.held.take());
-        for Job { what, done } in jobs {
+        self.held = (jobs.pop_if(|last| matches!(last.work, Work::Close))).or(self.held.take());
+        for Job { work, done } in jobs {
             let mut out = Effects::default();
-            match what {
-                What::Event(Event::Received(ask, _)) if delivery::is_farewell(&ask.stanza) => {
+            match work {
+                Work::Event(Event::Received(ask, _)) if delivery::is_farewell(&ask.stanza) => {
                     self.note_departure(&ask.from);
                 }
-                What::Event(Event::Lost(client)) => self.note_departure(&client),
-                What::Event(Event::Received(ask, _) | Event::Posted(ask)) => {
+                Work::Event(Event::Lost(client)) => self.note_departure(&client),
+                Work::Event(Event::Received(ask, _) | Event::Posted(ask)) => {
                     out.refuse(&ask, &error)
                 }
                 // Its first transmission may be in the archive.
-                What::MaybeResent(ask, ..) => out.refuse(&ask, &unconfirmed()),
+                Work::MaybeResent(ask, ..) => out.refuse(&ask, &unconfirmed()),
                 // The client may have missed something that no other job would make the room send, so this is retried.
-                what @ (What::Awake(_) | What::Back(..) | What::Missed(_)) => self.later(what),
-                What::Event(_)
-                | What::Read(..)
-                | What::Absent
-                | What::RetractPage(_)
-                | What::Reload
-                | What::Close => {}
+                work @ (Work::Awake(_) | Work::Rejoin(..) | Work::Missed(_)) => {
+                    self.retry_later(work)
+                }
+                Work::Event(_)
+                | Work::Read(..)
+                | Work::Absent
+                | Work::RetractPage(_)
+                | Work::Reload
+                | Work::Close => {}
             }
             self.carry_out(out, done).await;
         }
@@ -428,10 +425,10 @@ impl Task {
         let service = self.jid.domain();
         let bounds = self.shared.bounds(service);
         self.is_off = !self.shared.with_host(service, |_| true);
-        match &mut self.known {
-            Known::Room(room) if !self.is_off => room.bounds = bounds,
-            Known::Room(_) => return self.apply(Event::SwitchedOff),
-            Known::Unread(_) | Known::Nothing(_) => {}
+        match &mut self.state {
+            RoomState::Room(room) if !self.is_off => room.bounds = bounds,
+            RoomState::Room(_) => return self.apply(Event::SwitchedOff),
+            RoomState::Unloaded(_) | RoomState::Nothing(_) => {}
         }
         Effects::default()
     }
@@ -444,10 +441,10 @@ impl Task {
     }
 
     async fn carry_out(&mut self, out: Effects, mut done: Option<oneshot::Sender<Stored>>) {
-        self.carry_all(out, &mut done).await;
+        self.carry_out_all(out, &mut done).await;
         // A room's absence is not cached, because an operator's command can create it.
-        if matches!(self.known, Known::Nothing(_)) {
-            self.known = Known::Unread(None);
+        if matches!(self.state, RoomState::Nothing(_)) {
+            self.state = RoomState::Unloaded(None);
         }
         if let Some(done) = done {
             let _ = done.send(Ok(0));
@@ -455,7 +452,7 @@ impl Task {
     }
 
     /// Carries out effects, and those that they produce. An effect that completes later takes `done` and notifies it then.
-    pub(crate) async fn carry_all(
+    pub(crate) async fn carry_out_all(
         &mut self,
         out: Effects,
         done: &mut Option<oneshot::Sender<Stored>>,
@@ -463,17 +460,17 @@ impl Task {
         let mut queue = VecDeque::from(out.0);
         self.list_occupants();
         while let Some(effect) = queue.pop_front() {
-            let more = self.carry(effect, &mut queue, done).await;
+            let more = self.carry_out_one(effect, &mut queue, done).await;
             self.list_occupants();
             queue.extend(more.0);
         }
-        if matches!(&self.known, Known::Room(room) if room.is_over()) {
-            self.known = Known::Unread(None);
+        if matches!(&self.state, RoomState::Room(room) if room.is_destroyed()) {
+            self.state = RoomState::Unloaded(None);
         }
     }
 
     /// Carries out one effect, and any that follow it in `queue` and can be batched with it. Returns the resulting effects.
-    async fn carry(
+    async fn carry_out_one(
         &mut self,
         effect: Effect,
         queue: &mut VecDeque<Effect>,
@@ -500,16 +497,18 @@ impl Task {
                 self.defer_own_presence(&to);
             }
             Effect::Send(to, stanza) => self.send(&to, stanza),
-            Effect::Tell(frame) => return self.tell(&frame).await,
-            Effect::Read(to, heard) => self.read_on(to, heard, Duration::ZERO),
+            Effect::Broadcast(frame) => return self.broadcast(&frame).await,
+            Effect::Read(to, read_position) => {
+                self.read_next_page(to, read_position, Duration::ZERO)
+            }
             Effect::Commit(stanza, from, false) if self.committing.is_empty() => {
-                return self.pass(stanza, &from);
+                return self.broadcast_unstored(stanza, &from);
             }
             Effect::Commit(stanza, from, is_kept) => {
-                self.commit(stanza, from, is_kept, Burial::default(), done.take())
+                self.commit(stanza, from, is_kept, Redaction::default(), done.take())
                     .await;
             }
-            Effect::Store(change, lasting) => return self.store(&change, lasting).await,
+            Effect::Store(change, update) => return self.store(&change, update).await,
             Effect::Post(notification) => self.post_all(*notification, queue, done.take()),
             Effect::Account(ask, account, from) => {
                 let shared = self.shared.clone();
@@ -517,58 +516,60 @@ impl Task {
                 spawn_job(work, done.take());
             }
             Effect::Archive(ask, senders) => {
-                if let Known::Room(room) = &self.known {
+                if let RoomState::Room(room) = &self.state {
                     let (shared, id) = (self.shared.clone(), room.id());
                     let work = async move { shared.read_archive(&ask, id, senders).await };
                     spawn_job(work, done.take());
                 }
             }
             Effect::Card(ask) => {
-                if let Known::Room(room) = &self.known {
+                if let RoomState::Room(room) = &self.state {
                     let (shared, id) = (self.shared.clone(), room.id());
                     spawn_job(async move { shared.show_card(&ask, id).await }, done.take());
                 }
             }
             Effect::Retract(retraction) => return self.retract(*retraction, done).await,
-            Effect::Report(said, position, at) => return self.report(&said, position, at).await,
+            Effect::Report(message, position, at) => {
+                return self.report(&message, position, at).await;
+            }
         }
         Effects::default()
     }
 
-    /// Broadcasts a frame to all occupants.
-    async fn tell(&mut self, frame: &Frame) -> Effects {
+    async fn broadcast(&mut self, frame: &Frame) -> Effects {
         self.inform_successor(frame);
-        let Known::Room(room) = &mut self.known else {
+        let RoomState::Room(room) = &mut self.state else {
             return Effects::default();
         };
         let before = room.note(frame);
-        self.telling = Some(before);
-        let late = delivery::tell(room, frame, &self.shared.cache, &self.shared.metrics).await;
+        self.broadcast_start = Some(before);
+        let late = delivery::broadcast(room, frame, &self.shared.cache, &self.shared.metrics).await;
         let mut out = Effects::default();
         for late in late {
-            out.0.extend(self.tell_late(late, frame, before).await.0);
+            out.0
+                .extend(self.handle_undelivered(late, frame, before).await.0);
         }
-        self.telling = None;
+        self.broadcast_start = None;
         out
     }
 
     /// Does the periodic work of a quiet room. Returns true if the room was unregistered and the task must exit.
-    async fn pause(&mut self) -> bool {
-        if !matches!(self.known, Known::Unread(None)) {
-            let what = What::Event(Event::Tick);
-            self.work(Job { what, done: None }).await;
+    async fn on_idle(&mut self) -> bool {
+        if !matches!(self.state, RoomState::Unloaded(None)) {
+            let work = Work::Event(Event::Tick);
+            self.work(Job { work, done: None }).await;
         }
-        if self.said_at.elapsed() >= RESEND_WINDOW {
+        if self.last_message_at.elapsed() >= RESEND_WINDOW {
             self.earlier.clear();
             self.trim(0).await;
         }
-        let is_idle = match &self.known {
-            Known::Room(room) => {
+        let is_idle = match &self.state {
+            RoomState::Room(room) => {
                 let is_trimmed = room.config.archived || self.since_trim == 0;
                 room.is_idle() && is_trimmed && self.storing.is_done()
             }
-            Known::Unread(inside) => inside.is_none(),
-            Known::Nothing(_) => true,
+            RoomState::Unloaded(inside) => inside.is_none(),
+            RoomState::Nothing(_) => true,
         };
         is_idle && self.shared.forget(&self.jid, &self.jobs)
     }

@@ -22,10 +22,10 @@ use eider_xmpp::stanza::Stanza;
 use crate::affiliation::Entry;
 use crate::config::RoomConfig;
 use crate::nick;
-use crate::room::{Ask, Bounds, Effect, Effects, Event, Ids, Room};
+use crate::room::{Effect, Effects, Event, HostLimits, Ids, Incoming, Room};
 
 const ROOM: &str = "coven@conference.x";
-const BOUNDS: Bounds = Bounds {
+const BOUNDS: HostLimits = HostLimits {
     occupants: 100,
     history: 20,
     archives: true,
@@ -33,7 +33,7 @@ const BOUNDS: Bounds = Bounds {
 };
 
 /// A stanza that a client received, and whether the client had requested it.
-struct Told {
+struct Delivered {
     to: String,
     stanza: Stanza,
     is_answer: bool,
@@ -105,35 +105,35 @@ impl Bench {
     }
 
     /// Adds a client as an occupant, optionally with a granted role.
-    fn place(&mut self, from: &Arc<SessionHandle>, name: &str, role: Role) {
+    fn add_client(&mut self, from: &Arc<SessionHandle>, name: &str, role: Role) {
         let stanza = parse("<presence/>", from);
         let key = nick::key(name).expect("a nick");
-        let ask = Ask {
+        let ask = Incoming {
             from: from.clone(),
             stanza,
         };
-        self.room.place(&ask, name, &key, Some(role));
+        self.room.add_client(&ask, name, &key, Some(role));
     }
 
     /// Sends a stanza from a client, and returns the resulting deliveries.
-    fn ask(&mut self, from: &Arc<SessionHandle>, xml: &str) -> Vec<Told> {
-        let ask = Ask {
+    fn ask(&mut self, from: &Arc<SessionHandle>, xml: &str) -> Vec<Delivered> {
+        let ask = Incoming {
             from: from.clone(),
             stanza: parse(xml, from),
         };
         self.apply(Event::Received(ask, None))
     }
 
-    fn apply(&mut self, event: Event) -> Vec<Told> {
+    fn apply(&mut self, event: Event) -> Vec<Delivered> {
         self.now += 1_000_000;
         let now = Timestamp(self.now);
         let Effects(effects) = self.room.apply(event, now);
         let mut queue = VecDeque::from(effects);
-        let mut told = Vec::new();
+        let mut delivered = Vec::new();
         while let Some(effect) = queue.pop_front() {
             let mut tell = |to: &str, stanza: Stanza, is_answer| {
                 let to = to.to_owned();
-                told.push(Told {
+                delivered.push(Delivered {
                     to,
                     stanza,
                     is_answer,
@@ -147,7 +147,7 @@ impl Bench {
                 Effect::Post(notification) => {
                     tell(notification.to.as_str(), notification.stanza, false)
                 }
-                Effect::Tell(frame) => {
+                Effect::Broadcast(frame) => {
                     self.room.note(&frame);
                     for (to, stanza) in self.room.audience(&frame) {
                         tell(to.handle.full.as_str(), stanza.clone(), false);
@@ -158,8 +158,8 @@ impl Bench {
                     let position = if is_kept { self.position } else { 0 };
                     queue.extend(self.room.apply(Event::Committed(stanza, position), now).0);
                 }
-                Effect::Store(_, lasting) => {
-                    queue.extend(self.room.apply(Event::Stored(lasting), now).0);
+                Effect::Store(_, update) => {
+                    queue.extend(self.room.apply(Event::Stored(update), now).0);
                 }
                 Effect::Account(..)
                 | Effect::Archive(..)
@@ -169,23 +169,25 @@ impl Bench {
                 | Effect::Retract(..) => {}
             }
         }
-        told
+        delivered
     }
 
     /// What a client gets for an iq: `result`, or the condition of the error.
     fn iq(&mut self, from: &Arc<SessionHandle>, kind: &str, payload: &str) -> String {
-        let told = self.ask(
+        let delivered = self.ask(
             from,
             &format!("<iq type='{kind}' id='q' to='{ROOM}'>{payload}</iq>"),
         );
-        outcome(&told, from)
+        outcome(&delivered, from)
     }
 }
 
 /// The type or error condition of the first response to a client.
-fn outcome(told: &[Told], to: &SessionHandle) -> String {
-    let mut answers = told.iter().filter(|told| told.to == to.full.as_str());
-    let Some(answer) = answers.find(|told| told.is_answer) else {
+fn outcome(delivered: &[Delivered], to: &SessionHandle) -> String {
+    let mut answers = delivered
+        .iter()
+        .filter(|delivered| delivered.to == to.full.as_str());
+    let Some(answer) = answers.find(|delivered| delivered.is_answer) else {
         return "nothing".to_owned();
     };
     let error = answer.stanza.child("error", eider_xmpp::ns::CLIENT);

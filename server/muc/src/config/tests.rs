@@ -12,7 +12,7 @@ fn submitted(config: &RoomConfig, fields: &[(&str, &[&str])]) -> Result<Submitte
 }
 
 #[test]
-fn its_own_form_changes_nothing() {
+fn submitting_the_unchanged_form_changes_nothing() {
     let config = RoomConfig {
         is_open: true,
         name: "A Dark Cave".into(),
@@ -30,7 +30,7 @@ fn its_own_form_changes_nothing() {
 }
 
 #[test]
-fn the_switch_of_the_archive_that_changed_counts() {
+fn the_archive_field_that_changed_wins() {
     let config = RoomConfig::default();
     for name in ARCHIVE {
         let other = ARCHIVE[usize::from(name == ARCHIVE[0])];

@@ -28,33 +28,33 @@ fn waiting(client: &SessionHandle) -> Vec<String> {
     stanzas.map(|delivery| text(delivery.stanza)).collect()
 }
 
-fn said(xml: &str) -> Stanza {
+fn stanza_of(xml: &str) -> Stanza {
     Stanza::parse_stored(xml.to_owned().into()).expect("test input")
 }
 
 #[test]
-fn a_full_client_hears_in_its_place_that_it_is_outside() {
+fn a_full_mailbox_still_gets_the_leave_presence_in_order() {
     let anna = client("anna@x/1");
     let address = format!("{ROOM}/anna").parse().expect("a JID");
     anna.add_directed(address, 9);
-    let message = said(&format!(
+    let message = stanza_of(&format!(
         "<message from='{ROOM}/bert'><body>hi</body></message>"
     ));
     while delivery::send(&anna, message.clone()).is_ok() {}
     let request = format!("<iq type='get' id='1' from='{ROOM}/bert' to='anna@x/1'><x/></iq>");
-    let Some(Event::Received(refused, None)) = delivery::request(&anna, said(&request)) else {
+    let Some(Event::Received(refused, None)) = delivery::request(&anna, stanza_of(&request)) else {
         panic!("nobody answers the request");
     };
     assert!(refused.stanza.is_error());
 
     let error = format!("<presence type='error' from='{ROOM}/anna'/>");
-    delivery::answer(&anna, said(&error));
+    delivery::answer(&anna, stanza_of(&error));
     assert!(
         anna.has_directed(ROOM),
         "who is refused something stays inside"
     );
     let outside = format!("<presence type='unavailable' from='{ROOM}/anna'/>");
-    assert!(delivery::send(&anna, said(&outside)).is_ok());
+    assert!(delivery::send(&anna, stanza_of(&outside)).is_ok());
     assert!(!anna.has_directed(ROOM));
     assert_eq!(waiting(&anna).last(), Some(&outside));
 }
@@ -93,10 +93,10 @@ async fn temporary(storage: &dyn Storage) -> Vec<String> {
 
 /// A new database in its own directory.
 async fn database(name: &str) -> (Config, Arc<dyn Storage>) {
-    let folder = std::env::temp_dir().join(format!("eider-{name}-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).expect("a folder");
+    let directory = std::env::temp_dir().join(format!("eider-{name}-{}", std::process::id()));
+    std::fs::create_dir_all(&directory).expect("a folder");
     let config = Config {
-        data_directory: folder,
+        data_directory: directory,
         ..Config::default()
     };
     let storage = eider_storage::open(&config.storage_config()).await;
@@ -132,17 +132,17 @@ async fn archive(storage: &dyn Storage, room: AccountId, n: i64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_lacks_what_is_nowhere_any_more_enters_again() {
+async fn a_client_whose_missed_messages_were_deleted_is_removed() {
     let (config, storage) = database("gaps").await;
-    let folder = config.data_directory.clone();
+    let directory = config.data_directory.clone();
     let settings = RoomConfig {
         is_open: true,
         persistent: true,
         ..RoomConfig::default()
     };
     let settings = settings.stored(None);
-    let made = storage.room_create(SERVICE, "coven", &settings, "a@x", 9, Timestamp(0));
-    let room = made.await.expect("a room");
+    let created = storage.room_create(SERVICE, "coven", &settings, "a@x", 9, Timestamp(0));
+    let room = created.await.expect("a room");
     for n in 1..=4 {
         archive(&*storage, room, n).await;
     }
@@ -170,44 +170,49 @@ async fn who_lacks_what_is_nowhere_any_more_enters_again() {
         });
         clients.push(client);
     }
-    let noted = storage.room_occupants_set(room, &inside).await;
-    noted.expect("written");
+    let written = storage.room_occupants_set(room, &inside).await;
+    written.expect("written");
 
     let rooms = rooms_over(config, &storage, &sessions);
     let presence = rooms.for_presence();
     let coven = BareJid::parse(&format!("coven@{SERVICE}")).expect("a JID");
-    let mut told = [Vec::new(), Vec::new()];
-    while told[0].is_empty() || told[1].len() < 2 {
+    let mut delivered = [Vec::new(), Vec::new()];
+    while delivered[0].is_empty() || delivered[1].len() < 2 {
         presence.awake(&clients[0], &coven).await;
-        for (told, client) in told.iter_mut().zip(&clients) {
-            told.extend(waiting(client));
+        for (delivered, client) in delivered.iter_mut().zip(&clients) {
+            delivered.extend(waiting(client));
         }
         tokio::task::yield_now().await;
     }
-    assert!(told[0][0].contains("<status code='333'/>"), "{told:?}");
-    let said = told[1].iter().filter(|said| said.starts_with("<message"));
-    let ids: Vec<bool> = said
+    assert!(
+        delivered[0][0].contains("<status code='333'/>"),
+        "{delivered:?}"
+    );
+    let sent = delivered[1]
+        .iter()
+        .filter(|sent| sent.starts_with("<message"));
+    let ids: Vec<bool> = sent
         .zip([3, 4])
-        .map(|(said, id)| said.contains(&format!("id='{id}'")))
+        .map(|(sent, id)| sent.contains(&format!("id='{id}'")))
         .collect();
-    assert_eq!(ids, [true, true], "{told:?}");
+    assert_eq!(ids, [true, true], "{delivered:?}");
     rooms.close().await;
     storage.close().await;
-    std::fs::remove_dir_all(&folder).expect("its own folder");
+    std::fs::remove_dir_all(&directory).expect("its own folder");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_a_crash_temporary_rooms_end_where_nobody_is_inside() {
+async fn empty_temporary_rooms_are_destroyed_after_a_crash() {
     let (config, storage) = database("rooms").await;
-    let folder = config.data_directory.clone();
+    let directory = config.data_directory.clone();
     let settings = RoomConfig {
         is_open: true,
         ..RoomConfig::default()
     };
     let settings = settings.stored(None);
     for name in ["deserted", "coven"] {
-        let made = storage.room_create(SERVICE, name, &settings, "a@x", 9, Timestamp(0));
-        let room = made.await.expect("a room");
+        let created = storage.room_create(SERVICE, name, &settings, "a@x", 9, Timestamp(0));
+        let room = created.await.expect("a room");
         let inside = ["first", "second"].map(|nick| RoomOccupant {
             jid: format!("{nick}@localhost/1"),
             nick: nick.to_owned(),
@@ -216,8 +221,8 @@ async fn after_a_crash_temporary_rooms_end_where_nobody_is_inside() {
             heard: Position(0),
             live: true,
         });
-        let noted = storage.room_occupants_set(room, &inside).await;
-        noted.expect("written");
+        let written = storage.room_occupants_set(room, &inside).await;
+        written.expect("written");
     }
     // One occupant's session has been restored, with the nick that it had requested.
     let (sessions, first) = (Arc::new(Sessions::default()), client("first@localhost/1"));
@@ -227,13 +232,13 @@ async fn after_a_crash_temporary_rooms_end_where_nobody_is_inside() {
     let rooms = rooms_over(config, &storage, &sessions);
     abandoned_rooms::sweep(&rooms.0).await.expect("read");
     assert_eq!(temporary(&*storage).await, ["coven"]);
-    let told = waiting(&first);
-    let [gone] = told.as_slice() else {
-        panic!("{told:?}");
+    let delivered = waiting(&first);
+    let [gone] = delivered.as_slice() else {
+        panic!("{delivered:?}");
     };
     assert!(gone.contains("unavailable") && gone.contains(&format!("coven@{SERVICE}/second")));
 
-    // Its session ends: by then it has no address there.
+    // The session closes, which clears its directed presence before the room is notified.
     drop(first.take_directed());
     let last = format!("<presence type='unavailable' to='coven@{SERVICE}/First'/>");
     let presence = rooms.for_presence();
@@ -241,13 +246,13 @@ async fn after_a_crash_temporary_rooms_end_where_nobody_is_inside() {
     rooms.close().await;
     assert!(temporary(&*storage).await.is_empty());
     storage.close().await;
-    std::fs::remove_dir_all(&folder).expect("its own folder");
+    std::fs::remove_dir_all(&directory).expect("its own folder");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_closed_room_refuses_joins_and_requests() {
     let (config, storage) = database("closed-room").await;
-    let folder = config.data_directory.clone();
+    let directory = config.data_directory.clone();
     let rooms = rooms_over(config, &storage, &Arc::new(Sessions::default()));
     rooms.close().await;
     let anna = client("anna@localhost/1");
@@ -268,32 +273,32 @@ async fn a_closed_room_refuses_joins_and_requests() {
         );
     }
     storage.close().await;
-    std::fs::remove_dir_all(&folder).expect("its own folder");
+    std::fs::remove_dir_all(&directory).expect("its own folder");
 }
 
 #[test]
-fn what_was_not_stored_makes_nobody_wait() {
+fn slow_mode_ignores_a_message_that_was_not_stored() {
     let config = RoomConfig {
         slow_mode_seconds: 60,
         ..RoomConfig::default()
     };
     let mut bench = Bench::new(config, &[]);
     let anna = client("anna@x/1");
-    bench.place(&anna, "anna", Role::Participant);
+    bench.add_client(&anna, "anna", Role::Participant);
     let say = |bench: &mut Bench| {
         let message = format!("<message type='groupchat' to='{ROOM}'><body>hail</body></message>");
-        let ask = Ask {
+        let ask = Incoming {
             from: anna.clone(),
             stanza: parse(&message, &anna),
         };
         let Effects(effects) = bench.room.apply(Event::Received(ask, None), Timestamp(1));
         effects.into_iter().find_map(|effect| match effect {
-            Effect::Commit(said, ..) => Some(said),
+            Effect::Commit(sent, ..) => Some(sent),
             _ => None,
         })
     };
-    let said = say(&mut bench).expect("she may speak");
+    let sent = say(&mut bench).expect("she may speak");
     assert!(say(&mut bench).is_none(), "she has to wait");
-    bench.room.reset_slow_mode(&said);
+    bench.room.reset_slow_mode(&sent);
     assert!(say(&mut bench).is_some(), "she has said nothing yet");
 }

@@ -3,7 +3,7 @@
 use super::*;
 use crate::absent_members::Missed;
 
-fn said(content: &str) -> Stanza {
+fn stanza_of(content: &str) -> Stanza {
     let message = format!("<message type='groupchat' from='{ROOM}/a'>{content}</message>");
     Stanza::parse_stored(message.into()).expect("test input")
 }
@@ -30,8 +30,8 @@ fn bench() -> Bench {
         };
         bench.room.affiliations.set(&entry.stored(jid));
     }
-    bench.place(&client("anna@x/1"), "anna", Role::Moderator);
-    bench.place(&client("emil@x/1"), "emil", Role::Participant);
+    bench.add_client(&client("anna@x/1"), "anna", Role::Moderator);
+    bench.add_client(&client("emil@x/1"), "emil", Role::Participant);
     bench
 }
 
@@ -46,10 +46,10 @@ fn missed<'a>(bench: &'a Bench, message: &'a Stanza) -> Missed<'a> {
 #[test]
 fn members_without_a_client_inside_are_away() {
     let mut bench = bench();
-    let message = said("<body>Bert?</body>");
+    let message = stanza_of("<body>Bert?</body>");
     let away: Vec<_> = missed(&bench, &message).mentioned().into_iter().collect();
     assert_eq!(away, ["bert@x"]);
-    bench.place(&client("bert@x/1"), "b", Role::Participant);
+    bench.add_client(&client("bert@x/1"), "b", Role::Participant);
     assert!(missed(&bench, &message).mentioned().is_empty());
 }
 
@@ -70,7 +70,7 @@ fn people_are_mentioned_by_address_and_by_nick() {
         (body("Bertha, the third of witches, and Albert"), &[][..]),
         (body(""), &[][..]),
     ] {
-        let message = said(&content);
+        let message = stanza_of(&content);
         let mentioned: Vec<_> = missed(&bench, &message).mentioned().into_iter().collect();
         assert_eq!(mentioned, expected, "{content}");
     }

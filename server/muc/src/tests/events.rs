@@ -12,9 +12,9 @@ const SEEDS: u64 = 40;
 const STEPS: usize = 150;
 
 /// A deterministic pseudo-random number generator (SplitMix64).
-struct Chance(u64);
+struct Rng(u64);
 
-impl Chance {
+impl Rng {
     fn below(&mut self, end: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let mut mixed = self.0;
@@ -23,26 +23,26 @@ impl Chance {
         ((mixed ^ (mixed >> 31)) % end as u64) as usize
     }
 
-    fn of<'a>(&mut self, all: &[&'a str]) -> &'a str {
+    fn pick<'a>(&mut self, all: &[&'a str]) -> &'a str {
         all[self.below(all.len())]
     }
 }
 
 const NICKS: [&str; 5] = ["first", "second", "third", "fourth", "First"];
 
-fn request(chance: &mut Chance, said: &mut u32) -> String {
-    let nick = chance.of(&NICKS);
+fn request(rng: &mut Rng, message_count: &mut u32) -> String {
+    let nick = rng.pick(&NICKS);
     let join = "<x xmlns='http://jabber.org/protocol/muc'/>";
-    let role = chance.of(&["none", "visitor", "participant", "moderator"]);
-    let affiliation = chance.of(&["outcast", "none", "none", "member", "admin", "owner"]);
-    let who = chance.of(&["a@x", "b@x", "c@x", "d@x"]);
-    match chance.below(10) {
+    let role = rng.pick(&["none", "visitor", "participant", "moderator"]);
+    let affiliation = rng.pick(&["outcast", "none", "none", "member", "admin", "owner"]);
+    let who = rng.pick(&["a@x", "b@x", "c@x", "d@x"]);
+    match rng.below(10) {
         0..=2 => format!("<presence to='{ROOM}/{nick}'>{join}</presence>"),
         3 => format!("<presence to='{ROOM}/{nick}' type='unavailable'/>"),
         4 => format!("<presence to='{ROOM}/{nick}'><show>away</show></presence>"),
         5 | 6 => {
-            *said += 1;
-            format!("<message type='groupchat' to='{ROOM}'><body>{said}</body></message>")
+            *message_count += 1;
+            format!("<message type='groupchat' to='{ROOM}'><body>{message_count}</body></message>")
         }
         7 => format!(
             "<iq type='set' id='r' to='{ROOM}'><query xmlns='http://jabber.org/protocol/muc#admin'>\
@@ -64,8 +64,8 @@ struct Seen {
 }
 
 impl Seen {
-    fn check(&mut self, bench: &Bench, told: &Told, step: &str) {
-        let (to, stanza) = (&told.to, &told.stanza);
+    fn check(&mut self, bench: &Bench, delivered: &Delivered, step: &str) {
+        let (to, stanza) = (&delivered.to, &delivered.stanza);
         let text = String::from_utf8_lossy(stanza.as_bytes()).into_owned();
         let is_own = text.contains("<status code='110'/>");
         if stanza.kind() == Kind::Presence && is_own {
@@ -73,7 +73,9 @@ impl Seen {
                 Ok(PresenceType::Unavailable) => self.inside.remove(to),
                 _ => self.inside.insert(to.clone()),
             };
-        } else if !told.is_answer && stanza.from().is_some_and(|from| from.resource().is_some()) {
+        } else if !delivered.is_answer
+            && stanza.from().is_some_and(|from| from.resource().is_some())
+        {
             assert!(
                 self.inside.contains(to),
                 "{to} is outside and gets {text} for {step}"
@@ -81,7 +83,7 @@ impl Seen {
         }
         let body = stanza.child("body", ns::CLIENT).map(|body| body.text());
         let number = body.and_then(|body| body.parse::<u32>().ok());
-        if let (Some(number), false) = (number, told.is_answer) {
+        if let (Some(number), false) = (number, delivered.is_answer) {
             let last = self.last_heard.insert(to.clone(), number);
             assert!(
                 last.is_none_or(|last| last < number),
@@ -108,17 +110,17 @@ impl Seen {
 #[test]
 fn random_events_keep_order_and_secrets() {
     for seed in 0..SEEDS {
-        let mut chance = Chance(seed);
+        let mut rng = Rng(seed);
         let mut bench = Bench::new(RoomConfig::default(), &[("a@x", Affiliation::Owner)]);
         let jids = ["a@x/1", "a@x/2", "b@x/1", "b@x/2", "c@x/1", "d@x/1"];
         let clients = jids.map(client);
-        let (mut seen, mut said) = (Seen::default(), 0);
+        let (mut seen, mut message_count) = (Seen::default(), 0);
         for _ in 0..STEPS {
-            let asker = &clients[chance.below(clients.len())];
-            let xml = request(&mut chance, &mut said);
-            let step = format!("seed {seed}, {}: {xml}", asker.full);
-            for told in bench.ask(asker, &xml) {
-                seen.check(&bench, &told, &step);
+            let requester = &clients[rng.below(clients.len())];
+            let xml = request(&mut rng, &mut message_count);
+            let step = format!("seed {seed}, {}: {xml}", requester.full);
+            for delivered in bench.ask(requester, &xml) {
+                seen.check(&bench, &delivered, &step);
             }
             let inside = bench.room.occupants().clients();
             let inside: BTreeSet<String> = inside

@@ -13,12 +13,12 @@ fn nicks<'a>(stanzas: impl Iterator<Item = &'a Stanza>) -> Vec<String> {
 /// Returns the new client, and whose presence it was shown.
 fn join(bench: &mut Bench, nick: &str) -> (Arc<SessionHandle>, Vec<String>) {
     let from = client(&format!("{nick}@x/1"));
-    let told = bench.ask(
+    let delivered = bench.ask(
         &from,
         &format!("<presence to='{ROOM}/{nick}'>{MUC}</presence>"),
     );
-    let answers = told.iter().filter(|told| told.is_answer);
-    let shown = nicks(answers.map(|told| &told.stanza));
+    let answers = delivered.iter().filter(|delivered| delivered.is_answer);
+    let shown = nicks(answers.map(|delivered| &delivered.stanza));
     (from, shown)
 }
 

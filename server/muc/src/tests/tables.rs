@@ -13,74 +13,77 @@ fn yes(holds: bool) -> &'static str {
     if holds { "yes" } else { "no" }
 }
 
-/// The privileges of an occupant with this role; `None` is a non-occupant.
+/// Whether an occupant with this role has a privilege. `Role::None` is a non-occupant.
 fn can(privilege: &str, role: Role) -> bool {
     let config = RoomConfig {
         moderated: true,
         ..RoomConfig::default()
     };
     let mut bench = Bench::new(config, &[OWNER]);
-    let (asker, other) = (client("asker@x/a"), client("other@x/a"));
+    let (requester, other) = (client("asker@x/a"), client("other@x/a"));
     if role != Role::None {
-        bench.place(&asker, "asker", role);
+        bench.add_client(&requester, "asker", role);
     }
-    bench.place(&other, "other", Role::Participant);
-    let hears = |told: &[Told], to: &SessionHandle, has: &str| {
-        let mut told = told.iter().filter(|told| told.to == to.full.as_str());
-        told.any(|told| String::from_utf8_lossy(told.stanza.as_bytes()).contains(has))
+    bench.add_client(&other, "other", Role::Participant);
+    let received = |delivered: &[Delivered], to: &SessionHandle, has: &str| {
+        let mut delivered = delivered
+            .iter()
+            .filter(|delivered| delivered.to == to.full.as_str());
+        delivered
+            .any(|delivered| String::from_utf8_lossy(delivered.stanza.as_bytes()).contains(has))
     };
     let say = format!("<message type='groupchat' to='{ROOM}'><body>hail</body></message>");
     match privilege {
         "present" => {
-            let told = bench.ask(
-                &asker,
+            let delivered = bench.ask(
+                &requester,
                 &format!(
                     "<iq type='get' id='p' to='{ROOM}/asker'><ping xmlns='urn:xmpp:ping'/></iq>"
                 ),
             );
-            outcome(&told, &asker) == "result"
+            outcome(&delivered, &requester) == "result"
         }
-        "receive messages" => hears(&bench.ask(&other, &say), &asker, "hail"),
+        "receive messages" => received(&bench.ask(&other, &say), &requester, "hail"),
         "receive presence" | "broadcast presence" => {
             let (from, to, name) = match privilege {
-                "receive presence" => (&other, &asker, "other"),
-                _ => (&asker, &other, "asker"),
+                "receive presence" => (&other, &requester, "other"),
+                _ => (&requester, &other, "asker"),
             };
             let away = format!("<presence to='{ROOM}/{name}'><show>away</show></presence>");
-            hears(&bench.ask(from, &away), to, "away")
+            received(&bench.ask(from, &away), to, "away")
         }
         "change nick" => {
-            let told = bench.ask(&asker, &format!("<presence to='{ROOM}/oldhag'/>"));
-            hears(&told, &other, "code='303'")
+            let delivered = bench.ask(&requester, &format!("<presence to='{ROOM}/oldhag'/>"));
+            received(&delivered, &other, "code='303'")
         }
         "whisper" => {
             let whisper =
                 format!("<message type='chat' to='{ROOM}/other'><body>psst</body></message>");
-            hears(&bench.ask(&asker, &whisper), &other, "psst")
+            received(&bench.ask(&requester, &whisper), &other, "psst")
         }
         "invite" => {
             let x = "<x xmlns='http://jabber.org/protocol/muc#user'><invite to='new@x'/></x>";
-            let told = bench.ask(&asker, &format!("<message to='{ROOM}'>{x}</message>"));
-            told.iter().any(|told| told.to == "new@x")
+            let delivered = bench.ask(&requester, &format!("<message to='{ROOM}'>{x}</message>"));
+            delivered.iter().any(|delivered| delivered.to == "new@x")
         }
-        "speak" => hears(&bench.ask(&asker, &say), &other, "hail"),
+        "speak" => received(&bench.ask(&requester, &say), &other, "hail"),
         "change the subject" => {
             let subject =
                 format!("<message type='groupchat' to='{ROOM}'><subject>fire</subject></message>");
-            hears(&bench.ask(&asker, &subject), &other, "fire")
+            received(&bench.ask(&requester, &subject), &other, "fire")
         }
-        "kick" => bench.iq(&asker, "set", &admin("nick='other' role='none'")) == "result",
+        "kick" => bench.iq(&requester, "set", &admin("nick='other' role='none'")) == "result",
         "grant voice" => {
-            bench.place(&client("third@x/a"), "third", Role::Visitor);
-            bench.iq(&asker, "set", &admin("nick='third' role='participant'")) == "result"
+            bench.add_client(&client("third@x/a"), "third", Role::Visitor);
+            bench.iq(&requester, "set", &admin("nick='third' role='participant'")) == "result"
         }
-        _ => bench.iq(&asker, "set", &admin("nick='other' role='visitor'")) == "result",
+        _ => bench.iq(&requester, "set", &admin("nick='other' role='visitor'")) == "result",
     }
 }
 
 #[test]
 fn table_3_privileges_of_roles() {
-    // None, visitor, participant, moderator, where participants may not change the subject.
+    // Columns: none, visitor, participant, moderator. In this room, participants may not change the subject.
     let table = [
         ("present", "no yes yes yes"),
         ("receive messages", "no yes yes yes"),
@@ -143,7 +146,8 @@ fn table_4_initial_roles() {
 
 #[test]
 fn table_5_changes_of_roles() {
-    // By a moderator without and one with admin affiliation: to none, visitor, participant, moderator.
+    // Each row has the old role, the outcomes for a plain moderator, and those for an admin. The outcomes are for the new roles
+    // none, visitor, participant and moderator.
     let table = [
         (
             Role::Visitor,
@@ -163,25 +167,25 @@ fn table_5_changes_of_roles() {
     ];
     let mut cells = 0;
     for (was, mere, admins) in table {
-        for (asker, expected) in [("mere@x", mere), ("admin@x", admins)] {
+        for (requester, expected) in [("mere@x", mere), ("admin@x", admins)] {
             let found = Role::ALL.map(|role| {
                 let affiliations = [OWNER, ("admin@x", Affiliation::Admin)];
                 let mut bench = Bench::new(RoomConfig::default(), &affiliations);
-                let (asker, target) = (client(&format!("{asker}/a")), client("target@x/a"));
-                bench.place(&asker, "asker", Role::Moderator);
-                bench.place(&target, "target", was);
+                let (requester, target) = (client(&format!("{requester}/a")), client("target@x/a"));
+                bench.add_client(&requester, "asker", Role::Moderator);
+                bench.add_client(&target, "target", was);
                 cells += 1;
                 let item = format!("nick='target' role='{}'", role.as_str());
-                bench.iq(&asker, "set", &admin(&item))
+                bench.iq(&requester, "set", &admin(&item))
             });
-            assert_eq!(found.join(" "), expected, "{was:?} by {asker}");
+            assert_eq!(found.join(" "), expected, "{was:?} by {requester}");
         }
     }
     println!("table 5: {cells} cells");
 }
 
-/// The response to a request from an account with this affiliation.
-fn of_affiliation(privilege: &str, affiliation: Affiliation) -> bool {
+/// Whether an account with this affiliation has a privilege.
+fn affiliation_can(privilege: &str, affiliation: Affiliation) -> bool {
     let config = RoomConfig {
         members_only: privilege == "enter members-only",
         shows_jids: privilege == "member list",
@@ -211,7 +215,7 @@ fn of_affiliation(privilege: &str, affiliation: Affiliation) -> bool {
         "member list" => bench.iq(&who, "get", &admin("affiliation='member'")) == "result",
         "make moderators" => {
             bench.ask(&who, &join);
-            bench.place(&other, "other", Role::Participant);
+            bench.add_client(&other, "other", Role::Participant);
             bench.iq(&who, "set", &admin("nick='other' role='moderator'")) == "result"
         }
         _ => {
@@ -237,16 +241,16 @@ fn table_6_privileges_of_affiliations() {
         ("destroy", "no no no no yes"),
     ];
     for (privilege, expected) in table {
-        let found = Affiliation::ALL.map(|one| yes(of_affiliation(privilege, one)));
+        let found = Affiliation::ALL.map(|one| yes(affiliation_can(privilege, one)));
         assert_eq!(found.join(" "), expected, "{privilege}");
     }
     println!("table 6: {} cells", table.len() * Affiliation::ALL.len());
 }
 
 #[test]
-fn only_who_takes_the_last_owner_away_is_refused() {
+fn only_removing_the_last_owner_is_a_conflict() {
     let without_owner = [("admin@x", Affiliation::Admin)];
-    for (affiliations, asker, items, expected) in [
+    for (affiliations, requester, items, expected) in [
         (
             &without_owner[..],
             "admin@x",
@@ -273,17 +277,21 @@ fn only_who_takes_the_last_owner_away_is_refused() {
         ),
     ] {
         let mut bench = Bench::new(RoomConfig::default(), affiliations);
-        let asker = client(&format!("{asker}/a"));
-        assert_eq!(bench.iq(&asker, "set", &admin(items)), expected, "{items}");
+        let requester = client(&format!("{requester}/a"));
+        assert_eq!(
+            bench.iq(&requester, "set", &admin(items)),
+            expected,
+            "{items}"
+        );
     }
 }
 
 #[test]
 fn table_7_changes_of_affiliations() {
     let mut cells = 0;
-    let found = |asker| {
+    let found = |requester| {
         let row = |was| {
-            let may = |is| match affiliation::may_change(asker, false, was, is) {
+            let may = |is| match affiliation::may_change(requester, false, was, is) {
                 Ok(()) => "yes",
                 Err(condition) => condition.as_str(),
             };
@@ -296,12 +304,12 @@ fn table_7_changes_of_affiliations() {
     let above = "not-allowed not-allowed not-allowed forbidden forbidden";
     let all = "yes yes yes yes yes";
     let none = ["forbidden"; 5].join(" ");
-    for (asker, expected) in [
+    for (requester, expected) in [
         (Affiliation::Member, [none.as_str(); 5]),
         (Affiliation::Admin, [below, below, below, above, above]),
         (Affiliation::Owner, [all; 5]),
     ] {
-        assert_eq!(found(asker), expected, "{asker:?}");
+        assert_eq!(found(requester), expected, "{requester:?}");
         cells += 25;
     }
     println!("table 7: {cells} cells");
