@@ -5,7 +5,6 @@ use eider_xmpp::payload::disco::{Identity, Info};
 
 use crate::{Spec, Status, Target};
 
-/// Declares support for XEP-0079.
 pub const SPEC: Spec = Spec {
     number: 79,
     name: "Advanced Message Processing",

@@ -31,7 +31,6 @@ pub use self::ids::metadata;
 use self::ids::{named_ids, row_id};
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
-/// Declares support for XEP-0313.
 pub(crate) const SPEC: Spec = Spec {
     number: 313,
     name: "Message Archive Management",
@@ -45,7 +44,6 @@ pub(crate) const SPEC: Spec = Spec {
     switch: Some(Feature::Archive),
 };
 
-/// XEP-0431.
 pub(crate) const FULLTEXT_SPEC: Spec = Spec {
     number: 431,
     name: "Full Text Search in MAM",
@@ -56,7 +54,6 @@ pub(crate) const FULLTEXT_SPEC: Spec = Spec {
     switch: Some(Feature::FullText),
 };
 
-/// XEP-0441.
 pub(crate) const PREFERENCES_SPEC: Spec = Spec {
     number: 441,
     name: "Message Archive Management Preferences",
@@ -69,20 +66,17 @@ pub(crate) const PREFERENCES_SPEC: Spec = Spec {
 
 /// The size limit of a page. If a page is truncated, the client requests the rest.
 const MAX_PAGE_BYTES: usize = 256 * 1024;
-/// What a result adds to its message, in bytes.
+/// The bytes that the `<result/>` wrapper adds to an archived message.
 const WRAPPING_BYTES: usize = 512 + STANZA_OVERHEAD_BYTES;
 /// The most rows that are counted for a query that asks only for the count.
 const MAX_COUNTED: u32 = 100_000;
 
 /// The archive that a request addresses, and the requester.
 pub struct Asked<'a> {
-    /// The current configuration.
     pub config: &'a Config,
     /// The host of the account or room that owns the archive.
     pub host: &'a Host,
-    /// The archive's id in the database.
     pub owner: AccountId,
-    /// The archive's address.
     pub archive: &'a BareJid,
     /// The session that gets the results.
     pub by: &'a SessionHandle,
@@ -106,7 +100,7 @@ pub struct Archives {
     storage: Arc<dyn Storage>,
     cache: Arc<AccountCache>,
     ids: Arc<StanzaIds>,
-    gates: Mutex<HashMap<AccountId, Weak<Semaphore>>>,
+    limiters: Mutex<HashMap<AccountId, Weak<Semaphore>>>,
 }
 
 fn refuse(condition: StanzaCondition) -> StanzaError {
@@ -124,7 +118,7 @@ fn query_error(error: &mam::Error) -> StanzaError {
 }
 
 impl Archives {
-    /// Archives in this database, their ids made by `ids`.
+    /// Creates the service. `ids` converts between archive positions and stanza-ids.
     pub fn new(
         storage: Arc<dyn Storage>,
         cache: Arc<AccountCache>,
@@ -134,7 +128,7 @@ impl Archives {
             storage,
             cache,
             ids,
-            gates: Mutex::new(HashMap::new()),
+            limiters: Mutex::new(HashMap::new()),
         }
     }
 
@@ -196,16 +190,16 @@ impl Archives {
         }
     }
 
-    /// Keeps an account from having too many queries under way.
-    fn gate(&self, account: AccountId, at_once: u32) -> Arc<Semaphore> {
-        let mut gates = self.gates.lock();
-        if let Some(gate) = gates.get(&account).and_then(Weak::upgrade) {
-            return gate;
+    /// The semaphore that limits an account's concurrent queries.
+    fn limiter(&self, account: AccountId, at_once: u32) -> Arc<Semaphore> {
+        let mut limiters = self.limiters.lock();
+        if let Some(limiter) = limiters.get(&account).and_then(Weak::upgrade) {
+            return limiter;
         }
-        gates.retain(|_, gate| gate.strong_count() > 0);
-        let gate = Arc::new(Semaphore::new(at_once.max(1) as usize));
-        gates.insert(account, Arc::downgrade(&gate));
-        gate
+        limiters.retain(|_, limiter| limiter.strong_count() > 0);
+        let limiter = Arc::new(Semaphore::new(at_once.max(1) as usize));
+        limiters.insert(account, Arc::downgrade(&limiter));
+        limiter
     }
 
     async fn query(&self, by: &Asked<'_>, payload: &Element) -> Answer {
@@ -236,9 +230,9 @@ impl Archives {
             // A search by sender would identify anonymous messages as well.
             filter.after = filter.after.max(Some(boundary));
         }
-        let asker = by.by.account.unwrap_or(by.owner);
-        let gate = self.gate(asker, by.config.archive.queries_per_account);
-        let _turn = gate.acquire().await;
+        let requester = by.by.account.unwrap_or(by.owner);
+        let limiter = self.limiter(requester, by.config.archive.queries_per_account);
+        let _turn = limiter.acquire().await;
         let found = self.storage.archive_query(by.owner, &filter, &page).await;
         let found = found.map_err(|error| storage_error(&error))?;
         Ok(Some(self.send(by, &query, &page, found)))
@@ -332,13 +326,14 @@ impl Archives {
         found: ArchivePage,
     ) -> Element {
         let backwards = page.direction == Direction::Backward;
-        let shown = fitting(&found.rows, backwards, MAX_PAGE_BYTES);
+        let shown = rows_that_fit(&found.rows, backwards, MAX_PAGE_BYTES);
         let complete = found.complete && shown.len() == found.rows.len();
-        // With Bind 2, a result that the client acknowledges counts as the delivery of an owed message.
-        let pays = by.by.fetches_owed() && by.by.account == Some(by.owner);
+        // With Bind 2, offline messages are fetched from the archive. When the client acknowledges such a result, the message
+        // counts as delivered, which clears its `debt` flag.
+        let counts_as_delivery = by.by.fetches_owed() && by.by.account == Some(by.owner);
         let delivery = |row: &ArchivedRow| {
             Some(Delivery {
-                debt: (pays && row.flags.debt).then_some(row.pos.0),
+                debt: (counts_as_delivery && row.flags.debt).then_some(row.pos.0),
                 ..Delivery::answer(self.result(by, query, row)?)
             })
         };
@@ -361,7 +356,7 @@ impl Archives {
         mam::fin(complete, set.to_element())
     }
 
-    /// §4.2: one result.
+    /// §4.2: wraps an archived message in a `<result/>` for the requester.
     fn result(&self, by: &Asked<'_>, query: &Query, row: &ArchivedRow) -> Option<Stanza> {
         let account = by.owner;
         let Ok(mut stored) = Stanza::parse_stored(row.bytes.clone()) else {
@@ -455,14 +450,14 @@ pub fn has_fulltext(config: &Config, host: &Host) -> bool {
 
 /// The preferences in effect: those that the host forces, else the account's own, else the host's default.
 fn effective(host: &Host, chosen: Option<ArchivePreferences>) -> Preferences {
-    let plain = |default| Preferences {
+    let with_default = |default| Preferences {
         default,
         always: Vec::new(),
         never: Vec::new(),
     };
     match (host.archive_force, chosen) {
-        (ArchiveForce::On, _) => plain(DefaultPolicy::Always),
-        (ArchiveForce::Off, _) => plain(DefaultPolicy::Never),
+        (ArchiveForce::On, _) => with_default(DefaultPolicy::Always),
+        (ArchiveForce::Off, _) => with_default(DefaultPolicy::Never),
         (ArchiveForce::None, Some(chosen)) => Preferences {
             default: match chosen.default {
                 ArchiveDefault::Always => DefaultPolicy::Always,
@@ -472,7 +467,7 @@ fn effective(host: &Host, chosen: Option<ArchivePreferences>) -> Preferences {
             always: chosen.always,
             never: chosen.never,
         },
-        (ArchiveForce::None, None) => plain(match host.archive {
+        (ArchiveForce::None, None) => with_default(match host.archive {
             HostDefault::Always => DefaultPolicy::Always,
             HostDefault::Never => DefaultPolicy::Never,
             HostDefault::Roster => DefaultPolicy::Roster,
@@ -481,11 +476,11 @@ fn effective(host: &Host, chosen: Option<ArchivePreferences>) -> Preferences {
 }
 
 /// The rows that fit into the size limit, counted in the paging direction. The first always fits.
-fn fitting(rows: &[ArchivedRow], backwards: bool, most: usize) -> &[ArchivedRow] {
+fn rows_that_fit(rows: &[ArchivedRow], backwards: bool, max_bytes: usize) -> &[ArchivedRow] {
     let mut sum = 0usize;
     let mut fits = |row: &ArchivedRow| {
         sum = sum.saturating_add(row.bytes.len() + WRAPPING_BYTES);
-        sum <= most
+        sum <= max_bytes
     };
     let count = if backwards {
         rows.iter().rev().take_while(|row| fits(row)).count()
@@ -520,18 +515,18 @@ mod tests {
     }
 
     #[test]
-    fn a_page_is_cut_from_the_far_side() {
+    fn an_oversized_page_is_truncated_in_paging_direction() {
         let rows = rows(&[1000, 1000, 1000]);
         let two = 2 * (1000 + WRAPPING_BYTES);
         let positions = |rows: &[ArchivedRow]| rows.iter().map(|r| r.pos.0).collect::<Vec<_>>();
-        assert_eq!(positions(fitting(&rows, false, two)), [1, 2]);
-        assert_eq!(positions(fitting(&rows, true, two)), [2, 3]);
-        assert_eq!(positions(fitting(&rows, true, 10)), [3]);
-        assert!(fitting(&[], false, 10).is_empty());
+        assert_eq!(positions(rows_that_fit(&rows, false, two)), [1, 2]);
+        assert_eq!(positions(rows_that_fit(&rows, true, two)), [2, 3]);
+        assert_eq!(positions(rows_that_fit(&rows, true, 10)), [3]);
+        assert!(rows_that_fit(&[], false, 10).is_empty());
     }
 
     #[test]
-    fn the_host_has_the_last_word_on_archiving() {
+    fn a_forced_host_setting_overrides_preferences() {
         let mut host = Host::named("example.org");
         let chosen = ArchivePreferences {
             default: ArchiveDefault::Never,

@@ -20,7 +20,6 @@ use quick_cache::sync::Cache;
 use crate::pep::Pep;
 use crate::{Request, Spec, Status, Target};
 
-/// Declares support for XEP-0398.
 pub(crate) const SPEC: Spec = Spec {
     number: 398,
     name: "User Avatar to vCard-Based Avatars Conversion",
@@ -31,7 +30,6 @@ pub(crate) const SPEC: Spec = Spec {
     switch: Some(Feature::Vcard),
 };
 
-/// XEP-0084, whose nodes the conversion looks at.
 pub(crate) const AVATAR_SPEC: Spec = Spec {
     number: 84,
     name: "User Avatar",
@@ -42,7 +40,6 @@ pub(crate) const AVATAR_SPEC: Spec = Spec {
     switch: Some(Feature::Pep),
 };
 
-/// XEP-0153.
 pub(crate) const UPDATE_SPEC: Spec = Spec {
     number: 153,
     name: "vCard-Based Avatars",
@@ -62,20 +59,17 @@ pub struct Avatars {
     hashes: Cache<AccountId, Option<Arc<str>>>,
 }
 
-/// The dependencies of [`Avatars`].
 pub struct AvatarParts {
-    /// vCards.
     pub storage: Arc<dyn Storage>,
-    /// Avatars as published.
     pub pep: Arc<Pep>,
     /// Rebroadcasts an account's presence when its avatar has changed.
     pub presence: Weak<Presence>,
-    /// Accounts whose hashes are held in memory.
+    /// The capacity of the hash cache, in accounts.
     pub entries: usize,
 }
 
 impl Avatars {
-    /// Clears the cache when slots arrive, because their accounts' avatars may have changed on another member.
+    /// Clears the cache when this server takes over accounts from another cluster member, where their avatars may have changed.
     pub fn forget_all(&self) {
         self.hashes.clear();
     }
@@ -85,7 +79,6 @@ impl Avatars {
         self.hashes.remove(&account);
     }
 
-    /// Creates the service with an empty cache.
     pub fn new(parts: AvatarParts) -> Avatars {
         Avatars {
             storage: parts.storage,
@@ -142,9 +135,9 @@ impl Avatars {
     /// retract, purge or delete.
     pub async fn after(&self, request: &Request) {
         let mut parts = request.payload.children();
-        let concerns = parts.any(|part| part.attr("node") == Some(ns::AVATAR_METADATA));
+        let is_about_avatar = parts.any(|part| part.attr("node") == Some(ns::AVATAR_METADATA));
         let id = request.session.as_ref().and_then(|session| session.account);
-        if let Some(id) = id.filter(|_| concerns && request.set && request.is_own()) {
+        if let Some(id) = id.filter(|_| is_about_avatar && request.set && request.is_own()) {
             self.metadata_changed(request, id).await;
         }
     }
@@ -231,17 +224,17 @@ impl Avatars {
         hash
     }
 
-    /// Available presence of an account with the hash of its photo, unless the client
-    /// says that it has none to show. Without a photo it gets an empty `<photo/>` (XEP-0153 §4.1), or contacts keep the old one.
-    async fn stamped(&self, id: AccountId, presence: &Stanza) -> Stanza {
-        let said = presence.child("x", ns::VCARD_UPDATE);
-        if vcard::parse_update(said.as_ref()) == Update::NoPhoto {
+    /// Adds the hash of the account's photo to an available presence, unless the client states that it has no photo. An account
+    /// without a photo gets an empty `<photo/>` (XEP-0153 §4.1), because contacts would otherwise keep the old one.
+    async fn with_photo_hash(&self, id: AccountId, presence: &Stanza) -> Stanza {
+        let client_update = presence.child("x", ns::VCARD_UPDATE);
+        if vcard::parse_update(client_update.as_ref()) == Update::NoPhoto {
             return presence.clone();
         }
         let Some(hash) = self.current(id).await else {
             return presence.clone();
         };
-        if vcard::parse_update(said.as_ref()) == Update::Hash(hash.to_string()) {
+        if vcard::parse_update(client_update.as_ref()) == Update::Hash(hash.to_string()) {
             return presence.clone();
         }
         let update = vcard::update(&hash).into();
@@ -249,7 +242,6 @@ impl Avatars {
         presence.rewrite().strip(&stale).append(&update).build()
     }
 
-    /// Reports the size of the cache.
     pub fn measure(&self, metrics: &Metrics) {
         metrics.cache(
             "avatar_hashes",
@@ -295,6 +287,6 @@ fn publish(node: &str, id: Option<&str>, payload: Element) -> Element {
 impl PresenceStamp for Avatars {
     /// XEP-0398 §4.
     fn stamp<'a>(&'a self, account: AccountId, presence: &'a Stanza) -> BoxFuture<'a, Stanza> {
-        Box::pin(self.stamped(account, presence))
+        Box::pin(self.with_photo_hash(account, presence))
     }
 }

@@ -23,7 +23,6 @@ use crate::{
     Access, Answer, Request, Route, Spec, Status, Target, handler, privacy, storage_error,
 };
 
-/// Declares support for XEP-0191.
 pub(crate) const SPEC: Spec = Spec {
     number: 191,
     name: "Blocking Command",
@@ -50,7 +49,6 @@ const REPORTS_PER_MINUTE: u32 = 20;
 
 /// Handles block list requests.
 pub struct Blocking {
-    /// The lists.
     pub storage: Arc<dyn Storage>,
     /// The cached lists, against which every stanza is checked.
     pub cache: Arc<AccountCache>,
@@ -111,7 +109,7 @@ impl Blocking {
         Ok(Some(block_list(list.jids.iter().map(String::as_str))))
     }
 
-    /// §3.3 to §3.5: the list is in force before the result leaves.
+    /// §3.3 to §3.5: blocks or unblocks addresses. The change takes effect before the result is sent.
     async fn change(
         &self,
         request: &Request,
@@ -128,9 +126,9 @@ impl Blocking {
                 {
                     return Err(StanzaError::new(StanzaCondition::NotAllowed));
                 }
-                let most = request.config.limits.blocked_jids;
+                let limit = request.config.limits.blocked_jids;
                 let jids: Vec<String> = texts(jids);
-                let added = self.storage.blocking_add(account, &jids, most).await;
+                let added = self.storage.blocking_add(account, &jids, limit).await;
                 added.map(|_| Vec::new())
             }
             Change::Unblock(jids) => {
@@ -140,16 +138,16 @@ impl Blocking {
             }
             Change::UnblockAll => self.unblock_all(account).await,
         };
-        // Also after an error, because the change may have been stored.
+        // The cache is invalidated even after an error, because the change may have been stored.
         self.invalidate(&session.bare);
         let unblocked = changed.map_err(|error| match error {
             eider_storage::Error::Conflict(_) => StanzaError::over("blocked_jids"),
             other => storage_error(&other),
         })?;
         if let Change::Block(jids) = &change {
-            self.keep_reports(request, session).await;
-            let shown = self.presence.blocked(&session.bare, jids).await;
-            log_presence(&session.bare, shown);
+            self.store_reports(request, session).await;
+            let updated = self.presence.blocked(&session.bare, jids).await;
+            log_presence(&session.bare, updated);
         }
         privacy::push_default(self, session).await;
         let (sessions, presence) = (self.sessions.clone(), self.presence.clone());
@@ -174,14 +172,14 @@ impl Blocking {
     }
 
     /// XEP-0377 §6: stores the reports of a block request. The block applies even if this fails.
-    async fn keep_reports(&self, request: &Request, session: &SessionHandle) {
+    async fn store_reports(&self, request: &Request, session: &SessionHandle) {
         let (account, now) = (&session.bare, eider_base::clock::timestamp());
-        for said in reports(&request.payload) {
-            let is_kept = self
-                .reported
-                .lock()
-                .count(account.clone(), 1, REPORTS_PER_MINUTE, now);
-            if !is_kept {
+        for submitted in reports(&request.payload) {
+            let is_within_limit =
+                self.reported
+                    .lock()
+                    .count(account.clone(), 1, REPORTS_PER_MINUTE, now);
+            if !is_within_limit {
                 return tracing::info!(%account, "too many abuse reports from one account in a minute; the rest are discarded");
             }
             let report = Report {
@@ -189,18 +187,18 @@ impl Blocking {
                 host: account.domain().to_owned(),
                 at: now,
                 reporter: account.as_str().to_owned(),
-                reported: said.jid.as_str().to_owned(),
-                reason: said.reason,
-                text: said.text,
-                messages: said.messages,
-                to_origin: said.to_origin,
-                to_third_party: said.to_third_party,
+                reported: submitted.jid.as_str().to_owned(),
+                reason: submitted.reason,
+                text: submitted.text,
+                messages: submitted.messages,
+                to_origin: submitted.to_origin,
+                to_third_party: submitted.to_third_party,
                 ..Report::default()
             };
-            let most = request.config.limits.abuse_reports;
+            let limit = request.config.limits.abuse_reports;
             let added = async {
                 let events = report_events(&*self.storage, &request.config, &report).await?;
-                self.storage.report_add(&report, most, &events).await
+                self.storage.report_add(&report, limit, &events).await
             };
             match added.await {
                 Ok(()) => tracing::info!(%account, reported = report.reported, "abuse reported"),
@@ -222,8 +220,8 @@ impl Blocking {
 }
 
 /// Logs a failure to update presence.
-pub(crate) fn log_presence(account: &BareJid, shown: Result<(), eider_storage::Error>) {
-    if let Err(error) = shown {
+pub(crate) fn log_presence(account: &BareJid, updated: Result<(), eider_storage::Error>) {
+    if let Err(error) = updated {
         tracing::warn!(%account, %error, "cannot update presence after a change to the block list");
     }
 }

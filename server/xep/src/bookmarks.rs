@@ -65,7 +65,6 @@ struct Locked<'a> {
 }
 
 impl Bookmarks {
-    /// Creates the service.
     pub fn new(storage: Arc<dyn Storage>, pep: Arc<Pep>, push: Arc<Push>) -> Bookmarks {
         Bookmarks {
             storage,
@@ -115,7 +114,7 @@ impl Bookmarks {
     /// Answers any pubsub request to an account.
     ///
     /// # Errors
-    /// Those of PEP and of storage.
+    /// PEP refuses the request, or the database fails.
     pub async fn pubsub(&self, request: &Request) -> Answer {
         let node = request
             .payload
@@ -165,9 +164,6 @@ impl Bookmarks {
     }
 
     /// The legacy list in private XML. Returns `None` if the caller has to read whatever is stored.
-    ///
-    /// # Errors
-    /// Those of storage.
     pub(crate) async fn read_private(
         &self,
         request: &Request,
@@ -182,7 +178,7 @@ impl Bookmarks {
     /// Applies a legacy list that a client stores in private XML. Returns false if the caller has to store it as it is.
     ///
     /// # Errors
-    /// Those of storage, and exceeded limits.
+    /// The database fails, or a limit is exceeded.
     pub(crate) async fn write_private(
         &self,
         request: &Request,
@@ -250,7 +246,7 @@ fn fingerprint(room: &str, bookmark: &Bookmark) -> (u64, u64) {
     (hash(&[room]), hash(&content))
 }
 
-/// The same in every process, because it is saved with the session.
+/// A hash that is the same in every process. It must be, because fingerprints are saved with the session across restarts.
 fn hash(texts: &[&str]) -> u64 {
     let hash = digest::digest(&digest::SHA256, texts.join("\0").as_bytes());
     let first = hash.as_ref().first_chunk().expect("SHA-256 has 32 bytes");

@@ -21,7 +21,6 @@ use crate::{Access, Answer, Request, Route, features, handler};
 
 const TARGET: Target = Target::Component(Component::Proxy);
 
-/// Declares support for XEP-0065.
 pub(crate) const SPEC: Spec = Spec {
     number: 65,
     name: "SOCKS5 Bytestreams",
@@ -77,7 +76,7 @@ fn forbidden(request: &Request) -> StanzaError {
     StanzaError::new(StanzaCondition::Forbidden).text(text)
 }
 
-/// XEP-0065 §4. Clients use only the first `<streamhost/>`, so there is only this member's.
+/// §4: answers with the proxy's address. Clients use only the first `<streamhost/>`, so other cluster members are not listed.
 fn address(request: &Request) -> Answer {
     if !is_from_account(request) {
         return Err(forbidden(request));
@@ -89,8 +88,8 @@ fn address(request: &Request) -> Answer {
     Ok(Some(streamhost(request.to.as_str(), &name, port)))
 }
 
-/// The account that is charged, and the other party. A requester without an account here must be a contact of the target,
-/// because the target's JID is only a claim: without this rule, anybody could use up any account's quota.
+/// Returns the account whose quota the transfer uses, and the other party. A requester without an account here must be a
+/// contact of the target. The target's JID is unverified, so anybody could otherwise use up any account's quota.
 async fn parties(
     accounts: &Accounts,
     request: &Request,
@@ -110,27 +109,31 @@ async fn parties(
     Err(forbidden(request))
 }
 
-/// XEP-0065 §6.3.5.
+/// §6.3.5: starts relaying between the two connections of a bytestream.
 async fn activate(proxy: &Arc<FileProxy>, accounts: &Accounts, request: &Request) -> Answer {
     let Activate { sid, target } = Activate::parse(&request.payload)?;
     let (account, peer) = parties(accounts, request, &target).await?;
     let hooks = &accounts.sessions.hooks;
     hooks.check_transfer(&account, &peer, &request.from).await?;
-    let named = format!("{sid}{}{}", request.from.as_str(), target.as_str());
+    let hash_input = format!("{sid}{}{}", request.from.as_str(), target.as_str());
     let stream = Bytestream {
-        hash: hex(digest(&SHA1_FOR_LEGACY_USE_ONLY, named.as_bytes()).as_ref()),
+        hash: hex(digest(&SHA1_FOR_LEGACY_USE_ONLY, hash_input.as_bytes()).as_ref()),
         host: account.domain().to_owned(),
         account: account.as_str().to_owned(),
         peer: peer.as_str().to_owned(),
     };
-    let later = StanzaError::new(StanzaCondition::ResourceConstraint).kind(ErrorType::Wait);
+    let retry_error = StanzaError::new(StanzaCondition::ResourceConstraint).kind(ErrorType::Wait);
     Err(match proxy.activate(stream).await {
         Activation::Started => return Ok(None),
         Activation::Unknown => StanzaError::new(StanzaCondition::NotAuthorized)
             .text("No connection to the proxy matches this sid, requester and target"),
         Activation::OneParty => StanzaError::new(StanzaCondition::NotAllowed)
             .text("Only one party is connected to the proxy"),
-        Activation::Over(limit) => later.text(format!("The proxy's limit {limit} is reached")),
-        Activation::Failed => later.text("The proxy is temporarily unavailable. Try again later"),
+        Activation::Over(limit) => {
+            retry_error.text(format!("The proxy's limit {limit} is reached"))
+        }
+        Activation::Failed => {
+            retry_error.text("The proxy is temporarily unavailable. Try again later")
+        }
     })
 }

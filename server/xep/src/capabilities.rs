@@ -34,7 +34,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often a query that others wait for checks whether its client can still answer.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The change in a client's interests.
+/// The change in a client's interests, which are the PEP nodes for which it wants notifications.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Learned {
     /// The interests have not grown, or a query is pending.
@@ -50,12 +50,12 @@ struct Questions {
     /// By id.
     asked: HashMap<u64, Question>,
     /// The other clients that advertise a queried hash, by cache key.
-    waiting: HashMap<String, Line>,
+    waiting: HashMap<String, Waiters>,
     waiting_count: usize,
 }
 
 /// The sessions that wait for the answer to one query.
-struct Line {
+struct Waiters {
     /// The id of the query.
     id: u64,
     sessions: VecDeque<Weak<SessionHandle>>,
@@ -82,7 +82,7 @@ impl Capabilities {
         }
     }
 
-    /// A client of ours has sent available presence. `came_online`: it was not available before.
+    /// Handles a client's available presence. `came_online` is true if it was unavailable before.
     pub fn presence(
         self: &Arc<Self>,
         session: &Arc<SessionHandle>,
@@ -94,7 +94,7 @@ impl Capabilities {
             return Learned::Nothing;
         };
         let known = self.known.get(&key(&caps));
-        match known.or_else(|| self.known.get(&own_key(&caps, session))) {
+        match known.or_else(|| self.known.get(&session_key(&caps, session))) {
             Some(interests) => learn(session, &interests, came_online),
             None => {
                 if came_online {
@@ -110,12 +110,12 @@ impl Capabilities {
     fn query_or_wait(self: &Arc<Self>, session: &Arc<SessionHandle>, caps: Caps) {
         let key = match caps.hash.as_deref().and_then(Hash::from_name) {
             Some(_) => key(&caps),
-            None => own_key(&caps, session),
+            None => session_key(&caps, session),
         };
         let mut questions = self.questions.lock();
         let full = questions.waiting_count >= MAX_WAITING;
-        if let Some(line) = questions.waiting.get_mut(&key) {
-            let (id, waiting) = (line.id, &mut line.sessions);
+        if let Some(waiters) = questions.waiting.get_mut(&key) {
+            let (id, waiting) = (waiters.id, &mut waiters.sessions);
             let same = |other: &Weak<SessionHandle>| other.as_ptr() == Arc::as_ptr(session);
             // A client that repeats its presence is queued only once.
             if !full && waiting.back().is_none_or(|last| !same(last)) {
@@ -123,7 +123,7 @@ impl Capabilities {
                 questions.waiting_count += 1;
             }
             if can_answer(session, &caps) {
-                self.pass_over_absent(&mut questions, id);
+                self.skip_unreachable_client(&mut questions, id);
             }
             return;
         }
@@ -143,12 +143,14 @@ impl Capabilities {
     ) {
         questions.last_id += 1;
         let id = questions.last_id;
-        questions.waiting.insert(key.clone(), Line { id, sessions });
+        questions
+            .waiting
+            .insert(key.clone(), Waiters { id, sessions });
         let query = Element::new("query", ns::DISCO_INFO).with_attr("node", caps.disco_node());
         let iq = Element::new("iq", ns::CLIENT)
             .with_attr("type", "get")
             .with_attr("id", format!("{ID_PREFIX}{id}"))
-            .with_attr("from", asker(session).as_str())
+            .with_attr("from", query_sender(session).as_str())
             .with_attr("to", session.full.as_str())
             .with_child(query);
         let question = Question {
@@ -181,12 +183,12 @@ impl Capabilities {
     /// Checks on the client of a query. Returns whether its answer is still expected.
     fn keeps_waiting(self: &Arc<Self>, id: u64) -> bool {
         let mut questions = self.questions.lock();
-        self.pass_over_absent(&mut questions, id);
+        self.skip_unreachable_client(&mut questions, id);
         questions.asked.contains_key(&id)
     }
 
     /// If the queried client cannot answer and a waiting one can, they swap places. The first may yet resume its session.
-    fn pass_over_absent(self: &Arc<Self>, questions: &mut Questions, id: u64) -> Option<()> {
+    fn skip_unreachable_client(self: &Arc<Self>, questions: &mut Questions, id: u64) -> Option<()> {
         let question = questions.asked.get(&id)?;
         let waiting = &mut questions.waiting.get_mut(&question.key)?.sessions;
         let able =
@@ -206,13 +208,16 @@ impl Capabilities {
     /// Queries the next client with the same hash, after one gave no usable answer.
     fn ask_another(self: &Arc<Self>, question: Question) {
         let mut questions = self.questions.lock();
-        let Some(line) = questions.waiting.remove(&question.key) else {
+        let Some(waiters) = questions.waiting.remove(&question.key) else {
             return;
         };
-        let mut waiting = line.sessions;
+        let mut waiting = waiters.sessions;
         while let Some(next) = waiting.pop_front() {
             questions.waiting_count -= 1;
-            if let Some(session) = next.upgrade().filter(|next| shows(next, &question.caps)) {
+            if let Some(session) = next
+                .upgrade()
+                .filter(|next| advertises(next, &question.caps))
+            {
                 return self.ask(
                     &mut questions,
                     &session,
@@ -242,18 +247,18 @@ impl Capabilities {
         };
         let interests = Arc::new(Interests::of(&info));
         let mut learned = Vec::new();
-        if shows(session, &question.caps) {
+        if advertises(session, &question.caps) {
             learned.push((session.clone(), learn(session, &interests, false)));
         }
         if question.caps.verify(&info) != Verdict::Valid {
-            let own = own_key(&question.caps, session);
+            let own = session_key(&question.caps, session);
             self.known.insert(own, interests);
             self.ask_another(question);
             return learned;
         }
         self.known.insert(question.key.clone(), interests.clone());
-        for other in self.no_longer_waiting(&question.key) {
-            if shows(&other, &question.caps) {
+        for other in self.take_waiters(&question.key) {
+            if advertises(&other, &question.caps) {
                 let new = learn(&other, &interests, false);
                 learned.push((other, new));
             }
@@ -263,8 +268,8 @@ impl Capabilities {
 
     fn question(&self, session: &Arc<SessionHandle>, iq: &Stanza) -> Option<Question> {
         let id: u64 = iq.id()?.strip_prefix(ID_PREFIX)?.parse().ok()?;
-        let asker = asker(session);
-        let is_for_another = |to: &Jid| *to != asker;
+        let query_sender = query_sender(session);
+        let is_for_another = |to: &Jid| *to != query_sender;
         if iq.to().is_some_and(is_for_another) {
             return None;
         }
@@ -276,35 +281,34 @@ impl Capabilities {
         questions.asked.remove(&id)
     }
 
-    fn no_longer_waiting(&self, key: &str) -> Vec<Arc<SessionHandle>> {
+    fn take_waiters(&self, key: &str) -> Vec<Arc<SessionHandle>> {
         let mut questions = self.questions.lock();
-        let line = questions.waiting.remove(key);
-        let waiting = line.map(|line| line.sessions).unwrap_or_default();
+        let waiters = questions.waiting.remove(key);
+        let waiting = waiters.map(|waiters| waiters.sessions).unwrap_or_default();
         questions.waiting_count -= waiting.len();
         waiting.iter().filter_map(Weak::upgrade).collect()
     }
 
-    /// Reports the size of the cache.
     pub fn measure(&self, metrics: &Metrics) {
         metrics.cache("capabilities", self.known.weight(), self.known.capacity());
     }
 }
 
 /// The sender of a query: the client's account, or the host to which a federated client sent its presence.
-fn asker(session: &SessionHandle) -> Jid {
+fn query_sender(session: &SessionHandle) -> Jid {
     let shown_to = session.presence().and_then(|shown| shown.to().cloned());
     let host = shown_to.and_then(|to| BareJid::new(None, to.domain()).ok());
     host.unwrap_or_else(|| session.bare.clone()).to_jid()
 }
 
 /// Whether the session's presence is still one with these capabilities.
-fn shows(session: &SessionHandle, caps: &Caps) -> bool {
+fn advertises(session: &SessionHandle, caps: &Caps) -> bool {
     let shown = session.presence().and_then(|presence| Caps::of(&presence));
     shown.is_some_and(|shown| key(&shown) == key(caps))
 }
 
 fn can_answer(session: &SessionHandle, caps: &Caps) -> bool {
-    session.has_stream() && !session.ended().is_cancelled() && shows(session, caps)
+    session.has_stream() && !session.ended().is_cancelled() && advertises(session, caps)
 }
 
 fn learn(session: &SessionHandle, interests: &Arc<Interests>, came_online: bool) -> Learned {
@@ -324,6 +328,6 @@ fn key(caps: &Caps) -> String {
 }
 
 /// The cache key for an answer that is trusted only for this session.
-fn own_key(caps: &Caps, session: &SessionHandle) -> String {
+fn session_key(caps: &Caps, session: &SessionHandle) -> String {
     format!("{}\n{}", key(caps), session.key)
 }

@@ -25,7 +25,6 @@ use tokio::sync::OnceCell;
 use self::image::{GLYPHS, HEIGHT, WIDTH};
 use crate::{Spec, Status, storage_error};
 
-/// Declares support for XEP-0158.
 pub const SPEC: Spec = Spec {
     number: 158,
     name: "CAPTCHA Forms",
@@ -133,7 +132,7 @@ impl Captchas {
         if expires < now {
             return Err(refuse("the CAPTCHA has expired; try a new one"));
         }
-        // Attempts are kept for longer, because another member's clock may be behind.
+        // Used challenges are remembered beyond their expiry, because another cluster member's clock may be behind.
         let before = now.minus_seconds(CAPTCHA_TIME.as_secs());
         let is_first = self.storage.captcha_attempt(signed, expires, before).await;
         if !is_first.map_err(|error| storage_error(&error))? {

@@ -5,7 +5,6 @@ use eider_xmpp::ns;
 
 use crate::{Access, Handler, Route, Spec, Status, Target};
 
-/// Declares support for XEP-0280.
 pub(crate) const SPEC: Spec = Spec {
     number: 280,
     name: "Message Carbons",
@@ -19,7 +18,7 @@ pub(crate) const SPEC: Spec = Spec {
     switch: Some(Feature::Carbons),
 };
 
-/// Enabling and disabling (XEP-0280 §4, §5).
+/// The routes for enabling and disabling carbons (XEP-0280 §4, §5).
 pub fn routes() -> Vec<Route> {
     let route = |name, wanted: bool| Route {
         target: Target::Account,

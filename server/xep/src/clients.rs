@@ -7,7 +7,6 @@ use eider_xmpp::{datetime, ns};
 
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
-/// Declares support for XEP-0494.
 pub(crate) const SPEC: Spec = Spec {
     number: 494,
     name: "Client Access Management",
@@ -53,7 +52,7 @@ async fn answer(clients: Clients, request: Request) -> Answer {
             .map_err(|error| storage_error(&error))?
         {
             Some(client) if client.has_token || client.is_password => Ok(None),
-            // XEP-0494 §3.2: its session has ended, but it can log in again as before.
+            // XEP-0494 §3.2: the client was disconnected, but it still knows the account's password and can log in again.
             Some(_) => Err(StanzaError {
                 application: Some(Box::new(element("password-reset-required"))),
                 ..StanzaError::new(StanzaCondition::ServiceUnavailable)
@@ -68,7 +67,7 @@ fn element(name: &'static str) -> Element {
     Element::new(name, ns::CLIENT_ACCESS)
 }
 
-/// XEP-0494 §3.1.
+/// XEP-0494 §3.1: the `<client/>` element that describes one client.
 fn client(client: &Client) -> Element {
     let time = |name, micros| element(name).with_text(datetime::format_seconds(micros));
     let text = |name, text: Option<&String>| text.map(|text| element(name).with_text(text));

@@ -12,7 +12,7 @@ use eider_xmpp::element::Element;
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
-use eider_xmpp::payload::commands::{Action, Error, NoteKind, Reply, Request as Asked};
+use eider_xmpp::payload::commands::{Action, Error, NoteKind, Reply, Request as CommandRequest};
 use eider_xmpp::payload::data_forms::{Form, FormKind};
 use eider_xmpp::payload::disco::{Identity, Info, Item};
 use futures_util::future::BoxFuture;
@@ -22,7 +22,6 @@ use tokio_util::sync::CancellationToken;
 use crate::pep::token;
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler};
 
-/// Declares support for XEP-0050.
 pub(crate) const SPEC: Spec = Spec {
     number: 50,
     name: "Ad-Hoc Commands",
@@ -35,7 +34,7 @@ pub(crate) const SPEC: Spec = Spec {
 
 /// An abandoned execution expires after this time.
 const LIFETIME: Duration = Duration::from_secs(600);
-/// Executions under way, over all requesters.
+/// The maximum number of unfinished executions, over all requesters.
 const MAX_EXECUTIONS: usize = 10_000;
 
 /// How a command ended.
@@ -55,16 +54,15 @@ pub enum Outcome {
 
 /// One command of a host.
 pub trait Command: Send + Sync {
-    /// Its node.
+    /// The node name that identifies the command.
     fn node(&self) -> &str;
 
-    /// The display name.
     fn name(&self) -> &str;
 
     /// Whether this requester may use it.
     fn is_allowed(&self, request: &Request) -> bool;
 
-    /// The form to fill in; none for a command that needs nothing.
+    /// The form to fill in, or `None` if the command needs no input.
     fn form(&self) -> Option<Form>;
 
     /// Puts the current values into the form.
@@ -79,13 +77,14 @@ pub trait Command: Send + Sync {
 /// Builds the commands that the configuration defines for the host of a request.
 pub type Configured = Box<dyn Fn(&Request) -> Vec<Arc<dyn Command>> + Send + Sync>;
 
-/// An execution between its stages.
+/// A started command that waits for the requester to submit its form.
 struct Execution {
     requester: Jid,
     service: BareJid,
     node: String,
     since: Instant,
-    /// Cancelled when the requester's session ends. The execution must not count against the next one with that resource.
+    /// Cancelled when the requester's session ends, so that this execution does not count against the limit of a new session
+    /// with the same full JID.
     ended: CancellationToken,
 }
 
@@ -97,7 +96,7 @@ pub struct Commands {
 }
 
 impl Commands {
-    /// These built-in commands, and those of the configuration.
+    /// Creates the service from the built-in commands and those that the configuration defines.
     pub fn new(commands: Vec<Box<dyn Command>>, configured: Configured) -> Commands {
         Commands {
             commands: commands.into_iter().map(Arc::from).collect(),
@@ -106,7 +105,7 @@ impl Commands {
         }
     }
 
-    /// Commands of hosts.
+    /// The route for command requests to a host.
     pub fn routes(self: &Arc<Self>) -> Vec<Route> {
         vec![Route {
             target: Target::Server,
@@ -172,25 +171,30 @@ impl Commands {
     }
 
     async fn answer(&self, request: &Request) -> Answer {
-        let asked = Asked::parse(&request.payload);
-        let asked = asked.map_err(Error::to_error)?;
+        let parsed = CommandRequest::parse(&request.payload);
+        let parsed = parsed.map_err(Error::to_error)?;
         if !request.set {
             return Err(Error::BadAction.to_error());
         }
         let command = self
-            .find(request, &asked.node)
+            .find(request, &parsed.node)
             .ok_or_else(|| Error::NoSuchCommand.to_error())?;
         if !command.is_allowed(request) {
             return Err(Error::Forbidden.to_error());
         }
-        match &asked.session_id {
-            None => self.start(request, &asked, &*command).await,
-            Some(id) => self.proceed(request, &asked, &*command, id).await,
+        match &parsed.session_id {
+            None => self.start(request, &parsed, &*command).await,
+            Some(id) => self.proceed(request, &parsed, &*command, id).await,
         }
     }
 
-    async fn start(&self, request: &Request, asked: &Asked, command: &dyn Command) -> Answer {
-        if !matches!(asked.action, Action::Execute | Action::Complete) {
+    async fn start(
+        &self,
+        request: &Request,
+        parsed: &CommandRequest,
+        command: &dyn Command,
+    ) -> Answer {
+        if !matches!(parsed.action, Action::Execute | Action::Complete) {
             return Err(Error::BadAction.to_error());
         }
         let id = token();
@@ -221,12 +225,12 @@ impl Commands {
         executions.retain(|_, execution| {
             now.duration_since(execution.since) < LIFETIME && !execution.ended.is_cancelled()
         });
-        let most = request.config.limits.commands_per_session as usize;
-        let own = executions
+        let limit = request.config.limits.commands_per_session as usize;
+        let own_count = executions
             .values()
             .filter(|e| e.requester == request.from)
             .count();
-        if own >= most || executions.len() >= MAX_EXECUTIONS {
+        if own_count >= limit || executions.len() >= MAX_EXECUTIONS {
             return Err(StanzaError::over("commands_per_session"));
         }
         let session = request.session.as_ref();
@@ -244,18 +248,18 @@ impl Commands {
     async fn proceed(
         &self,
         request: &Request,
-        asked: &Asked,
+        parsed: &CommandRequest,
         command: &dyn Command,
         id: &str,
     ) -> Answer {
-        let is_this = |execution: &Execution| {
+        let matches_request = |execution: &Execution| {
             execution.requester == request.from
                 && execution.service == request.to
                 && execution.node == command.node()
         };
-        match asked.action {
+        match parsed.action {
             Action::Cancel => {
-                self.take(id, is_this)?;
+                self.take(id, matches_request)?;
                 let reply = Reply {
                     node: command.node(),
                     session_id: id,
@@ -267,7 +271,7 @@ impl Commands {
                 Ok(Some(reply.into_element()))
             }
             Action::Execute | Action::Complete => {
-                let form = asked.form.as_ref().map(Form::parse).transpose();
+                let form = parsed.form.as_ref().map(Form::parse).transpose();
                 let form = form
                     .ok()
                     .flatten()
@@ -276,17 +280,21 @@ impl Commands {
                 if !matches!(form.kind, FormKind::Submit | FormKind::Cancel) {
                     return Err(Error::BadPayload.to_error());
                 }
-                self.take(id, is_this)?;
+                self.take(id, matches_request)?;
                 finish(request, command, id, &form).await
             }
             Action::Prev | Action::Next => Err(Error::BadAction.to_error()),
         }
     }
 
-    /// Ends an execution of this requester.
-    fn take(&self, id: &str, is_this: impl Fn(&Execution) -> bool) -> Result<(), StanzaError> {
+    /// Removes an unfinished execution. Fails if it is unknown, belongs to another request, or has expired.
+    fn take(
+        &self,
+        id: &str,
+        matches_request: impl Fn(&Execution) -> bool,
+    ) -> Result<(), StanzaError> {
         let mut executions = self.executions.lock();
-        if !executions.get(id).is_some_and(is_this) {
+        if !executions.get(id).is_some_and(matches_request) {
             return Err(Error::BadSessionId.to_error());
         }
         let execution = executions.remove(id).expect("it was found under this lock");

@@ -17,7 +17,6 @@ use crate::Request;
 /// The timeout for querying the features that components add to a host's.
 const DISCO_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Declares support for XEP-0114.
 pub const SPEC: Spec = Spec {
     number: 114,
     name: "Jabber Component Protocol",
@@ -28,7 +27,6 @@ pub const SPEC: Spec = Spec {
     switch: None,
 };
 
-/// XEP-0355.
 pub const DELEGATION_SPEC: Spec = Spec {
     number: 355,
     name: "Namespace Delegation",
@@ -39,7 +37,6 @@ pub const DELEGATION_SPEC: Spec = Spec {
     switch: None,
 };
 
-/// XEP-0356.
 pub const PRIVILEGE_SPEC: Spec = Spec {
     number: 356,
     name: "Privileged Entity",
@@ -50,7 +47,7 @@ pub const PRIVILEGE_SPEC: Spec = Spec {
     switch: None,
 };
 
-/// Whether any component answers for a host.
+/// Whether a host delegates any namespace to an external component.
 pub fn is_delegating(config: &Config, host: &Host) -> bool {
     let mut components = config.components.iter();
     components.any(|one| !one.delegations.is_empty() && config.trusts(one, &host.name))
@@ -58,7 +55,7 @@ pub fn is_delegating(config: &Config, host: &Host) -> bool {
 
 /// XEP-0355 §7.2: the discovery information of a host or an account, in which the components' features replace the server's for
 /// delegated namespaces. `separator` tells the components which of the two is queried.
-pub async fn nested(
+pub async fn with_delegated_features(
     remote_domains: &RemoteDomains,
     request: &Request,
     separator: &str,
@@ -69,7 +66,7 @@ pub async fn nested(
         .components
         .iter()
         .filter(|one| config.trusts(one, host));
-    let mut asked = Vec::new();
+    let mut queries = Vec::new();
     for (component, delegation) in
         trusted.flat_map(|one| one.delegations.iter().map(move |d| (one, d)))
     {
@@ -86,21 +83,21 @@ pub async fn nested(
         }
         let node = format!("{}{separator}{namespace}", ns::DELEGATION);
         let request = move |id: &str| disco::request(id, host, &component.name, Some(&node));
-        asked.push(tokio::time::timeout(
+        queries.push(tokio::time::timeout(
             DISCO_TIMEOUT,
             remote_domains.ask_now(request),
         ));
     }
-    let answers = join_all(asked)
+    let answers = join_all(queries)
         .await
         .into_iter()
         .flatten()
         .flatten()
         .flatten();
-    for theirs in answers.filter_map(|query| Info::parse(&query).ok()) {
-        add_new(&mut info.identities, theirs.identities);
-        add_new(&mut info.features, theirs.features);
-        add_new(&mut info.forms, theirs.forms);
+    for component_info in answers.filter_map(|query| Info::parse(&query).ok()) {
+        add_new(&mut info.identities, component_info.identities);
+        add_new(&mut info.features, component_info.features);
+        add_new(&mut info.forms, component_info.forms);
     }
     info.to_element()
 }

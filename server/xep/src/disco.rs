@@ -15,7 +15,7 @@ use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
 use eider_xmpp::payload::disco::{Identity, Info, Item, items};
 
 use crate::commands::Commands;
-use crate::components::{is_delegating, nested};
+use crate::components::{is_delegating, with_delegated_features};
 use crate::pep::Pep;
 use crate::pep::audience::Accounts;
 use crate::{
@@ -23,7 +23,6 @@ use crate::{
     result_sets, storage_error, upload, version,
 };
 
-/// Declares support for XEP-0030.
 pub(crate) const SPEC: Spec = Spec {
     number: 30,
     name: "Service Discovery",
@@ -39,7 +38,6 @@ pub(crate) const SPEC: Spec = Spec {
     switch: None,
 };
 
-/// XEP-0128.
 pub(crate) const EXTENSIONS_SPEC: Spec = Spec {
     number: 128,
     name: "Service Discovery Extensions",
@@ -50,7 +48,6 @@ pub(crate) const EXTENSIONS_SPEC: Spec = Spec {
     switch: None,
 };
 
-/// XEP-0157.
 pub(crate) const CONTACT_SPEC: Spec = Spec {
     number: 157,
     name: "Contact Addresses for XMPP Services",
@@ -61,7 +58,6 @@ pub(crate) const CONTACT_SPEC: Spec = Spec {
     switch: None,
 };
 
-/// XEP-0232.
 pub(crate) const SOFTWARE_SPEC: Spec = Spec {
     number: 232,
     name: "Software Information",
@@ -77,11 +73,11 @@ pub(crate) const CAPS_NODE: &str = "urn:eider";
 
 /// Answers service discovery requests for hosts and accounts.
 pub struct Disco {
-    /// Nodes of accounts.
+    /// Lists the pubsub nodes of accounts.
     pub pep: Arc<Pep>,
     /// Decides who may query an account.
     pub accounts: Arc<Accounts>,
-    /// Commands of hosts.
+    /// Lists the ad-hoc commands of hosts.
     pub commands: Arc<Commands>,
     /// Reaches the components to which hosts delegate.
     pub remote_domains: Arc<RemoteDomains>,
@@ -127,7 +123,7 @@ fn account_info(config: &Config, host: &Host) -> Info {
     }
 }
 
-/// XEP-0157 §3: the addresses that the configuration names.
+/// XEP-0157 §3: the form with the host's configured contact addresses, if there are any.
 fn contacts(host: &Host) -> Option<Form> {
     let contact = &host.contact;
     let fields = [
@@ -157,7 +153,7 @@ fn software(host: &Host) -> Option<Form> {
     host.has(Feature::Version).then_some(form)
 }
 
-/// The services of a host, where it has any.
+/// The `disco#items` entries for a host's built-in services and external components.
 fn components(config: &Config, host: &Host) -> Vec<Item> {
     let served = Component::ALL.into_iter();
     let served = served.filter(|component| component.is_served(config, host));
@@ -193,7 +189,7 @@ fn service_answer(
 }
 
 impl Disco {
-    /// Both namespaces, for hosts, accounts, uploads and the proxy. Rooms answer for themselves.
+    /// The routes of `disco#info` and `disco#items` for hosts, accounts, uploads and the proxy. Rooms have their own.
     pub fn routes(self: &Arc<Self>) -> Vec<Route> {
         let mut routes = Vec::new();
         let [upload, proxy] = [Component::Upload, Component::Proxy].map(Target::Component);
@@ -231,7 +227,7 @@ impl Disco {
     async fn host_info(&self, request: &Request) -> Result<Element, StanzaError> {
         let info = host_info(&request.config, request.host());
         let Some(node) = request.payload.attr("node") else {
-            return Ok(nested(&self.remote_domains, request, "::", info).await);
+            return Ok(with_delegated_features(&self.remote_domains, request, "::", info).await);
         };
         if node == ns::AMP {
             return Ok(amp::info().to_element());
@@ -259,7 +255,7 @@ impl Disco {
     }
 
     /// XEP-0030 §8: only those who may see an account's presence may query it.
-    async fn may_ask(&self, request: &Request) -> Result<bool, StanzaError> {
+    async fn may_query(&self, request: &Request) -> Result<bool, StanzaError> {
         if request.is_own() {
             return Ok(true);
         }
@@ -272,13 +268,13 @@ impl Disco {
     }
 
     async fn account_info(&self, request: &Request) -> Result<Element, StanzaError> {
-        if !self.may_ask(request).await? {
+        if !self.may_query(request).await? {
             return Err(StanzaError::new(StanzaCondition::ServiceUnavailable));
         }
         match request.payload.attr("node") {
             None => {
                 let info = account_info(&request.config, request.host());
-                Ok(nested(&self.remote_domains, request, ":bare:", info).await)
+                Ok(with_delegated_features(&self.remote_domains, request, ":bare:", info).await)
             }
             Some(_) if request.host().has(Feature::Pep) => self.pep.disco(request).await,
             Some(_) => Err(StanzaError::new(StanzaCondition::ItemNotFound)),
@@ -288,15 +284,15 @@ impl Disco {
     /// The pubsub nodes that the requester may see, or the items of one. Presence subscribers also get the available resources.
     async fn account_items(&self, request: &Request) -> Answer {
         let has_pep = request.host().has(Feature::Pep);
-        let may_ask = self.may_ask(request).await?;
+        let may_query = self.may_query(request).await?;
         if let Some(node) = request.payload.attr("node") {
-            let is_shown = has_pep && (may_ask || self.pep.shows(request, node).await?);
+            let is_shown = has_pep && (may_query || self.pep.shows(request, node).await?);
             return if is_shown {
                 self.pep.disco(request).await.map(Some)
-            } else if may_ask {
+            } else if may_query {
                 Err(StanzaError::new(StanzaCondition::ItemNotFound))
             } else {
-                // §8: a stranger cannot distinguish a hidden node, a missing node and a missing account.
+                // §8: a non-contact must not be able to distinguish a hidden node, a missing node and a missing account.
                 result_sets::page(items(Some(node), []), request)
             };
         }
@@ -305,7 +301,7 @@ impl Disco {
         } else {
             items(None, [])
         };
-        if may_ask {
+        if may_query {
             for resource in self.accounts.available(&request.to, &request.from) {
                 answer.push(Item::new(resource).to_element());
             }

@@ -7,7 +7,6 @@ use eider_xmpp::stanza::Stanza;
 
 use crate::{Spec, Status};
 
-/// Declares support for XEP-0086.
 pub(crate) const SPEC: Spec = Spec {
     number: 86,
     name: "Error Condition Mappings",
@@ -51,22 +50,22 @@ mod tests {
     }
 
     #[test]
-    fn errors_get_their_number_once() {
+    fn an_error_gets_its_legacy_code_once() {
         let error = stanza(
             "<message xmlns='jabber:client' type='error' to='a@b/c'><body>x</body><error type='cancel'>\
              <service-unavailable xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></message>",
         );
-        let with = with_code(&error).unwrap();
-        let text = String::from_utf8(with.as_bytes().to_vec()).unwrap();
+        let coded = with_code(&error).unwrap();
+        let text = String::from_utf8(coded.as_bytes().to_vec()).unwrap();
         assert!(
             text.contains("code='503'") && text.contains("<body>x</body>"),
             "{text}"
         );
-        assert!(with_code(&with).is_none());
+        assert!(with_code(&coded).is_none());
     }
 
     #[test]
-    fn all_else_stays() {
+    fn other_stanzas_are_unchanged() {
         assert!(with_code(&stanza("<iq xmlns='jabber:client' type='result' id='1'/>")).is_none());
         assert!(with_code(&stanza("<message xmlns='jabber:client' type='error'/>")).is_none());
     }

@@ -10,7 +10,6 @@ use eider_xmpp::payload::external_services::Service;
 
 use crate::{Access, Answer, Handler, Request, Route, Spec, Status, Target};
 
-/// Declares support for XEP-0215.
 pub(crate) const SPEC: Spec = Spec {
     number: 215,
     name: "External Service Discovery",
@@ -21,7 +20,7 @@ pub(crate) const SPEC: Spec = Spec {
     switch: None,
 };
 
-/// The list of services, and credentials for one of them.
+/// The routes for listing the services and for requesting credentials.
 pub fn routes(calls: &Arc<Calls>) -> Vec<Route> {
     let route = |name, answer: fn(&Calls, &Request) -> Answer| {
         let calls = calls.clone();
@@ -66,7 +65,7 @@ fn with_credentials(calls: &Calls, request: &Request, service: Service<'_>) -> O
     Some(service.restricted(&issued.username, &issued.password, expiry))
 }
 
-/// §3.1, §3.2.
+/// §3.1, §3.2: lists all STUN and TURN servers, or those of the requested type.
 fn services(calls: &Calls, request: &Request) -> Answer {
     let wanted = request.payload.attr("type");
     let endpoints = calls.endpoints(
@@ -102,8 +101,8 @@ fn services_of(endpoint: &Endpoint) -> impl Iterator<Item = Service<'_>> {
     })
 }
 
-/// §3.3. The host is not compared with ours: Monal caches the list, and its call stalls if an entry gets no credentials, even
-/// one for a member that has since been replaced.
+/// §3.3: issues credentials for one service. Any host name is accepted: Monal caches the list, and its call stalls if an entry
+/// gets no credentials, even the entry of a cluster member that has since been replaced.
 fn credentials(calls: &Calls, request: &Request) -> Answer {
     let service = request.payload.child("service", ns::EXTERNAL_SERVICES);
     let Some(service) = service.and_then(Service::parse) else {

@@ -1,8 +1,8 @@
 //! The SOCKS5 proxy for file transfers (XEP-0065). It pairs two incoming connections, and never connects anywhere itself.
 //!
 //! Connections wait in `pending.rs` until `bytestreams.rs` gets the request to activate them. Then `relay.rs` copies their
-//! bytes, within the quotas of `usage.rs`. In a cluster, clients are given the address of their account's home. The account can
-//! move before the activation, so a member that does not have the connections asks all others.
+//! bytes, within the quotas of `usage.rs`. In a cluster, clients are given the address of the member that serves their account.
+//! The account can move before the activation, so a member that does not have the connections asks all others.
 
 mod pending;
 mod relay;
@@ -35,7 +35,7 @@ pub fn public_name(config: &Config, host: &str) -> Option<String> {
     if !config.cluster.is_on() {
         return Some(config.server_name(host));
     }
-    // The service's name leads to any member, so it is of no use here.
+    // The shared DNS name can lead to any cluster member, but both parties must connect to this one.
     let listening = settings.accepting().socket_addresses()?.first()?.ip();
     let specific = Some(listening).filter(|address| !address.is_unspecified());
     let own = eider_net::calls::own_public_addresses(specific);
@@ -118,7 +118,7 @@ impl FileProxy {
         };
         let running = match self.admit(&stream.account) {
             Ok(running) => running,
-            Err(limit) => return self.over(limit),
+            Err(limit) => return self.refuse_by_limit(limit),
         };
         let meter = match Meter::start(self, stream).await {
             Ok(meter) => meter,
@@ -130,7 +130,7 @@ impl FileProxy {
         Activation::Started
     }
 
-    /// The error is the limit that is reached.
+    /// Counts a new transfer, or returns the name of the limit that it would exceed.
     fn admit(self: &Arc<Self>, account: &str) -> Result<Running, &'static str> {
         let config = self.config.borrow().clone();
         let (limits, mut running) = (&config.file_proxy, self.running.lock());
@@ -149,7 +149,7 @@ impl FileProxy {
     }
 
     /// Counts a refusal by a limit.
-    fn over(&self, limit: &'static str) -> Activation {
+    fn refuse_by_limit(&self, limit: &'static str) -> Activation {
         self.metrics.refused(limit);
         Activation::Over(limit.to_owned())
     }

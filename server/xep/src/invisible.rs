@@ -9,7 +9,6 @@ use eider_xmpp::ns;
 use crate::blocking::Blocking;
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
-/// Declares support for XEP-0186.
 pub(crate) const SPEC: Spec = Spec {
     number: 186,
     name: "Invisible Command",
@@ -23,7 +22,7 @@ pub(crate) const SPEC: Spec = Spec {
     switch: Some(Feature::Invisible),
 };
 
-/// Both commands, in the current namespace and in those of earlier versions.
+/// The routes for `<invisible/>` and `<visible/>`, in the current namespace and in those of earlier versions.
 pub fn routes(parts: &Arc<Blocking>) -> Vec<Route> {
     [
         (ns::INVISIBLE, "invisible"),

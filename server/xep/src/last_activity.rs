@@ -16,7 +16,6 @@ use eider_xmpp::payload::privacy::Traffic;
 use crate::pep::audience::Accounts;
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
-/// Declares support for XEP-0012.
 pub(crate) const SPEC: Spec = Spec {
     number: 12,
     name: "Last Activity",
@@ -27,11 +26,10 @@ pub(crate) const SPEC: Spec = Spec {
     switch: Some(Feature::LastActivity),
 };
 
-/// Answers about the server and its accounts.
+/// Answers queries for the server's uptime and for the time since an account was last online.
 pub struct LastActivities {
     /// When accounts were last seen.
     pub presence: Weak<Presence>,
-    /// The connected sessions.
     pub sessions: Arc<Sessions>,
     /// Decides who may query an account.
     pub accounts: Arc<Accounts>,
@@ -72,31 +70,31 @@ impl LastActivities {
 
     /// §3: answers only those who may see the account's presence. Nobody else learns whether the account exists.
     async fn account(&self, request: &Request) -> Answer {
-        let asker = request.from.bare();
-        if asker != request.to {
-            let contact = self.accounts.contact(&request.to, &asker).await;
+        let requester = request.from.bare();
+        if requester != request.to {
+            let contact = self.accounts.contact(&request.to, &requester).await;
             let contact = contact.map_err(|error| storage_error(&error))?;
             if !contact.sees_presence || contact.blocked {
                 return Err(StanzaError::new(StanzaCondition::Forbidden));
             }
         }
-        let here = Ok(Some(last_activity::result(0, "")));
+        let online_answer = Ok(Some(last_activity::result(0, "")));
         if !self
             .accounts
             .available(&request.to, &request.from)
             .is_empty()
         {
-            return here;
+            return online_answer;
         }
-        let cache = self.accounts.cache.load(&request.to).await;
-        let cache = cache.map_err(|error| storage_error(&error))?;
+        let account = self.accounts.cache.load(&request.to).await;
+        let account = account.map_err(|error| storage_error(&error))?;
         let denies =
-            |cache: &CachedAccount| cache.denies(None, &request.from, Traffic::PresenceOut);
-        if cache.as_deref().is_some_and(denies) {
+            |account: &CachedAccount| account.denies(None, &request.from, Traffic::PresenceOut);
+        if account.as_deref().is_some_and(denies) {
             return Err(StanzaError::new(StanzaCondition::Forbidden));
         }
-        let last = match (cache, self.presence.upgrade()) {
-            (Some(cache), Some(presence)) => presence.last_activity(cache.id).await,
+        let last = match (account, self.presence.upgrade()) {
+            (Some(account), Some(presence)) => presence.last_activity(account.id).await,
             _ => Ok(None),
         };
         // An account that has sent unavailable presence appears offline, even if it is still connected.
@@ -106,7 +104,7 @@ impl LastActivities {
                 // The account has never been online, so there is no time to report.
                 Err(StanzaError::new(StanzaCondition::ItemNotFound))
             } else {
-                here
+                online_answer
             };
         };
         let now = eider_base::clock::timestamp();

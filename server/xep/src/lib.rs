@@ -59,7 +59,7 @@ use foldhash::fast::RandomState;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
-/// Everything supported, by number.
+/// All supported specifications, ordered by XEP number.
 pub(crate) const SPECS: &[&Spec] = &[
     &last_activity::SPEC,
     &privacy::SPEC,
@@ -148,7 +148,7 @@ fn is_served(spec: &Spec, config: &Config, host: &Host) -> bool {
         }
 }
 
-/// Features that `host` announces for `target`, in order and once each.
+/// The features that `host` announces for `target`, sorted and without duplicates.
 pub fn features(config: &Config, host: &Host, target: Target) -> Vec<&'static str> {
     let mut features: Vec<&str> = SPECS
         .iter()
@@ -164,19 +164,18 @@ pub fn features(config: &Config, host: &Host, target: Target) -> Vec<&'static st
 
 /// An iq of type get or set for the server or one of its accounts.
 pub struct Request {
-    /// The whole stanza, `from` stamped.
+    /// The whole stanza, with `from` set by the server.
     pub stanza: Stanza,
-    /// Its one payload.
+    /// The IQ's only child element.
     pub payload: Element,
     /// Whether it is of type set.
     pub set: bool,
-    /// The requester.
     pub from: Jid,
     /// The recipient: the domain of a host or of one of its components, or an account's bare JID.
     pub to: BareJid,
-    /// The requester's session, if it is one of ours.
+    /// The requester's session, if it is a local client.
     pub session: Option<Arc<SessionHandle>>,
-    /// The configuration valid when it was read.
+    /// The configuration at the time when the request arrived.
     pub config: Arc<Config>,
     /// Work to run after the answer is sent.
     pub afterwards: Afterwards,
@@ -215,7 +214,7 @@ impl Afterwards {
 }
 
 impl Request {
-    /// The settings of the host asked, or of the account asked.
+    /// The settings of the host to which the recipient belongs.
     pub fn host(&self) -> &Host {
         let domain = self.to.domain();
         let component = || Component::of(&self.config, domain).map(|(_, host)| host);
@@ -251,7 +250,7 @@ pub enum Handler {
 }
 
 impl Handler {
-    /// A handler that knows its answer at once.
+    /// Wraps a synchronous function as a handler.
     pub fn at_once(answer: impl Fn(Request) -> Answer + Send + Sync + 'static) -> Handler {
         Handler::By(Box::new(move |request| {
             Box::pin(std::future::ready(answer(request)))
@@ -259,7 +258,7 @@ impl Handler {
     }
 }
 
-/// A handler that gives each request, with a clone of the parts it needs, to `answer`.
+/// Wraps an async function as a handler. It is called with a clone of `parts`, its dependencies, and the request.
 pub fn handler<P, F>(parts: &P, answer: impl Fn(P, Request) -> F + Send + Sync + 'static) -> Handler
 where
     P: Clone + Send + Sync + 'static,
@@ -271,7 +270,7 @@ where
     }))
 }
 
-/// Who may ask an account.
+/// Who may send a request to an account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Access {
     /// The account itself.
@@ -282,17 +281,13 @@ pub enum Access {
 
 /// Maps an IQ payload and a kind of recipient to a handler.
 pub struct Route {
-    /// The kind of recipient.
     pub target: Target,
-    /// The payload's namespace.
     pub ns: &'static str,
-    /// The payload's name.
     pub name: &'static str,
     /// Who may send the request. Requests to the server itself are open to anyone.
     pub access: Access,
     /// The feature that a host must have enabled.
     pub switch: Option<Feature>,
-    /// Answers the request.
     pub handler: Handler,
 }
 
@@ -312,7 +307,7 @@ pub struct Routes {
 }
 
 impl Routes {
-    /// Takes the routes of every extension. Two of one key are a programming error.
+    /// Indexes the routes of all extensions. Panics if two have the same target, namespace and element name.
     pub fn new(routes: impl IntoIterator<Item = Route>) -> Routes {
         let mut map: HashMap<&str, Vec<Route>, RandomState> = HashMap::default();
         for route in routes {
@@ -405,27 +400,30 @@ mod tests {
         }
     }
 
-    /// A session that is replaced or kicked drops what it was doing, half way.
+    /// A session that is replaced or kicked drops the future of its pending request.
     #[tokio::test]
-    async fn a_change_goes_on_to_its_end_without_who_asked() {
-        let (storage, told) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
-        let (wrote, tells) = (storage.clone(), told.clone());
+    async fn a_set_request_completes_after_its_requester_is_gone() {
+        let (storage, finished) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
+        let (written, deferred) = (storage.clone(), finished.clone());
         let routes = Routes::new([Route {
             target: Target::Server,
             ns: ns::ROSTER,
             name: "query",
             access: Access::Own,
             switch: None,
-            handler: handler(&(wrote, tells), |(wrote, tells), request| async move {
-                wrote.notified().await;
-                request.afterwards.set(async move { tells.notify_one() });
-                Ok(None)
-            }),
+            handler: handler(
+                &(written, deferred),
+                |(written, deferred), request| async move {
+                    written.notified().await;
+                    request.afterwards.set(async move { deferred.notify_one() });
+                    Ok(None)
+                },
+            ),
         }]);
         let mut answer = routes.answer(Target::Server, set());
         assert!(futures_util::poll!(&mut answer).is_pending());
         drop(answer);
         storage.notify_one();
-        told.notified().await;
+        finished.notified().await;
     }
 }

@@ -34,19 +34,18 @@ use crate::bookmarks::Bookmarks;
 use crate::capabilities::{Capabilities, Learned};
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler};
 
-/// Declares support for XEP-0163.
 pub(crate) const SPEC: Spec = Spec {
     number: 163,
     name: "Personal Eventing Protocol",
     version: "1.2.2",
     status: Status::Complete,
     note: "",
-    features: &of(Target::Account, ACCOUNT_FEATURES),
+    features: &features_of(Target::Account, ACCOUNT_FEATURES),
     switch: Some(Feature::Pep),
 };
 
 /// Declares a specification that needs nothing from the server beyond XEP-0163.
-const fn published(number: u16, name: &'static str, version: &'static str) -> Spec {
+const fn pep_only_spec(number: u16, name: &'static str, version: &'static str) -> Spec {
     Spec {
         number,
         name,
@@ -58,16 +57,13 @@ const fn published(number: u16, name: &'static str, version: &'static str) -> Sp
     }
 }
 
-/// XEP-0172.
-pub(crate) const NICK_SPEC: Spec = published(172, "User Nickname", "1.1");
-/// XEP-0384.
-pub(crate) const OMEMO_SPEC: Spec = published(384, "OMEMO Encryption", "0.9.1");
-/// XEP-0490.
+pub(crate) const NICK_SPEC: Spec = pep_only_spec(172, "User Nickname", "1.1");
+pub(crate) const OMEMO_SPEC: Spec = pep_only_spec(384, "OMEMO Encryption", "0.9.1");
 pub(crate) const DISPLAYED_SPEC: Spec =
-    published(490, "Message Displayed Synchronization", "1.0.1");
+    pep_only_spec(490, "Message Displayed Synchronization", "1.0.1");
 
 /// Pairs each feature with its target.
-const fn of<const N: usize>(
+const fn features_of<const N: usize>(
     target: Target,
     names: [&'static str; N],
 ) -> [(Target, &'static str); N] {
@@ -80,18 +76,18 @@ const fn of<const N: usize>(
     features
 }
 
-/// XEP-0060: the service of a host, in `services/src/pubsub/`. Accounts have what XEP-0163 asks for.
+/// Declares support for XEP-0060 at each host's standalone service (`services/src/pubsub/`).
 pub(crate) const PUBSUB_SPEC: Spec = Spec {
     number: 60,
     name: "Publish-Subscribe",
     version: "1.30.0",
     status: Status::Partial,
     note: "notification digests are not supported",
-    features: &of(Target::Component(Component::Pubsub), SERVICE_FEATURES),
+    features: &features_of(Target::Component(Component::Pubsub), SERVICE_FEATURES),
     switch: Some(Feature::Pubsub),
 };
 
-/// XEP-0248, at the same services.
+/// Declares support for XEP-0248 at the standalone services.
 pub(crate) const COLLECTIONS_SPEC: Spec = Spec {
     number: 248,
     name: "PubSub Collection Nodes",
@@ -105,7 +101,7 @@ pub(crate) const COLLECTIONS_SPEC: Spec = Spec {
     switch: Some(Feature::Pubsub),
 };
 
-/// XEP-0115, for `+notify`.
+/// Declares support for XEP-0115, with which clients request PEP notifications (`+notify`).
 pub(crate) const CAPABILITIES_SPEC: Spec = Spec {
     number: 115,
     name: "Entity Capabilities",
@@ -122,35 +118,29 @@ pub(crate) const CAPABILITIES_SPEC: Spec = Spec {
 /// The limit on concurrent reads of last items over all sessions, so that a burst of presence cannot saturate the database.
 const LAST_ITEMS_AT_ONCE: usize = 32;
 
-/// Nodes whose last items are read at once: an item may be of 256 KiB.
+/// The number of nodes whose last items are read at once. It is small because an item can be 256 KiB.
 pub const LAST_ITEMS_NODES: usize = 16;
 
-/// The dependencies of [`Pep`].
 pub struct PepParts {
-    /// The current configuration.
     pub config: ConfigWatch,
-    /// Answers requests.
     pub engine: Engine,
     /// The notifications that each client wants.
     pub capabilities: Arc<Capabilities>,
     /// Block lists.
     pub cache: Arc<AccountCache>,
-    /// Rosters.
     pub rosters: Arc<Rosters>,
-    /// Bound sessions.
     pub sessions: Arc<Sessions>,
-    /// Other servers.
     pub remote_domains: Arc<RemoteDomains>,
 }
 
-/// Pubsub on the accounts of our hosts.
+/// The pubsub (PEP) service of all local accounts.
 pub struct Pep {
     parts: PepParts,
     /// Limits the concurrent reads of last items.
     turns: Semaphore,
 }
 
-/// A name nobody can guess: 128 random bits.
+/// Generates an unguessable id from 128 random bits.
 pub fn token() -> String {
     let mut bytes = [0u8; 16];
     SystemRandom::new()
@@ -164,7 +154,6 @@ fn now() -> Timestamp {
 }
 
 impl Pep {
-    /// Creates the service.
     pub fn new(parts: PepParts) -> Pep {
         Pep {
             parts,
@@ -193,7 +182,8 @@ impl Pep {
         }
     }
 
-    /// Routes of both namespaces. Requests pass through `bookmarks` and then `avatars`, which keep other stores in step.
+    /// The routes for the `pubsub` and `pubsub#owner` namespaces. Requests pass through `bookmarks` and then `avatars`, which
+    /// update the legacy copies of that data.
     pub fn routes(bookmarks: &Arc<Bookmarks>, avatars: &Arc<Avatars>) -> Vec<Route> {
         let parts = (bookmarks.clone(), avatars.clone());
         let route = |ns: &'static str| Route {
@@ -213,7 +203,7 @@ impl Pep {
 
     /// Answers a pubsub request to an account, and sends the notifications that it causes.
     pub(crate) async fn request(&self, request: &Request) -> Answer {
-        self.may_know(request).await?;
+        self.check_visibility(request).await?;
         let answer = self
             .parts
             .engine
@@ -229,7 +219,7 @@ impl Pep {
         Ok(answer.payload)
     }
 
-    /// Push notifications follow the nicknames and settings in bookmarks (XEP-0492).
+    /// Invalidates the account's cached bookmarks if a request changed them. Push notifications depend on them (XEP-0492).
     fn note_change(&self, account: &BareJid, pubsub: &Element) {
         let mut parts = pubsub.children();
         if parts.any(|part| part.attr("node") == Some(ns::BOOKMARKS)) {
@@ -239,16 +229,16 @@ impl Pep {
 
     /// Prevents account enumeration (RFC 6121 §8.5.1). A requester who cannot see the account's presence can reach its existing
     /// nodes, and otherwise gets the same error as for a missing account.
-    async fn may_know(&self, request: &Request) -> Result<(), StanzaError> {
+    async fn check_visibility(&self, request: &Request) -> Result<(), StanzaError> {
         let account = &request.to;
         let failed = |error| eider_base::errors::storage_error(&error);
         let unavailable = || StanzaError::new(StanzaCondition::ServiceUnavailable);
         let known = self.parts.cache.load(account).await.map_err(failed)?;
-        let cache = known.ok_or_else(unavailable)?;
+        let cached = known.ok_or_else(unavailable)?;
         if request.is_own() {
             return Ok(());
         }
-        let contacts = self.parts.rosters.contacts(cache.id).await;
+        let contacts = self.parts.rosters.contacts(cached.id).await;
         if contacts
             .map_err(failed)?
             .state(request.from.bare_str())
@@ -285,20 +275,14 @@ impl Pep {
         answer.map_err(|problem| problem.to_error())
     }
 
-    /// Whether an account has such a node and the asker may read its items.
-    ///
-    /// # Errors
-    /// If the database fails.
+    /// Whether the account has this node and the requester may read its items.
     pub async fn shows(&self, request: &Request, node: &str) -> Result<bool, StanzaError> {
         let call = self.call(&request.to, &request.from, false);
         let shown = self.parts.engine.shows(&call, node).await;
         shown.map_err(|problem| problem.to_error())
     }
 
-    /// disco#items of an account: every node that the asker may see.
-    ///
-    /// # Errors
-    /// If the database fails.
+    /// disco#items of an account: every node that the requester may see.
     pub async fn nodes(&self, request: &Request) -> Result<Element, StanzaError> {
         let call = self.call(&request.to, &request.from, false);
         let list = self.parts.engine.node_list(&call).await;
@@ -313,8 +297,8 @@ impl Pep {
         came_online: bool,
     ) {
         // For a federated client, the relevant host is the one to which it sent presence.
-        let is_visitor = self.parts.remote_domains.has(&session.full);
-        let shown_to = presence.to().filter(|_| is_visitor).map(Jid::domain);
+        let is_federated = self.parts.remote_domains.has(&session.full);
+        let shown_to = presence.to().filter(|_| is_federated).map(Jid::domain);
         let host = shown_to.unwrap_or(session.bare.domain());
         let has_pep = {
             let config = self.parts.config.borrow();
@@ -324,7 +308,7 @@ impl Pep {
         if !has_pep {
             return;
         }
-        self.learned(
+        self.on_new_interests(
             session,
             self.parts
                 .capabilities
@@ -335,12 +319,12 @@ impl Pep {
     /// Handles an IQ result or error from a client to its own account, which may answer a capabilities query.
     pub fn answered(self: &Arc<Self>, session: &Arc<SessionHandle>, iq: &Stanza) {
         for (session, learned) in self.parts.capabilities.answered(session, iq) {
-            self.learned(&session, learned);
+            self.on_new_interests(&session, learned);
         }
     }
 
     /// XEP-0163 §4.3.4: sends the last items of newly interesting nodes, in the background.
-    fn learned(self: &Arc<Self>, session: &Arc<SessionHandle>, learned: Learned) {
+    fn on_new_interests(self: &Arc<Self>, session: &Arc<SessionHandle>, learned: Learned) {
         let Learned::New(mut nodes) = learned else {
             return;
         };
@@ -425,7 +409,7 @@ impl Pep {
         }
     }
 
-    /// Sends an account's last items to the clients of a contact, wherever its home is.
+    /// Sends an account's last items to the clients of a contact, on whichever cluster member they are.
     fn send_last_items(self: &Arc<Self>, account: &BareJid, contact: &BareJid) {
         let peers = &self.parts.sessions.peers;
         match peers.remote_slot(&contact.to_jid()) {
@@ -437,7 +421,7 @@ impl Pep {
         }
     }
 
-    /// The clients of `viewer`, whose home is here, get the last items of an account.
+    /// Sends an account's last items to the clients of `viewer`, whose sessions are on this server.
     pub fn show_last_items(self: &Arc<Self>, viewer: &BareJid, account: &BareJid) {
         let (pep, account) = (self.clone(), account.clone());
         let sessions = self.parts.sessions.of(viewer.as_str());
@@ -475,10 +459,10 @@ impl Pep {
         }
     }
 
-    /// Publishes for an account, as itself.
+    /// Runs a pubsub set request, such as a publication, as if the account had sent it to itself.
     ///
     /// # Errors
-    /// As for a client of the account.
+    /// The error that a client of the account would get.
     pub async fn publish(&self, account: &BareJid, pubsub: &Element) -> Result<(), StanzaError> {
         let from = account.to_jid();
         let answer = self
@@ -491,10 +475,10 @@ impl Pep {
         Ok(())
     }
 
-    /// Items of an account's node, as the account sees them: `<pubsub/>` of the result.
+    /// Runs an items request as if the account had sent it to itself. Returns the `<pubsub/>` of the result.
     ///
     /// # Errors
-    /// As for a client of the account.
+    /// The error that a client of the account would get.
     pub async fn items(
         &self,
         account: &BareJid,
@@ -510,8 +494,7 @@ impl Pep {
     }
 }
 
-/// Whether a message is for pubsub alone: from an account to itself, with the form that
-/// decides on a subscription request.
+/// Whether a message is an account's approval or denial of a subscription to one of its nodes. Only PEP handles such a message.
 pub fn decides_on_subscription(from: &SessionHandle, stanza: &Stanza) -> bool {
     let to_self = stanza
         .to()

@@ -5,7 +5,6 @@ use eider_xmpp::ns;
 
 use crate::{Access, Handler, Route, Spec, Status, Target};
 
-/// Declares support for XEP-0199.
 pub(crate) const SPEC: Spec = Spec {
     number: 199,
     name: "XMPP Ping",

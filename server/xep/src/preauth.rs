@@ -19,7 +19,6 @@ use futures_util::future::BoxFuture;
 
 use crate::{Answer, Spec, Status, request_kind};
 
-/// Declares support for XEP-0445.
 pub(crate) const SPEC: Spec = Spec {
     number: 445,
     name: "Pre-Authenticated In-Band Registration",
@@ -30,7 +29,6 @@ pub(crate) const SPEC: Spec = Spec {
     switch: Some(Feature::Registration),
 };
 
-/// Declares support for XEP-0379.
 pub(crate) const SUBSCRIPTION_SPEC: Spec = Spec {
     number: 379,
     name: "Pre-Authenticated Roster Subscription",
@@ -47,9 +45,7 @@ const FAILURES_MAX: u32 = 10;
 /// Handles registration with a token, and passes other requests on to open registration.
 #[derive(Clone)]
 pub struct TokenRegistration {
-    /// The current configuration.
     pub config: ConfigWatch,
-    /// The invitations.
     pub invitations: Arc<Invitations>,
     /// Handles registration without a token.
     pub open: Arc<dyn BeforeLogin>,
@@ -81,7 +77,7 @@ impl TokenRegistration {
 
 impl RegistrationService for TokenRegistration {
     fn features(&self, host: &str, peer: SocketAddr) -> Vec<Element> {
-        // Conversations presents a token only if XEP-0077 is offered as well.
+        // The client Conversations presents a token only if XEP-0077 is offered as well.
         let namespaces: &[&str] = if self.accepts_tokens(host) {
             &[ns::REGISTER_FEATURE, ns::REGISTER_TOKEN, ns::INVITE]
         } else if self.open.is_offered(host, peer) {
@@ -112,7 +108,7 @@ impl Registrar for Stream {
             let query = request.child("query", ns::REGISTER);
             let answer = match (preauth, query, &self.invitation) {
                 (Some(preauth), ..) => {
-                    self.present(preauth.attr("token").unwrap_or_default())
+                    self.check_token(preauth.attr("token").unwrap_or_default())
                         .await
                 }
                 (None, Some(query), Some(invitation)) if is_set => {
@@ -144,7 +140,7 @@ impl Registrar for Stream {
 
 impl Stream {
     /// §4: checks a token without using it up.
-    async fn present(&mut self, token: &str) -> Answer {
+    async fn check_token(&mut self, token: &str) -> Answer {
         self.invitation = None;
         if !self.shared.accepts_tokens(&self.host) {
             let error = StanzaError::new(StanzaCondition::ServiceUnavailable);
@@ -164,7 +160,7 @@ impl Stream {
         let Request::Set { username, password } = request else {
             return Err(StanzaError::new(StanzaCondition::UnexpectedRequest));
         };
-        // The client will log in with the name that it has sent.
+        // A different name is refused rather than corrected, because the client will log in with the name that it has sent.
         let jid = BareJid::new(Some(&username), &self.host).ok();
         if let Some(name) = invitation.name.as_deref()
             && jid.as_ref().and_then(BareJid::localpart) != Some(name)

@@ -16,7 +16,6 @@ use eider_xmpp::payload::privacy::{self, Change, Item, Subject};
 use crate::blocking::{Blocking, log_presence, push};
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
-/// Declares support for XEP-0016.
 pub(crate) const SPEC: Spec = Spec {
     number: 16,
     name: "Privacy Lists",
@@ -27,7 +26,6 @@ pub(crate) const SPEC: Spec = Spec {
     switch: Some(Feature::PrivacyLists),
 };
 
-/// Declares support for XEP-0126.
 pub(crate) const INVISIBILITY_SPEC: Spec = Spec {
     number: 126,
     name: "Invisibility",
@@ -43,7 +41,7 @@ const LISTS_MAX: usize = 32;
 /// How often a change is attempted while other sessions change the lists too.
 const ATTEMPTS: usize = 5;
 
-/// The route for all requests. They share their parts with the block list, which they change too.
+/// The route for all privacy list requests. It uses [`Blocking`], because changing the default list changes the block list too.
 pub fn routes(parts: &Arc<Blocking>) -> Vec<Route> {
     vec![Route {
         target: Target::Account,
@@ -94,7 +92,7 @@ fn find<'a>(lists: &'a Lists, name: &str) -> Result<&'a [Item], StanzaError> {
     items.ok_or_else(|| StanzaError::new(StanzaCondition::ItemNotFound))
 }
 
-/// §2.3.
+/// §2.3: returns one list, or the names of all lists.
 async fn get(parts: &Blocking, request: &Request, session: &SessionHandle) -> Answer {
     let name = privacy::requested(&request.payload)?;
     session.change_privacy(|state| state.is_interested = true);
@@ -109,7 +107,7 @@ async fn get(parts: &Blocking, request: &Request, session: &SessionHandle) -> An
     }))
 }
 
-/// §2.4 to §2.8. The change applies before the result is sent.
+/// §2.4 to §2.8: edits, removes or selects a list. The change applies before the result is sent.
 async fn set(parts: &Arc<Blocking>, request: &Request, session: &SessionHandle) -> Answer {
     let change = Change::parse(&request.payload)?;
     if let Change::Put(_, items) = &change {
@@ -194,17 +192,23 @@ async fn store(
             return Ok((Vec::new(), Vec::new()));
         }
         check_limits(request, &before, &after)?;
-        let (were, are) = (before.blocks(account), after.blocks(account));
-        let jids: BTreeSet<String> = are.iter().map(|jid| jid.as_str().to_owned()).collect();
+        let (old_blocks, new_blocks) = (before.blocks(account), after.blocks(account));
+        let jids: BTreeSet<String> = new_blocks
+            .iter()
+            .map(|jid| jid.as_str().to_owned())
+            .collect();
         let (jids, version) = (Vec::from_iter(jids), record.block_list.version);
         let stored = parts.storage.privacy_set(record.id, json, &jids, version);
         let stored = stored.await;
-        // Also after an error, because the change may have been stored.
+        // The cache is invalidated even after an error, because the change may have been stored.
         parts.invalidate(account);
         match stored {
             Ok(true) => {
-                let blocked = are.difference(&were).cloned().collect();
-                return Ok((blocked, were.difference(&are).cloned().collect()));
+                let blocked = new_blocks.difference(&old_blocks).cloned().collect();
+                return Ok((
+                    blocked,
+                    old_blocks.difference(&new_blocks).cloned().collect(),
+                ));
             }
             Ok(false) => {}
             Err(error) => {
@@ -275,9 +279,9 @@ fn check_limits(request: &Request, before: &Lists, after: &Lists) -> Result<(), 
         ),
     ];
     let sizes = sizes(before).into_iter().zip(sizes(after));
-    for ((limit, max, what), (was, is)) in limits.into_iter().zip(sizes) {
-        if is > max.max(was) {
-            let text = format!("an account can have at most {max} {what}");
+    for ((limit, max, noun), (old_size, new_size)) in limits.into_iter().zip(sizes) {
+        if new_size > max.max(old_size) {
+            let text = format!("an account can have at most {max} {noun}");
             return Err(StanzaError::over(limit).kind(ErrorType::Modify).text(text));
         }
     }

@@ -12,7 +12,6 @@ use eider_xmpp::payload::private::{self, Error};
 use crate::bookmarks::{Bookmarks, is_legacy};
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
-/// Declares support for XEP-0049.
 pub(crate) const SPEC: Spec = Spec {
     number: 49,
     name: "Private XML Storage",
@@ -26,7 +25,7 @@ pub(crate) const SPEC: Spec = Spec {
     switch: Some(Feature::Private),
 };
 
-/// Storage of an account's own XML.
+/// The route for reading and writing an account's private XML.
 pub fn routes(storage: &Arc<dyn Storage>, bookmarks: &Arc<Bookmarks>) -> Vec<Route> {
     let parts = (storage.clone(), bookmarks.clone());
     vec![Route {
@@ -61,14 +60,14 @@ async fn answer(storage: &dyn Storage, bookmarks: &Bookmarks, request: &Request)
         }
         return Ok(None);
     }
-    let asked = elements[0];
-    if is_legacy(asked)
+    let requested = elements[0];
+    if is_legacy(requested)
         && let Some(list) = bookmarks.read_private(request).await?
     {
         return Ok(Some(private::result(list)));
     }
-    let element = get(storage, account, asked.ns(), asked.name()).await?;
-    let empty = || Element::new(asked.name().to_owned(), asked.ns().to_owned());
+    let element = get(storage, account, requested.ns(), requested.name()).await?;
+    let empty = || Element::new(requested.name().to_owned(), requested.ns().to_owned());
     Ok(Some(private::result(element.unwrap_or_else(empty))))
 }
 

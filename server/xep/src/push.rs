@@ -14,7 +14,6 @@ use eider_xmpp::payload::push::{self, Enable};
 
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler};
 
-/// Declares support for XEP-0357.
 pub(crate) const SPEC: Spec = Spec {
     number: 357,
     name: "Push Notifications",
@@ -33,7 +32,6 @@ pub(crate) const SPEC: Spec = Spec {
     switch: Some(Feature::Push),
 };
 
-/// Declares support for XEP-0492.
 pub(crate) const SETTINGS_SPEC: Spec = Spec {
     number: 492,
     name: "Chat notification settings",
@@ -99,7 +97,8 @@ impl Registrations {
         done.map(|()| None).map_err(|error| storage_error(&error))
     }
 
-    /// Notifications come from the host and carry data of the client's choice, so they must not get around the account's rules.
+    /// Checks the size of a registration, and that the account may contact its app server. Notifications are sent in the host's
+    /// name with data of the client's choice, so they could otherwise bypass the account's federation rules.
     fn check(
         &self,
         request: &Request,

@@ -26,10 +26,10 @@ const KEPT_MAX: u32 = 1_000;
 /// The most bytes of messages that are kept with one report.
 const EVIDENCE_BYTES: usize = 16 * 1024;
 
-/// Takes forwarded reports.
+/// Validates, rate-limits and stores forwarded reports.
 pub struct ReceivedReports {
     storage: Arc<dyn Storage>,
-    /// By sender and by host. A host is never a sender.
+    /// Report counts by sending domain and by receiving host. One map serves both, because a local host is never a sender.
     counts: Mutex<PerMinute<String>>,
 }
 
@@ -42,7 +42,6 @@ pub fn is_report(stanza: &Stanza, host: &Host) -> bool {
 }
 
 impl ReceivedReports {
-    /// Stores them in this database.
     pub fn new(storage: Arc<dyn Storage>) -> Self {
         let counts = Mutex::default();
         Self { storage, counts }
@@ -60,12 +59,15 @@ impl ReceivedReports {
             let text = "only servers can forward reports";
             return Err(StanzaError::new(StanzaCondition::Forbidden).text(text));
         }
-        let said = message.child("report", ns::REPORTING);
-        let said = said.as_ref().and_then(reporting::received).filter(|said| {
-            let domain = said.jid.domain();
-            domain == host.name || host.service_domains().any(|service| service == domain)
-        });
-        let said = said.ok_or_else(|| {
+        let parsed = message.child("report", ns::REPORTING);
+        let parsed = parsed
+            .as_ref()
+            .and_then(reporting::received)
+            .filter(|parsed| {
+                let domain = parsed.jid.domain();
+                domain == host.name || host.service_domains().any(|service| service == domain)
+            });
+        let parsed = parsed.ok_or_else(|| {
             let text = "a report needs a reason, and an address on this host in <jid xmlns='urn:xmpp:jid:0'/>";
             StanzaError::new(StanzaCondition::BadRequest).text(text)
         })?;
@@ -80,17 +82,17 @@ impl ReceivedReports {
             host: host.name.clone(),
             at: now,
             reporter: from.domain().to_owned(),
-            reported: said.jid.as_str().to_owned(),
-            reason: said.reason,
-            text: said.text,
+            reported: parsed.jid.as_str().to_owned(),
+            reason: parsed.reason,
+            text: parsed.text,
             is_received: true,
             evidence: evidence(message),
             ..Report::default()
         };
         let events = report_events(&*self.storage, config, &report).await;
         let events = events.map_err(|error| storage_error(&error))?;
-        let most = config.limits.abuse_reports.min(KEPT_MAX);
-        let added = self.storage.report_add(&report, most, &events).await;
+        let limit = config.limits.abuse_reports.min(KEPT_MAX);
+        let added = self.storage.report_add(&report, limit, &events).await;
         added.map_err(|error| storage_error(&error))?;
         tracing::info!(
             server = report.reporter,
@@ -101,7 +103,7 @@ impl ReceivedReports {
     }
 }
 
-/// The reported messages, as far as they fit.
+/// The XML of as many reported messages as fit into [`EVIDENCE_BYTES`].
 fn evidence(message: &Stanza) -> String {
     let forwarded = message
         .children()

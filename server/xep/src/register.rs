@@ -20,7 +20,7 @@ use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
-use eider_xmpp::payload::register::{self, Request as Wanted};
+use eider_xmpp::payload::register::{self, Request as RegisterRequest};
 use eider_xmpp::stanza::{Fragment, Stanza, error_reply, iq_result};
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
@@ -30,7 +30,6 @@ use crate::{
     Access, Answer, Request, Route, Spec, Status, Target, handler, request_kind, storage_error,
 };
 
-/// Declares support for XEP-0077.
 pub(crate) const SPEC: Spec = Spec {
     number: 77,
     name: "In-Band Registration",
@@ -43,11 +42,8 @@ pub(crate) const SPEC: Spec = Spec {
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
-/// The dependencies of [`Registration`].
 pub struct RegistrationParts {
-    /// The current configuration.
     pub config: ConfigWatch,
-    /// Accounts.
     pub storage: Arc<dyn Storage>,
     /// Applies account changes, including cache updates and notifications of a removal.
     pub changes: AccountChanges,
@@ -57,7 +53,6 @@ pub struct RegistrationParts {
     pub policy: Arc<Policy>,
     /// Sends messages to administrators.
     pub courier: Courier,
-    /// Counters.
     pub metrics: Arc<Metrics>,
 }
 
@@ -70,7 +65,7 @@ pub struct Registration {
     pending_turn: tokio::sync::Mutex<()>,
 }
 
-/// Accounts made within the last hour.
+/// The times of the last hour's registrations, for rate limiting.
 #[derive(Default)]
 struct Recent {
     by_address: HashMap<IpAddr, Vec<Instant>>,
@@ -80,22 +75,23 @@ struct Recent {
 impl Recent {
     /// Counts a registration, or returns false if a rate limit is reached.
     fn admit(&mut self, host: &str, address: IpAddr, config: &Config, now: Instant) -> bool {
-        let fresh = |made: &Instant| now.duration_since(*made) < HOUR;
-        let prune = |made: &mut Vec<Instant>| {
-            made.retain(fresh);
-            !made.is_empty()
+        let fresh = |created: &Instant| now.duration_since(*created) < HOUR;
+        let prune = |created: &mut Vec<Instant>| {
+            created.retain(fresh);
+            !created.is_empty()
         };
-        self.by_host.retain(|_, made| prune(made));
-        self.by_address.retain(|_, made| prune(made));
+        self.by_host.retain(|_, created| prune(created));
+        self.by_address.retain(|_, created| prune(created));
         let of_host = self.by_host.get(host).map_or(0, Vec::len);
         let of_address = self.by_address.get(&address).map_or(0, Vec::len);
         let (from_address, from_all) = (
             config.registration.from_address(),
             config.registration.from_all(),
         );
-        let is_over =
-            |made: usize, most: Option<u32>| most.is_some_and(|most| made >= most as usize);
-        if is_over(of_address, from_address) || is_over(of_host, from_all) {
+        let is_at_limit = |created: usize, limit: Option<u32>| {
+            limit.is_some_and(|limit| created >= limit as usize)
+        };
+        if is_at_limit(of_address, from_address) || is_at_limit(of_host, from_all) {
             return false;
         }
         // Count only if there is a limit.
@@ -133,16 +129,15 @@ pub(crate) fn failure(error: &Error) -> StanzaError {
 
 /// Checks the minimum password length.
 fn check_password(config: &Config, password: &str) -> Result<(), StanzaError> {
-    let least = config.registration.password_min_characters as usize;
-    if password.chars().count() < least {
-        let text = format!("the password needs at least {least} characters");
+    let min_length = config.registration.password_min_characters as usize;
+    if password.chars().count() < min_length {
+        let text = format!("the password needs at least {min_length} characters");
         return Err(refuse(StanzaCondition::NotAcceptable).text(text));
     }
     Ok(())
 }
 
 impl Registration {
-    /// Creates the service.
     pub fn new(parts: RegistrationParts) -> Registration {
         Registration {
             captchas: Captchas::new(parts.storage.clone()),
@@ -172,8 +167,9 @@ impl Registration {
     /// §3.2 and §3.3: users can change or remove only their own account, at their own host.
     async fn change(&self, request: &Request) -> Answer {
         let session = request.own_session()?;
-        let at_home = request.to.domain() == session.bare.domain();
-        let (true, Some(_), Some(localpart)) = (at_home, session.account, session.bare.localpart())
+        let is_own_host = request.to.domain() == session.bare.domain();
+        let (true, Some(_), Some(localpart)) =
+            (is_own_host, session.account, session.bare.localpart())
         else {
             return Err(refuse(StanzaCondition::NotAllowed));
         };
@@ -188,16 +184,18 @@ impl Registration {
             localpart: localpart.to_owned(),
             host: session.bare.domain().to_owned(),
         };
-        let wanted = Wanted::parse(&request.payload).map_err(|error| error.to_error(false))?;
+        let wanted =
+            RegisterRequest::parse(&request.payload).map_err(|error| error.to_error(false))?;
         match wanted {
-            // The next login would create it again, without the restrictions that an administrator has set.
-            Wanted::Remove if account.check_is_local(&request.config).is_err() => {
+            // The account comes from an external source. The next login would create it again, without the restrictions that an
+            // administrator has set.
+            RegisterRequest::Remove if account.check_is_local(&request.config).is_err() => {
                 let text =
                     "only an administrator can remove an account that your organisation manages";
                 Err(refuse(StanzaCondition::NotAllowed).text(text))
             }
-            Wanted::Remove => self.remove(request, session, account).await,
-            Wanted::Set { username, password } => {
+            RegisterRequest::Remove => self.remove(request, session, account).await,
+            RegisterRequest::Set { username, password } => {
                 let named = BareJid::new(Some(&username), &account.host);
                 if named.is_ok_and(|named| named != session.bare) {
                     return Err(refuse(StanzaCondition::NotAllowed));
@@ -207,7 +205,7 @@ impl Registration {
                     return Err(refuse(StanzaCondition::NotAllowed).text(text));
                 }
                 check_password(&request.config, &password)?;
-                // The account's other sessions logged in with the old password.
+                // This also disconnects the account's other sessions, which logged in with the old password.
                 self.apply(request, account, Change::Password(password))
                     .await?;
                 Ok(None)
@@ -221,13 +219,16 @@ impl Registration {
         account: Account,
         change: Change,
     ) -> Result<(), StanzaError> {
-        let (config, asking) = (request.config.clone(), request.session.clone());
-        let done = self.parts.changes.change(config, account, change, asking);
+        let (config, requester) = (request.config.clone(), request.session.clone());
+        let done = self
+            .parts
+            .changes
+            .change(config, account, change, requester);
         done.await.map(drop).map_err(|error| failure(&error))
     }
 
-    /// §3.2: the result, then `not-authorized` on every stream of the account. What follows the
-    /// result waits for the session's end, so that nothing comes after it.
+    /// §3.2: removes the account, which closes its streams with `not-authorized`. The requester's own stream is closed last,
+    /// after it has been sent the result.
     async fn remove(
         &self,
         request: &Request,
@@ -283,15 +284,15 @@ impl Registration {
             None
         };
         let (config, change) = (Arc::new(config.clone()), Change::Create(new));
-        let made = self
+        let created = self
             .parts
             .changes
             .change(config, account, change, None)
             .await;
-        made.map(drop).map_err(|error| failure(&error))
+        created.map(drop).map_err(|error| failure(&error))
     }
 
-    /// §3.1: a new account from a stream that is not logged in.
+    /// §3.1: handles a registration request from a client that is not logged in.
     async fn register(
         &self,
         config: &Config,
@@ -305,8 +306,8 @@ impl Registration {
         if request_kind(stanza) == Some(false) {
             return self.form(config, host, peer, stanza).await.map(Some);
         }
-        let wanted = Wanted::parse(&query).map_err(|error| error.to_error(true))?;
-        let Wanted::Set { username, password } = wanted else {
+        let wanted = RegisterRequest::parse(&query).map_err(|error| error.to_error(true))?;
+        let RegisterRequest::Set { username, password } = wanted else {
             return Err(refuse(StanzaCondition::UnexpectedRequest));
         };
         let jid = BareJid::new(Some(&username), &host.name).map_err(|_| {
@@ -412,7 +413,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn accounts_are_made_at_a_bounded_rate() {
+    fn registrations_are_rate_limited() {
         let mut config = Config::default();
         config.registration.accounts_per_address_per_hour = 2;
         config.registration.accounts_per_hour = 3;
@@ -431,7 +432,7 @@ mod tests {
     }
 
     #[test]
-    fn none_means_no_limit_and_by_the_older_names_no_account() {
+    fn zero_is_unlimited_but_forbids_registration_under_the_old_option_names() {
         let (address, now) = ([192, 0, 2, 1].into(), Instant::now());
         let mut config = Config::default();
         config.registration.accounts_per_address_per_hour = 0;

@@ -7,7 +7,6 @@ use eider_xmpp::payload::rsm;
 
 use crate::{Answer, Request, Spec, Status, Target};
 
-/// Declares support for XEP-0059.
 pub const SPEC: Spec = Spec {
     number: 59,
     name: "Result Set Management",
@@ -30,10 +29,10 @@ pub fn page(query: Element, request: &Request) -> Answer {
     let Some(set) = request.payload.child("set", ns::RSM) else {
         return Ok(Some(query));
     };
-    let asked = rsm::Request::parse(set);
-    let asked = asked.map_err(|_| StanzaError::new(StanzaCondition::BadRequest))?;
+    let paging = rsm::Request::parse(set);
+    let paging = paging.map_err(|_| StanzaError::new(StanzaCondition::BadRequest))?;
     let items: Vec<&Element> = query.children().collect();
-    let (range, set) = asked
+    let (range, set) = paging
         .page_of(&items, usize::MAX, |item| id(item))
         .ok_or_else(|| StanzaError::new(StanzaCondition::ItemNotFound))?;
     let shown = items[range].iter().map(|item| (*item).clone());

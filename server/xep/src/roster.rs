@@ -17,7 +17,7 @@ use tokio::sync::OwnedMutexGuard;
 
 use crate::{Access, Answer, Request, Route, Target, handler};
 
-/// Gets and sets of one's own roster.
+/// The route for reading and changing an account's own roster.
 pub fn routes(rosters: &Arc<Rosters>, presence: &Arc<Presence>) -> Vec<Route> {
     let parts = (rosters.clone(), presence.clone());
     vec![Route {
@@ -38,17 +38,17 @@ pub fn routes(rosters: &Arc<Rosters>, presence: &Arc<Presence>) -> Vec<Route> {
     }]
 }
 
-/// RFC 6121 §2.1.3 and §2.6. The roster stays locked until the answer is on its way, so that
-/// no push of a later change comes before it.
+/// RFC 6121 §2.1.3 and §2.6: returns the roster, or the changes since the client's version. The roster stays locked until the
+/// answer is queued, so that the push of a later change cannot overtake it.
 async fn get(rosters: &Rosters, request: Request) -> Answer {
-    let known = parse_get(&request.payload).map_err(|e| e.to_error())?;
+    let known_version = parse_get(&request.payload).map_err(|e| e.to_error())?;
     let session = request.own_session()?.clone();
     session.set_interested();
     let Some(account) = session.account else {
         return Ok(Some(query(None, [])));
     };
     let lock = rosters.lock(account).await;
-    let got = rosters.get(account, known.as_deref()).await;
+    let got = rosters.get(account, known_version.as_deref()).await;
     let (result, pushes) = match got.map_err(|e| e.to_error())? {
         Got::Whole(query) => (Some(query), Vec::new()),
         Got::Changes(pushes) => (None, pushes),
@@ -63,7 +63,7 @@ async fn get(rosters: &Rosters, request: Request) -> Answer {
     Ok(result)
 }
 
-/// RFC 6121 §2.3 to §2.5: sends the push and notifies a removed contact first, so the result means that all is done.
+/// RFC 6121 §2.3 to §2.5: adds, changes or removes a contact. The push and any presence are sent before the result.
 async fn set(rosters: Arc<Rosters>, presence: Arc<Presence>, request: Request) -> Answer {
     let limits = Limits {
         max_groups: request.config.limits.roster_groups_per_item as usize,
@@ -76,12 +76,12 @@ async fn set(rosters: Arc<Rosters>, presence: Arc<Presence>, request: Request) -
         .account
         .filter(|_| jid.as_str() != session.bare.as_str())
         .ok_or_else(|| StanzaError::new(StanzaCondition::NotAllowed))?;
-    let roster = Own {
+    let roster = RosterEdit {
         rosters: &rosters,
         presence: &presence,
         account,
         bare: &request.to,
-        given: given(&request, session, jid),
+        subscription: component_subscription(&request, session, jid),
     };
     let (lock, push, effects) = roster.write(&request.config, change).await?;
     presence.push_roster(&request.to, &push);
@@ -92,11 +92,15 @@ async fn set(rosters: Arc<Rosters>, presence: Arc<Presence>, request: Request) -
 
 /// The subscription that a component sets between an account and one of the component's own users. Gateways use this to import
 /// contacts who have already agreed. Clients cannot set it.
-fn given(request: &Request, session: &SessionHandle, contact: &Jid) -> Option<Subscription> {
-    let is_acting = session.full.resource().is_none();
+fn component_subscription(
+    request: &Request,
+    session: &SessionHandle,
+    contact: &Jid,
+) -> Option<Subscription> {
+    let is_sent_by_component = session.full.resource().is_none();
     let is_of_component = request.config.component(contact.domain()).is_some();
     let item = request.payload.first_child();
-    let item = item.filter(|_| is_acting && is_of_component && contact.is_bare())?;
+    let item = item.filter(|_| is_sent_by_component && is_of_component && contact.is_bare())?;
     match item.attr("subscription")? {
         "none" => Some(Subscription::None),
         "to" => Some(Subscription::To),
@@ -106,29 +110,35 @@ fn given(request: &Request, session: &SessionHandle, contact: &Jid) -> Option<Su
     }
 }
 
+/// The roster's lock, the roster push to send while holding it, and the presence to send afterwards.
 type Written = (OwnedMutexGuard<()>, Element, Effects);
 
-struct Own<'a> {
+/// The context for one change to an account's roster.
+struct RosterEdit<'a> {
     rosters: &'a Rosters,
     presence: &'a Presence,
     account: AccountId,
     bare: &'a BareJid,
     /// The new subscription state, or `None` to keep the current one.
-    given: Option<Subscription>,
+    subscription: Option<Subscription>,
 }
 
-impl Own<'_> {
+impl RosterEdit<'_> {
     async fn write(&self, config: &Config, change: Change) -> Result<Written, StanzaError> {
         let lock = self.rosters.lock(self.account).await;
         match change {
             Change::Put { jid, name, groups } => {
                 let limits = roster_limits(config);
                 let name = name.as_deref();
-                let put = self
-                    .rosters
-                    .put(self.account, &jid, (name, &groups), self.given, limits);
+                let put = self.rosters.put(
+                    self.account,
+                    &jid,
+                    (name, &groups),
+                    self.subscription,
+                    limits,
+                );
                 let push = put.await.map_err(|e| e.to_error())?;
-                let effects = match self.given {
+                let effects = match self.subscription {
                     Some(Subscription::From | Subscription::Both) => {
                         self.presence.shown(self.bare, &jid.bare())
                     }

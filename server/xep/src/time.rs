@@ -7,7 +7,6 @@ use eider_xmpp::payload::time;
 
 use crate::{Access, Handler, Route, Spec, Status, Target};
 
-/// Declares support for XEP-0202.
 pub(crate) const SPEC: Spec = Spec {
     number: 202,
     name: "Entity Time",
@@ -18,7 +17,7 @@ pub(crate) const SPEC: Spec = Spec {
     switch: Some(Feature::Time),
 };
 
-/// The time of the server.
+/// The route that answers with the server's time.
 pub fn routes() -> Vec<Route> {
     vec![Route {
         target: Target::Server,

@@ -20,7 +20,6 @@ use crate::{Access, Answer, Request, Route, features, handler};
 
 const TARGET: Target = Target::Component(Component::Upload);
 
-/// Declares support for XEP-0363.
 pub(crate) const SPEC: Spec = Spec {
     number: 363,
     name: "HTTP File Upload",
@@ -97,10 +96,10 @@ async fn answer(
             "Request an upload slot with an IQ of type get".to_owned()
         ));
     }
-    let asked = SlotRequest::parse(&request.payload).map_err(|error| bad(error.to_string()))?;
+    let requested = SlotRequest::parse(&request.payload).map_err(|error| bad(error.to_string()))?;
     let files = files.ok_or_else(unavailable)?;
-    let size = asked.size;
-    let (put, get) = give(storage, files, (config, host), account, asked).await?;
+    let size = requested.size;
+    let (put, get) = give(storage, files, (config, host), account, requested).await?;
     let counters = metrics.host(&host.name);
     counters.uploads.inc();
     counters.upload_bytes.inc_by(size);
@@ -121,27 +120,27 @@ pub async fn give(
     files: &Files,
     (config, host): (&Config, &Host),
     account: AccountId,
-    asked: SlotRequest,
+    requested: SlotRequest,
 ) -> Result<(String, String), StanzaError> {
-    check(config, &asked)?;
+    check(config, &requested)?;
     let store = files.store().ok_or_else(unavailable)?;
     let now = clock::timestamp();
     let upload = Upload {
         id: store::new_id(),
         account,
         host: host.name.clone(),
-        purpose: match asked.purpose {
+        purpose: match requested.purpose {
             Purpose::Message => UploadPurpose::Message,
             Purpose::Profile => UploadPurpose::Profile,
             Purpose::Ephemeral(_) => UploadPurpose::Ephemeral,
             Purpose::Permanent => UploadPurpose::Permanent,
         },
-        name: file_name(&asked.filename),
-        content_type: asked.content_type,
-        size: asked.size,
+        name: file_name(&requested.filename),
+        content_type: requested.content_type,
+        size: requested.size,
         made_at: now,
         stored_at: None,
-        expires_at: end(config, asked.purpose, now),
+        expires_at: end(config, requested.purpose, now),
     };
     reserve(storage, (config, host), &upload).await?;
     let get = store::url(config, host, &upload);
@@ -159,9 +158,9 @@ pub async fn give(
 }
 
 /// Checks the size limit, which does not depend on a quota.
-fn check(config: &Config, asked: &SlotRequest) -> Result<(), StanzaError> {
+fn check(config: &Config, requested: &SlotRequest) -> Result<(), StanzaError> {
     let max = config.uploads.file_max_bytes;
-    if asked.size > max {
+    if requested.size > max {
         return Err(StanzaError::new(StanzaCondition::NotAcceptable)
             .kind(ErrorType::Modify)
             .limit("file_max_bytes")
@@ -174,15 +173,15 @@ fn check(config: &Config, asked: &SlotRequest) -> Result<(), StanzaError> {
 }
 
 /// A name that recipients can save: without path separators, and shortened before its extension if it is too long.
-pub fn file_name(asked: &str) -> String {
-    let mut name = asked.replace(['/', '\\'], "_");
+pub fn file_name(requested: &str) -> String {
+    let mut name = requested.replace(['/', '\\'], "_");
     if name.len() > NAME_BYTES_MAX {
         let dot = name
             .rfind('.')
             .filter(|dot| name.len() - dot <= EXTENSION_BYTES_MAX);
         let extension = dot.unwrap_or(name.len());
-        let room = NAME_BYTES_MAX - (name.len() - extension);
-        let cut = (0..=room).rfind(|at| name.is_char_boundary(*at));
+        let stem_max = NAME_BYTES_MAX - (name.len() - extension);
+        let cut = (0..=stem_max).rfind(|at| name.is_char_boundary(*at));
         name.replace_range(cut.unwrap_or_default()..extension, "");
     }
     name
@@ -197,13 +196,13 @@ pub fn end(config: &Config, purpose: Purpose, now: Timestamp) -> Timestamp {
         Purpose::Ephemeral(_) => uploads.ephemeral_days,
         Purpose::Permanent => uploads.permanent_days,
     };
-    let kept = match days {
+    let retention_end = match days {
         0 => i64::MAX,
         days => now.0.saturating_add(i64::from(days) * 86_400_000_000),
     };
     match purpose {
-        Purpose::Ephemeral(end) => Timestamp(kept.min(end)),
-        _ => Timestamp(kept),
+        Purpose::Ephemeral(end) => Timestamp(retention_end.min(end)),
+        _ => Timestamp(retention_end),
     }
 }
 
@@ -246,7 +245,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_goes_when_its_purpose_or_its_sender_says() {
+    fn a_file_expires_by_its_purpose_or_at_the_requested_time() {
         const DAY: i64 = 86_400_000_000;
         let mut config = Config::default();
         let ends = |config: &Config, purpose| end(config, purpose, Timestamp(DAY)).0;

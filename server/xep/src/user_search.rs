@@ -19,7 +19,6 @@ use futures_util::future::BoxFuture;
 use crate::commands::{Command, Outcome};
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler};
 
-/// Declares support for XEP-0055.
 pub(crate) const SPEC: Spec = Spec {
     number: 55,
     name: "Jabber Search",
@@ -42,13 +41,12 @@ type Found = (BareJid, Vec<String>);
 /// The user search of all hosts.
 #[derive(Clone)]
 pub struct UserSearch {
-    /// The index.
     pub storage: Arc<dyn Storage>,
     /// Block lists.
     pub cache: Arc<AccountCache>,
 }
 
-/// The requester's account, if it is one of the host that is asked.
+/// The requester's account, if it belongs to the host that is searched.
 fn user(request: &Request) -> Option<AccountId> {
     let session = request.session.as_deref()?;
     session
@@ -57,7 +55,7 @@ fn user(request: &Request) -> Option<AccountId> {
 }
 
 impl UserSearch {
-    /// The request for the fields, and the search.
+    /// The route for requesting the search fields and for searching.
     pub fn routes(&self) -> Vec<Route> {
         vec![Route {
             target: Target::Server,
@@ -112,7 +110,7 @@ impl UserSearch {
         }))
     }
 
-    /// Users who block the searcher are left out.
+    /// Finds the users who match the terms, except those who block the searcher.
     async fn find(
         &self,
         request: &Request,
@@ -128,8 +126,8 @@ impl UserSearch {
             let Ok(jid) = BareJid::new(Some(&name), request.to.domain()) else {
                 continue;
             };
-            let cache = self.cache.load(&jid).await?;
-            if cache.is_some_and(|cache| !cache.blocks(&request.from)) {
+            let cached = self.cache.load(&jid).await?;
+            if cached.is_some_and(|cached| !cached.blocks(&request.from)) {
                 found.push((jid, card));
             }
         }

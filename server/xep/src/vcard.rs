@@ -14,7 +14,6 @@ use eider_xmpp::payload::vcard;
 use crate::avatar::Avatars;
 use crate::{Access, Answer, Request, Route, Spec, Status, Target, handler, storage_error};
 
-/// Declares support for XEP-0054.
 pub(crate) const SPEC: Spec = Spec {
     number: 54,
     name: "vcard-temp",
@@ -25,11 +24,9 @@ pub(crate) const SPEC: Spec = Spec {
     switch: Some(Feature::Vcard),
 };
 
-/// vCards of accounts.
+/// Handles requests for the vCards of accounts.
 pub struct VCards {
-    /// The database with the vCards.
     pub storage: Arc<dyn Storage>,
-    /// The account cache.
     pub cache: Arc<AccountCache>,
     /// Keeps PEP avatars in step with vCard photos.
     pub avatars: Arc<Avatars>,
@@ -55,23 +52,23 @@ impl VCards {
         if request.set && !request.is_own() {
             return Err(StanzaError::new(StanzaCondition::Forbidden));
         }
-        // §3.3: no account and no vCard look the same to others.
+        // §3.3: other users must not be able to distinguish a missing vCard from a missing account.
         let absent = if request.is_own() {
             StanzaCondition::ItemNotFound
         } else {
             StanzaCondition::ServiceUnavailable
         };
-        let cache = self
+        let cached = self
             .cache
             .load(&request.to)
             .await
             .map_err(|error| storage_error(&error))?;
-        let cache = cache.ok_or_else(|| StanzaError::new(StanzaCondition::ServiceUnavailable))?;
+        let cached = cached.ok_or_else(|| StanzaError::new(StanzaCondition::ServiceUnavailable))?;
         if request.set {
-            self.set(request, cache.id).await?;
+            self.set(request, cached.id).await?;
             return Ok(None);
         }
-        let found = self.storage.vcard_get(cache.id).await;
+        let found = self.storage.vcard_get(cached.id).await;
         let found = found.map_err(|error| storage_error(&error))?;
         let read = found.and_then(|found| Element::parse_stored(found.xml).ok());
         read.map(Some).ok_or_else(|| StanzaError::new(absent))

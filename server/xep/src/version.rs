@@ -7,7 +7,6 @@ use eider_xmpp::payload::version;
 
 use crate::{Access, Handler, Route, Spec, Status, Target};
 
-/// Declares support for XEP-0092.
 pub(crate) const SPEC: Spec = Spec {
     number: 92,
     name: "Software Version",
@@ -18,10 +17,9 @@ pub(crate) const SPEC: Spec = Spec {
     switch: Some(Feature::Version),
 };
 
-/// The software's name.
 pub const NAME: &str = "Eider";
 
-/// The version of the server.
+/// The route that answers with the server's name and version.
 pub fn routes() -> Vec<Route> {
     vec![Route {
         target: Target::Server,

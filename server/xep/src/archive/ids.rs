@@ -1,4 +1,5 @@
-//! The stanza-ids in archive queries and their answers, which are the old ones for imported messages.
+//! Converts between archive rows and the stanza-ids in queries and answers. An imported message keeps the id from its old
+//! server.
 
 use eider_core::messages::stanza_ids::StanzaIds;
 use eider_storage::{
@@ -38,8 +39,8 @@ pub(super) fn row_id(ids: &StanzaIds, owner: AccountId, by: &BareJid, row: &Arch
     }
 }
 
-/// The id at a position. Only a row of imported history is read for it, so a message that was imported after live ones gets an
-/// id of this server here. Queries accept both.
+/// The stanza-id of the message at a position. To save a query, the row is read only if the position is in the range for
+/// imported history. A message that was imported later thus gets this server's id instead of its old one. Queries accept both.
 async fn id_at(
     storage: &dyn Storage,
     ids: &StanzaIds,
@@ -69,9 +70,6 @@ async fn id_at(
 }
 
 /// §5: the first and the last message of the archive of `owner`, whose address is `by`.
-///
-/// # Errors
-/// If the database fails.
 pub async fn metadata(
     storage: &dyn Storage,
     ids: &StanzaIds,

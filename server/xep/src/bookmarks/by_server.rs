@@ -1,4 +1,5 @@
-//! Bookmarks that the server adds and removes by itself, for the rooms of shared groups. This runs at the account's home.
+//! Bookmarks that the server adds and removes by itself, for the rooms of shared groups. In a cluster, this runs on the member
+//! that serves the account.
 
 use std::sync::Arc;
 
@@ -19,7 +20,7 @@ impl Bookmarks {
     /// Lets `change` read and change an account's bookmarks, stores them in all formats, and notifies its clients.
     ///
     /// # Errors
-    /// Those of storage, and exceeded limits.
+    /// The database fails, or a limit is exceeded.
     pub async fn edit(
         &self,
         config: Arc<Config>,

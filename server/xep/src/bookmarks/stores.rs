@@ -34,7 +34,7 @@ pub enum Legacy {
 
 /// An item of the native node.
 struct Item {
-    /// As its publisher spelled it.
+    /// The item id: the room's JID as the client wrote it, without normalisation.
     id: String,
     conference: Element,
 }
@@ -141,7 +141,8 @@ impl<'a> Stores<'a> {
         Ok(items.flat_map(Element::children).cloned().collect())
     }
 
-    /// Writes `list` to each store that differs from it. `submitted` replaces the other content of one copy.
+    /// Writes `list` to each store that differs from it. `submitted` is a legacy list that a client has just sent; the store
+    /// that it names takes everything except room bookmarks from it.
     pub async fn write(
         &mut self,
         list: &List,

@@ -23,9 +23,9 @@ pub const GLYPHS: [(char, &str); 20] = [
 type Point = (f32, f32);
 
 /// A xorshift generator. Its seed is secret, and independent of the text.
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn between(&mut self, low: f32, high: f32) -> f32 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
@@ -73,14 +73,14 @@ impl Canvas {
         }
     }
 
-    fn glyph(&mut self, strokes: &str, centre_x: f32, dice: &mut Dice) {
+    fn glyph(&mut self, strokes: &str, centre_x: f32, rng: &mut Rng) {
         let centre = (
-            centre_x + dice.between(-2.0, 2.0),
-            HEIGHT as f32 / 2.0 + dice.between(-8.0, 8.0),
+            centre_x + rng.between(-2.0, 2.0),
+            HEIGHT as f32 / 2.0 + rng.between(-8.0, 8.0),
         );
-        let scale = (dice.between(3.3, 4.1), dice.between(4.6, 5.8));
-        let (sin, cos) = dice.between(-0.22, 0.22).sin_cos();
-        let radius = dice.between(1.7, 2.4);
+        let scale = (rng.between(3.3, 4.1), rng.between(4.6, 5.8));
+        let (sin, cos) = rng.between(-0.22, 0.22).sin_cos();
+        let radius = rng.between(1.7, 2.4);
         let place = |digits: &[u8]| {
             let x = (f32::from(digits[0] - b'0') - 3.0) * scale.0;
             let y = (f32::from(digits[1] - b'0') - 4.0) * scale.1;
@@ -97,10 +97,10 @@ impl Canvas {
 
 /// The PNG image of these indexes into [`GLYPHS`].
 pub fn draw(glyphs: &[usize], seed: u64) -> Vec<u8> {
-    let mut dice = Dice(seed | 1);
+    let mut rng = Rng(seed | 1);
     let mut canvas = Canvas {
         pixels: vec![u8::MAX; WIDTH * HEIGHT],
-        phases: (dice.between(0.0, TAU), dice.between(0.0, TAU)),
+        phases: (rng.between(0.0, TAU), rng.between(0.0, TAU)),
     };
     let (width, height) = (WIDTH as f32, HEIGHT as f32);
     let step = (width - 28.0) / glyphs.len() as f32;
@@ -108,20 +108,20 @@ pub fn draw(glyphs: &[usize], seed: u64) -> Vec<u8> {
         canvas.glyph(
             GLYPHS[*glyph].1,
             14.0 + step * (index as f32 + 0.5),
-            &mut dice,
+            &mut rng,
         );
     }
     // These lines connect the characters, so that a program cannot cut the image at the gaps.
     for _ in 0..2 {
         let [left, middle, right] =
-            [0.0, width / 2.0, width].map(|x| (x, dice.between(15.0, height - 15.0)));
+            [0.0, width / 2.0, width].map(|x| (x, rng.between(15.0, height - 15.0)));
         canvas.line(left, middle, 0.8);
         canvas.line(middle, right, 0.8);
     }
     for _ in 0..40 {
         canvas.dot(
-            (dice.between(0.0, width), dice.between(0.0, height)),
-            dice.between(0.8, 1.6),
+            (rng.between(0.0, width), rng.between(0.0, height)),
+            rng.between(0.8, 1.6),
         );
     }
     png(&canvas.pixels)

@@ -13,7 +13,6 @@ use super::{Command, Outcome};
 use crate::preauth::stanza_error;
 use crate::{Request, Spec, Status};
 
-/// Declares support for XEP-0401.
 pub(crate) const SPEC: Spec = Spec {
     number: 401,
     name: "Ad-hoc Account Invitation Generation",

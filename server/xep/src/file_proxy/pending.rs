@@ -31,7 +31,7 @@ struct Waiting {
     _watcher: DropGuard,
 }
 
-/// The connections that wait.
+/// The connections that wait for their bytestream to be activated.
 #[derive(Default)]
 pub(super) struct Pending {
     limits: Arc<ListenerLimits>,
@@ -40,7 +40,7 @@ pub(super) struct Pending {
 }
 
 impl Pending {
-    /// Their number, including those in the handshake.
+    /// The number of waiting connections, including those in the handshake.
     pub fn connections(&self) -> u32 {
         self.limits.open()
     }
@@ -163,7 +163,7 @@ impl FileProxy {
             return Err(io::Error::other("its bytestream has two connections"));
         };
         let seconds = self.config.borrow().file_proxy.pending_seconds;
-        // An empty send buffer takes the whole reply.
+        // One write is enough, because the send buffer is still empty.
         if relay::write(&socket, &request.success).await.is_ok() {
             tokio::select! {
                 () = removed.cancelled() => {}

@@ -72,12 +72,12 @@ async fn copy(from: &TcpStream, to: &TcpStream, meter: &Mutex<Meter>) -> Result<
                 Err(_) => return Ok(false),
             }
         }
-        // Sockets that are always ready must not keep the thread from the sessions.
+        // Yield, so that a fast transfer does not starve the client sessions on this thread.
         tokio::task::yield_now().await;
     }
 }
 
-/// Keeps the record up to date. Completes when the transfer is idle, or may not go on.
+/// Stores the transfer's usage record periodically. Completes when the transfer is idle or no longer allowed.
 async fn supervise(meter: &Mutex<Meter>, idle: Duration) -> Outcome {
     let (mut bytes, mut changed) = (0, Instant::now());
     loop {

@@ -58,7 +58,7 @@ pub async fn handshake(socket: &mut (impl AsyncRead + AsyncWrite + Unpin)) -> io
         DOMAIN_NAME => usize::from(socket.read_u8().await?),
         _ => 0,
     };
-    // Read all of it, also if it is refused: unread bytes would reset the connection before the client has the reply.
+    // Read the whole request even if it is refused: unread bytes would reset the connection before the client has the reply.
     let address_and_port = read(socket, length + 2).await?;
     let address = &address_and_port[..length];
     let (code, reason) = if head[..2] != [VERSION, CONNECT] {

@@ -1,4 +1,5 @@
-//! Counts the bytes of transfers against the monthly quotas, and maintains their usage records.
+//! Counts the bytes of transfers against the monthly quotas, and maintains their usage records. A transfer reserves bytes from
+//! its quotas in the database before it relays them, and returns the unused rest when it ends.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -100,12 +101,11 @@ impl Meter {
         };
         match meter.reserve(RESERVATION_BYTES.0).await {
             Ok(Allowance::UpTo(_)) => Ok(meter),
-            Ok(Allowance::Exhausted(quota)) => Err(proxy.over(option(quota))),
+            Ok(Allowance::Exhausted(quota)) => Err(proxy.refuse_by_limit(option(quota))),
             Ok(Allowance::Ended) | Err(_) => Err(Activation::Failed),
         }
     }
 
-    /// The bytes that have been relayed.
     pub fn bytes(&self) -> u64 {
         self.record.bytes
     }

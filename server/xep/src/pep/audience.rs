@@ -15,27 +15,25 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::privacy::Traffic;
 use futures_util::future::BoxFuture;
 
-/// Contacts and sessions of this host's accounts.
+/// Gives the pubsub engine the contacts and sessions of local accounts.
 pub struct Accounts {
     /// Block lists.
     pub cache: Arc<AccountCache>,
-    /// Rosters.
     pub rosters: Arc<Rosters>,
-    /// Bound sessions.
     pub sessions: Arc<Sessions>,
     /// Federated contacts.
     pub remote_domains: Arc<RemoteDomains>,
 }
 
 impl Accounts {
-    /// The available resources of an account whose home is here, except those that hide from `viewer`.
+    /// The available resources of an account that this server serves, except those that are invisible to `viewer`.
     pub fn available(&self, account: &BareJid, viewer: &Jid) -> Vec<Jid> {
         let all = self.sessions.of(account.as_str()).into_iter();
         let shown = all.filter(|one| one.priority().is_some() && one.shows_to(viewer));
         shown.map(|one| one.full.clone()).collect()
     }
 
-    async fn cache(
+    async fn load_account(
         &self,
         account: &BareJid,
     ) -> Result<Option<Arc<CachedAccount>>, eider_storage::Error> {
@@ -66,17 +64,17 @@ pub(crate) fn local_resources(
 }
 
 /// Whether the account blocks `other`, or its default privacy list denies all stanzas to it.
-fn is_blocked(cache: &CachedAccount, other: &BareJid) -> bool {
+fn is_blocked(cached: &CachedAccount, other: &BareJid) -> bool {
     let other = other.to_jid();
-    cache.blocks(&other) || cache.denies(None, &other, Traffic::Other)
+    cached.blocks(&other) || cached.denies(None, &other, Traffic::Other)
 }
 
-fn contact(found: &contacts::Contact, cache: &CachedAccount) -> Contact {
+fn contact(found: &contacts::Contact, cached: &CachedAccount) -> Contact {
     Contact {
         jid: found.jid.clone(),
         sees_presence: found.state.from(),
         groups: found.groups.iter().map(|group| group.to_string()).collect(),
-        blocked: is_blocked(cache, &found.jid),
+        blocked: is_blocked(cached, &found.jid),
     }
 }
 
@@ -87,24 +85,24 @@ impl Audience for Accounts {
         other: &'a BareJid,
     ) -> BoxFuture<'a, Result<Contact, eider_storage::Error>> {
         Box::pin(async move {
-            let stranger = Contact {
+            let non_contact = Contact {
                 jid: other.clone(),
                 sees_presence: false,
                 groups: Vec::new(),
                 blocked: false,
             };
-            let Some(cache) = self.cache(account).await? else {
-                return Ok(stranger);
+            let Some(cached) = self.load_account(account).await? else {
+                return Ok(non_contact);
             };
-            let blocked = is_blocked(&cache, other);
-            let roster = self.roster(cache.id).await?;
+            let blocked = is_blocked(&cached, other);
+            let roster = self.roster(cached.id).await?;
             let found = roster.find(other.as_str());
             Ok(found.map_or(
                 Contact {
                     blocked,
-                    ..stranger
+                    ..non_contact
                 },
-                |found| contact(found, &cache),
+                |found| contact(found, &cached),
             ))
         })
     }
@@ -114,13 +112,13 @@ impl Audience for Accounts {
         account: &'a BareJid,
     ) -> BoxFuture<'a, Result<Vec<Contact>, eider_storage::Error>> {
         Box::pin(async move {
-            let Some(cache) = self.cache(account).await? else {
+            let Some(cached) = self.load_account(account).await? else {
                 return Ok(Vec::new());
             };
-            let roster = self.roster(cache.id).await?;
-            let seeing = roster.iter().filter(|contact| contact.state.from());
-            Ok(seeing
-                .map(|found| contact(found, &cache))
+            let roster = self.roster(cached.id).await?;
+            let subscribers = roster.iter().filter(|contact| contact.state.from());
+            Ok(subscribers
+                .map(|found| contact(found, &cached))
                 .filter(|c| !c.blocked)
                 .collect())
         })
@@ -131,10 +129,10 @@ impl Audience for Accounts {
         account: &'a BareJid,
     ) -> BoxFuture<'a, Result<BTreeSet<String>, eider_storage::Error>> {
         Box::pin(async move {
-            let Some(cache) = self.cache(account).await? else {
+            let Some(cached) = self.load_account(account).await? else {
                 return Ok(BTreeSet::new());
             };
-            let roster = self.roster(cache.id).await?;
+            let roster = self.roster(cached.id).await?;
             let groups = roster.iter().flat_map(|contact| contact.groups.iter());
             Ok(groups.map(|group| group.to_string()).collect())
         })
@@ -151,8 +149,8 @@ impl Audience for Accounts {
                 return local_resources(&self.sessions, &self.remote_domains, entity, node);
             };
             let (account, node) = (entity.clone(), node.to_owned());
-            let asked = peers.ask(slot, &messages::Resources { account, node });
-            asked.get().await.unwrap_or_default()
+            let reply = peers.ask(slot, &messages::Resources { account, node });
+            reply.get().await.unwrap_or_default()
         })
     }
 }

@@ -1,4 +1,4 @@
-//! XEP-0163 §4.3: delivers PEP notifications to sessions on this member, other members and remote servers.
+//! XEP-0163 §4.3: delivers PEP notifications to sessions on this server, on other cluster members and on remote servers.
 
 use eider_base::metrics::Metrics;
 use eider_core::account::cache::CachedAccount;
@@ -12,9 +12,9 @@ use super::Pep;
 use super::audience::local_resources;
 
 impl Pep {
-    /// Delivers notices.
+    /// Delivers notifications, and forwards those whose recipients are on other cluster members.
     pub(super) async fn send(&self, notices: Vec<Notice>) {
-        let (peers, mut told) = (&self.parts.sessions.peers, Vec::new());
+        let (peers, mut pending) = (&self.parts.sessions.peers, Vec::new());
         for notice in notices {
             let stanza = Stanza::from_element(&notice.message);
             self.engine().notifications.inc_by(notice.to.len() as u64);
@@ -26,16 +26,16 @@ impl Pep {
                             stanza: stanza.clone(),
                             is_pep: true,
                         };
-                        told.push(peers.ask(slot, &notice));
+                        pending.push(peers.ask(slot, &notice));
                     }
                     None => self.notify_here(&to, &stanza).await,
                 }
                 if peers.is_busy() {
-                    handled(told.drain(..)).await;
+                    handled(pending.drain(..)).await;
                 }
             }
         }
-        handled(told).await;
+        handled(pending).await;
     }
 
     /// Answers another member's [`messages::Resources`]: the account's available resources, and whether each wants `node`.
@@ -55,12 +55,12 @@ impl Pep {
             return false;
         }
         let known = self.parts.cache.load(account).await;
-        let is_free =
-            |cache: &CachedAccount| account == service || !cache.blocks(&service.to_jid());
-        !known.is_ok_and(|cache| cache.is_some_and(|cache| is_free(&cache)))
+        let accepts =
+            |cached: &CachedAccount| account == service || !cached.blocks(&service.to_jid());
+        !known.is_ok_and(|cached| cached.is_some_and(|cached| accepts(&cached)))
     }
 
-    /// Delivers a notification at the recipient's home, unless the recipient blocks the publisher.
+    /// Delivers a notification to a recipient that this cluster member serves, unless the recipient blocks the publisher.
     pub async fn notify_here(&self, to: &Jid, stanza: &Stanza) {
         let Some(service) = stanza.from().map(Jid::bare) else {
             return;
@@ -79,7 +79,7 @@ impl Pep {
         }
     }
 
-    /// Reports the pubsub engine, which the pubsub services use too, and the cache of capabilities.
+    /// Updates the metrics of the pubsub engine (including the standalone services) and of the capabilities cache.
     pub fn measure(&self, metrics: &Metrics) {
         let engine = self.engine();
         metrics

@@ -40,13 +40,13 @@ impl Registration {
         config: &Config,
         host: &Host,
     ) -> Result<(), StanzaError> {
-        let (most, filter) = (config.registration.pending_accounts, pending());
+        let (limit, filter) = (config.registration.pending_accounts, pending());
         let found = self
             .parts
             .storage
-            .account_select(&host.name, None, &filter, most)
+            .account_select(&host.name, None, &filter, limit)
             .await;
-        if found.map_err(|error| storage_error(&error))?.len() < most as usize {
+        if found.map_err(|error| storage_error(&error))?.len() < limit as usize {
             return Ok(());
         }
         let error = StanzaError::over("pending_accounts").kind(ErrorType::Wait);
