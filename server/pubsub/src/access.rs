@@ -6,9 +6,9 @@ use crate::config::{AccessModel, NodeConfig, PublishModel, words};
 use crate::error::Problem;
 
 words! {
-    /// XEP-0060 §4.1: a lasting relation of a bare JID to a node.
+    /// XEP-0060 §4.1: the long-term role of a bare JID on a node.
     Affiliation {
-        /// Everything.
+        /// Has all rights.
         Owner = "owner",
         /// Publishes, subscribes and retrieves.
         Publisher = "publisher",
@@ -16,9 +16,9 @@ words! {
         PublishOnly = "publish-only",
         /// Subscribes and retrieves, whatever the access model.
         Member = "member",
-        /// As the access model says.
+        /// Has the rights that the node's access model gives everyone.
         None = "none",
-        /// Nothing.
+        /// Is banned.
         Outcast = "outcast",
     }
 }
@@ -26,7 +26,7 @@ words! {
 words! {
     /// XEP-0060 §4.2: the state of a subscription.
     SubscriptionState {
-        /// None at all.
+        /// Not subscribed.
         None = "none",
         /// Waits for an owner's approval.
         Pending = "pending",
@@ -77,7 +77,7 @@ impl Standing {
     }
 
     /// Checks the access model, ignoring affiliations.
-    fn admitted(&self, config: &NodeConfig) -> Result<(), Problem> {
+    fn check_access_model(&self, config: &NodeConfig) -> Result<(), Problem> {
         match config.access_model {
             AccessModel::Open | AccessModel::Authorize => Ok(()),
             AccessModel::Presence if self.sees_presence => Ok(()),
@@ -94,8 +94,8 @@ impl Standing {
         }
     }
 
-    /// On the whitelist.
-    pub fn is_listed(&self) -> bool {
+    /// Whether the entity is on the node's whitelist, which consists of its owners, publishers and members.
+    pub fn is_whitelisted(&self) -> bool {
         matches!(
             self.affiliation,
             Affiliation::Owner | Affiliation::Publisher | Affiliation::Member
@@ -116,10 +116,10 @@ impl Standing {
         if !config.subscribe {
             return Err(Problem::Unsupported("subscribe"));
         }
-        if self.is_listed() {
+        if self.is_whitelisted() {
             return Ok(SubscriptionState::Subscribed);
         }
-        self.admitted(config)?;
+        self.check_access_model(config)?;
         match (config.access_model, self.subscription) {
             (AccessModel::Authorize, SubscriptionState::Pending) => {
                 Err(Problem::PendingSubscription)
@@ -129,7 +129,8 @@ impl Standing {
         }
     }
 
-    /// XEP-0060 §5: discovering the node and its metadata. An applicant still sees what it saw before it applied.
+    /// XEP-0060 §5: checks that the entity may see the node and its metadata. A pending subscription does not take that right
+    /// away.
     pub fn may_discover(&self, config: &NodeConfig) -> Result<(), Problem> {
         match self.may_subscribe(config) {
             Ok(_) | Err(Problem::PendingSubscription) => Ok(()),
@@ -144,8 +145,9 @@ impl Standing {
         config: &NodeConfig,
         state: SubscriptionState,
     ) -> SubscriptionState {
-        let is_decided =
-            config.access_model != AccessModel::Authorize || self.is_listed() || self.is_banned();
+        let is_decided = config.access_model != AccessModel::Authorize
+            || self.is_whitelisted()
+            || self.is_banned();
         match state {
             SubscriptionState::Pending if !is_decided => state,
             SubscriptionState::Pending | SubscriptionState::Subscribed => {
@@ -158,15 +160,15 @@ impl Standing {
         }
     }
 
-    /// XEP-0060 §6.5.1: retrieving items.
+    /// XEP-0060 §6.5.1: checks that the entity may retrieve items.
     pub fn may_retrieve(&self, config: &NodeConfig) -> Result<(), Problem> {
         if self.is_banned() || self.affiliation == Affiliation::PublishOnly {
             return Err(Problem::Forbidden);
         }
-        if self.is_listed() {
+        if self.is_whitelisted() {
             return Ok(());
         }
-        self.admitted(config)?;
+        self.check_access_model(config)?;
         let subscribed = self.subscription == SubscriptionState::Subscribed;
         if config.access_model == AccessModel::Authorize && !subscribed {
             return Err(Problem::NotSubscribedToRetrieve);
@@ -191,19 +193,19 @@ impl Standing {
         }
     }
 
-    /// XEP-0060 §7.1: publishing.
+    /// XEP-0060 §7.1: checks that the entity may publish.
     pub fn may_publish(&self, config: &NodeConfig) -> Result<(), Problem> {
         if self.is_banned() {
             return Err(Problem::Forbidden);
         }
-        let named = matches!(
+        let is_publisher = matches!(
             self.affiliation,
             Affiliation::Owner | Affiliation::Publisher | Affiliation::PublishOnly
         );
         let subscribed = self.subscription == SubscriptionState::Subscribed;
         let allowed = match config.publish_model {
-            PublishModel::Publishers => named,
-            PublishModel::Subscribers => named || subscribed,
+            PublishModel::Publishers => is_publisher,
+            PublishModel::Subscribers => is_publisher || subscribed,
             PublishModel::Open => true,
         };
         if allowed {
@@ -230,8 +232,8 @@ impl Standing {
         }
     }
 
-    /// XEP-0060 §8: configuring, deleting, purging, managing.
-    pub fn may_own(&self) -> Result<(), Problem> {
+    /// XEP-0060 §8: checks for owner rights, which are needed to configure, delete, purge or manage the node.
+    pub fn require_owner(&self) -> Result<(), Problem> {
         if self.affiliation == Affiliation::Owner {
             Ok(())
         } else {
@@ -268,7 +270,7 @@ mod tests {
     ];
 
     #[test]
-    fn a_stranger_is_told_what_is_missing() {
+    fn an_unrelated_entity_gets_the_error_of_each_access_model() {
         let stranger = Standing::stranger();
         let refused = |model| stranger.may_subscribe(&node(model)).err();
         assert_eq!(refused(AccessModel::Open), None);
@@ -336,14 +338,18 @@ mod tests {
                     publish,
                     "{affiliation:?}"
                 );
-                assert_eq!(standing.may_own().is_ok(), configure, "{affiliation:?}");
+                assert_eq!(
+                    standing.require_owner().is_ok(),
+                    configure,
+                    "{affiliation:?}"
+                );
             }
             assert!(with(Affiliation::None).may_publish(&config).is_err());
         }
     }
 
     #[test]
-    fn whom_the_account_blocks_gets_nothing() {
+    fn a_blocked_entity_has_no_access() {
         let blocked = Standing {
             blocked: true,
             sees_presence: true,
@@ -380,7 +386,7 @@ mod tests {
     }
 
     #[test]
-    fn who_waits_is_let_in_or_sent_away_once_nobody_has_to_decide() {
+    fn a_pending_subscription_is_resolved_when_approval_no_longer_applies() {
         use SubscriptionState::{None, Pending, Subscribed};
         let waits = |affiliation| Standing {
             subscription: Pending,
@@ -437,7 +443,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_without_subscriptions_says_so() {
+    fn subscribing_is_unsupported_if_the_node_disables_it() {
         let config = NodeConfig {
             subscribe: false,
             ..node(AccessModel::Open)

@@ -10,7 +10,7 @@ use eider_xmpp::payload::pubsub::Change;
 
 use crate::access::Affiliation;
 use crate::config::NodeConfig;
-use crate::dispatch::{Node, relation, stored, wanted};
+use crate::dispatch::{Node, parse_changes, relation, stored};
 use crate::publish::retention;
 use crate::{Answer, Call, Engine, Problem};
 
@@ -76,7 +76,7 @@ impl Engine {
                 list.push(entry(ns::PUBSUB, None, &found.state).with_attr("node", found.node));
             }
         }
-        Ok(Answer::showing(ns::PUBSUB, [list]))
+        Ok(Answer::with_payload(ns::PUBSUB, [list]))
     }
 
     /// §8.9.1: lists all affiliations of a node. Only owners may ask.
@@ -85,7 +85,7 @@ impl Engine {
         call: &Call<'_>,
         name: &str,
     ) -> Result<Answer, Problem> {
-        self.owned(call, name).await?;
+        self.owned_node(call, name).await?;
         let service = call.service.as_str();
         let found = self
             .storage
@@ -100,7 +100,7 @@ impl Engine {
                     .iter()
                     .map(|a| entry(ns::PUBSUB_OWNER, Some(&a.jid), &a.state)),
             );
-        Ok(Answer::showing(ns::PUBSUB_OWNER, [list]))
+        Ok(Answer::with_payload(ns::PUBSUB_OWNER, [list]))
     }
 
     /// §8.9.2: applies either all changes or none.
@@ -110,14 +110,14 @@ impl Engine {
         name: &str,
         changes: &[Change],
     ) -> Result<Answer, Problem> {
-        let node = self.owned(call, name).await?;
+        let node = self.owned_node(call, name).await?;
         let service = call.service.as_str();
         let before = self
             .storage
             .pubsub_affiliations(service, Some(name), None)
             .await?;
         let mut seen = HashSet::new();
-        let mut wanted = wanted(changes, Affiliation::from_word)?;
+        let mut wanted = parse_changes(changes, Affiliation::from_word)?;
         for (jid, affiliation) in &wanted {
             if !seen.insert(jid.bare()) {
                 return Err(Problem::Malformed("the same JID is listed twice"));
@@ -133,9 +133,9 @@ impl Engine {
             .iter()
             .map(|(jid, affiliation)| relation(name, jid.bare_str(), affiliation.as_str()))
             .collect();
-        // A list that is too long already may still become shorter.
-        let most = call.authority.limits.max_affiliations as usize;
-        if count_after(&before, &relations) > most.max(before.len()) {
+        // A list that already exceeds the limit may still be changed, as long as it does not grow.
+        let max_count = call.authority.limits.max_affiliations as usize;
+        if count_after(&before, &relations) > max_count.max(before.len()) {
             return Err(Problem::NotAcceptable);
         }
         let node = self
@@ -154,8 +154,8 @@ impl Engine {
         Ok(answer)
     }
 
-    /// Clears `roster_of` if these changes make that address an owner again. Its current holder has not agreed to have their
-    /// roster used for access checks.
+    /// Clears `roster_of` (the owner whose roster controls access) if these changes make that address an owner again. The
+    /// address may now belong to another person, who has not agreed to have their roster used.
     async fn reset_roster_owner(
         &self,
         call: &Call<'_>,
@@ -198,6 +198,6 @@ impl Engine {
 fn count_after(before: &[PubsubRelation], changes: &[PubsubRelation]) -> usize {
     let changed: HashSet<&str> = changes.iter().map(|one| one.jid.as_str()).collect();
     let none = Affiliation::None.as_str();
-    let kept = before.iter().filter(|one| !changed.contains(&*one.jid));
-    kept.count() + changes.iter().filter(|one| one.state != none).count()
+    let unchanged = before.iter().filter(|one| !changed.contains(&*one.jid));
+    unchanged.count() + changes.iter().filter(|one| one.state != none).count()
 }

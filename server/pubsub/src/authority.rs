@@ -14,7 +14,7 @@ pub struct Authority {
     pub admins: Vec<BareJid>,
     /// Whether the requester may create nodes.
     pub may_create: bool,
-    /// The host whose accounts the requester may subscribe to nodes that it owns.
+    /// If set, the requester may subscribe any account of this host to its own nodes, without asking that account.
     pub manages: Option<String>,
     /// The configuration of a new node.
     pub defaults: NodeConfig,

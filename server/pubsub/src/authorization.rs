@@ -7,7 +7,7 @@ use eider_xmpp::jid::Jid;
 use crate::access::SubscriptionState;
 use crate::form::Reply;
 use crate::notify::push;
-use crate::pending::question;
+use crate::pending::approval_request;
 use crate::{Answer, Call, Engine, Problem, form};
 
 impl Engine {
@@ -19,7 +19,7 @@ impl Engine {
         answer: &mut Answer,
     ) -> Result<(), Problem> {
         let owners = self.owner_addresses(call, &subscription.node).await?;
-        push(answer, owners, question(call, subscription));
+        push(answer, owners, approval_request(call, subscription));
         Ok(())
     }
 
@@ -39,7 +39,7 @@ impl Engine {
                 allow,
             }) => (node, subscriber, allow),
         };
-        let node = match self.owned(call, &node).await {
+        let node = match self.owned_node(call, &node).await {
             Err(Problem::Forbidden) => return Ok(None),
             node => node?,
         };

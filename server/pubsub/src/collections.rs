@@ -5,7 +5,7 @@ use eider_storage::PubsubMove;
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 
-use crate::disco::listed;
+use crate::disco::node_item;
 use crate::dispatch::Node;
 use crate::fan_out::stored;
 use crate::form::Fields;
@@ -18,7 +18,7 @@ pub(crate) const CHILDREN: &str = "pubsub#children";
 
 /// The names of a node's parent and children.
 #[derive(Debug, Default)]
-pub(crate) struct Place {
+pub(crate) struct Hierarchy {
     pub collection: Option<String>,
     pub children: Vec<String>,
 }
@@ -35,9 +35,14 @@ fn name_of(node: &Node) -> &str {
 }
 
 /// The stored notification about a node that joins or leaves a collection.
-fn news(call: &Call<'_>, collection: &str, what: &'static str, node: &str) -> Vec<u8> {
-    let named = Element::new(what, ns::PUBSUB_EVENT).with_attr("node", node);
-    let event = match what {
+fn collection_event(
+    call: &Call<'_>,
+    collection: &str,
+    event_name: &'static str,
+    node: &str,
+) -> Vec<u8> {
+    let named = Element::new(event_name, ns::PUBSUB_EVENT).with_attr("node", node);
+    let event = match event_name {
         "create" => named,
         _ => Element::new("collection", ns::PUBSUB_EVENT)
             .with_attr("node", collection)
@@ -49,86 +54,97 @@ fn news(call: &Call<'_>, collection: &str, what: &'static str, node: &str) -> Ve
 
 impl Engine {
     /// Reads a node's parent and children. Returns `None` for PEP, which has no collections.
-    pub(crate) async fn place(
+    pub(crate) async fn hierarchy(
         &self,
         call: &Call<'_>,
         node: &Node,
-    ) -> Result<Option<Place>, Problem> {
+    ) -> Result<Option<Hierarchy>, Problem> {
         if !call.authority.is_standalone() {
             return Ok(None);
         }
-        let mut place = Place::default();
+        let mut hierarchy = Hierarchy::default();
         if node.collection.is_some() {
             let above = self.storage.pubsub_above(node.id).await?;
-            place.collection = above.into_iter().next().map(|(_, name)| name);
+            hierarchy.collection = above.into_iter().next().map(|(_, name)| name);
         }
         if node.config.is_collection() {
             let children = self.storage.pubsub_children(node.id).await?;
-            place.children = children.into_iter().map(|child| child.node).collect();
+            hierarchy.children = children.into_iter().map(|child| child.node).collect();
         }
-        Ok(Some(place))
+        Ok(Some(hierarchy))
     }
 
-    /// The moves that a submitted configuration asks for. `how` is the event for the node's new parent: `create` or `associate`.
+    /// The moves between collections that a submitted configuration asks for. `event_name` is the event for the node's new
+    /// parent: `create` or `associate`.
     pub(crate) async fn moves(
         &self,
         call: &Call<'_>,
         node: &Node,
         fields: &Fields,
-        how: &'static str,
+        event_name: &'static str,
     ) -> Result<Vec<PubsubMove>, Problem> {
         let mut moves = Vec::new();
-        let Some(place) = self.place(call, node).await? else {
+        let Some(hierarchy) = self.hierarchy(call, node).await? else {
             return Ok(moves);
         };
         if let Some(wanted) = names(fields, COLLECTION) {
             let wanted = match wanted.as_slice() {
                 [] => None,
                 [one] => Some(*one),
-                _ => return Err(Problem::Place),
+                _ => return Err(Problem::InvalidHierarchy),
             };
-            if wanted != place.collection.as_deref() {
+            if wanted != hierarchy.collection.as_deref() {
                 let to = match wanted {
-                    Some(name) => Some(self.owned(call, name).await?),
+                    Some(name) => Some(self.owned_node(call, name).await?),
                     None => None,
                 };
-                moves.push(self.moved(call, node, to.as_ref(), how).await?);
+                moves.push(self.plan_move(call, node, to.as_ref(), event_name).await?);
             }
         }
         if let Some(wanted) = names(fields, CHILDREN) {
-            let is_new = |name: &&str| !place.children.iter().any(|child| child == name);
+            let is_new = |name: &&str| !hierarchy.children.iter().any(|child| child == name);
             for name in wanted.iter().copied().filter(is_new) {
-                let child = self.owned(call, name).await?;
-                moves.push(self.moved(call, &child, Some(node), "associate").await?);
+                let child = self.owned_node(call, name).await?;
+                moves.push(
+                    self.plan_move(call, &child, Some(node), "associate")
+                        .await?,
+                );
             }
-            let leave = place.children.iter();
-            for name in leave.filter(|child| !wanted.contains(&child.as_str())) {
+            let children = hierarchy.children.iter();
+            for name in children.filter(|child| !wanted.contains(&child.as_str())) {
                 let child = self.existing(call.service, name).await?;
-                moves.push(self.moved(call, &child, None, how).await?);
+                moves.push(self.plan_move(call, &child, None, event_name).await?);
             }
         }
         Ok(moves)
     }
 
-    async fn moved(
+    async fn plan_move(
         &self,
         call: &Call<'_>,
         node: &Node,
         to: Option<&Node>,
-        how: &'static str,
+        event_name: &'static str,
     ) -> Result<PubsubMove, Problem> {
         if to.is_some_and(|to| !to.config.is_collection()) {
-            return Err(Problem::Place);
+            return Err(Problem::InvalidHierarchy);
         }
         let from = match node.collection {
             Some(_) => self.storage.pubsub_above(node.id).await?,
             None => Vec::new(),
         };
-        let left = |(id, name): (i64, String)| (id, news(call, &name, "dissociate", &node.name));
+        let left = |(id, name): (i64, String)| {
+            (id, collection_event(call, &name, "dissociate", &node.name))
+        };
         Ok(PubsubMove {
             node: node.id,
             from: from.into_iter().next().map(left),
-            to: to.map(|to| (to.id, news(call, &to.name, how, &node.name))),
+            to: to.map(|to| {
+                (
+                    to.id,
+                    collection_event(call, &to.name, event_name, &node.name),
+                )
+            }),
         })
     }
 
@@ -142,18 +158,18 @@ impl Engine {
         let mut visible = Vec::new();
         for child in self.storage.pubsub_children(collection.id).await? {
             let child = Node::read(child)?;
-            if self.sees(call, &child).await? {
+            if self.can_discover(call, &child).await? {
                 visible.push(child);
             }
         }
-        let asked = set.map(paging::read).transpose()?;
-        let range = paging::range(&visible, name_of, &asked.clone().unwrap_or_default())?;
+        let requested = set.map(paging::read).transpose()?;
+        let range = paging::range(&visible, name_of, &requested.clone().unwrap_or_default())?;
         let shown = &visible[range.clone()];
         let service = call.service.as_str();
         let items = shown
             .iter()
-            .map(|node| listed(service, &node.name, &node.config.title));
-        let set = asked.map(|_| paging::result_set(shown, name_of, range.start, visible.len()));
+            .map(|node| node_item(service, &node.name, &node.config.title));
+        let set = requested.map(|_| paging::result_set(shown, name_of, range.start, visible.len()));
         Ok(Element::new("query", ns::DISCO_ITEMS)
             .with_attr("node", collection.name.as_str())
             .with_children(items)

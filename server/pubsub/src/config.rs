@@ -1,7 +1,7 @@
 //! XEP-0060 §16.4.4: the configuration of a pubsub node.
 //!
-//! One table lists every field: the configuration form, its submission, the
-//! preconditions of a publication and the node's metadata all read it.
+//! The table in `config/fields.rs` lists every field. It is used to build and to parse the configuration form, to check the
+//! preconditions of a publication, and for the node's metadata.
 
 use serde::{Deserialize, Serialize};
 
@@ -67,7 +67,6 @@ words! {
 words! {
     /// When the last published item is sent automatically.
     SendLast {
-        /// Never.
         Never = "never",
         /// To a new subscriber.
         OnSub = "on_sub",
@@ -113,9 +112,8 @@ words! {
 words! {
     /// The message type of notifications.
     NotificationType {
-        /// `normal`.
         Normal = "normal",
-        /// `headline`: never kept for later.
+        /// Is not stored for offline subscribers.
         Headline = "headline",
     }
 }
@@ -178,8 +176,7 @@ const MAX_TEXT_BYTES: usize = 1024;
 /// The maximum number of values in one field.
 const MAX_VALUES: usize = 64;
 
-/// The configuration of one node. Stored as JSON; a field that is missing there
-/// has its default, so that older rows read as newer ones.
+/// The configuration of one node, stored as JSON. Fields that an older version did not store get their defaults.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NodeConfig {
@@ -254,13 +251,11 @@ impl Default for NodeConfig {
 /// Why a submitted field is refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// No such field.
     #[error("unknown field {0}")]
     Unknown(String),
     /// A value that the field cannot have.
     #[error("invalid value for {0}")]
     Value(String),
-    /// The access model is unknown.
     #[error("unsupported access model")]
     AccessModel,
     /// The node has another value (XEP-0060 §7.1.5).
@@ -312,7 +307,7 @@ impl NodeConfig {
             || self.roster_groups_allowed != before.roster_groups_allowed
     }
 
-    /// XEP-0060 §7.1.5, third case: the defaults with the preconditions applied.
+    /// XEP-0060 §7.1.5: the configuration of a node that a publication creates: these defaults with its preconditions applied.
     pub fn created_with(&self, preconditions: &[Submitted<'_>]) -> Result<NodeConfig, Error> {
         let mut next = self.clone();
         for (var, values) in preconditions {

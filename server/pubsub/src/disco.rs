@@ -113,13 +113,14 @@ pub const SERVICE_FEATURES: [&str; 46] = [
 
 /// The maximum page size of a standalone service's node list.
 const PAGE: u32 = 100;
-/// Nodes read by one query for such a page. This many can also have their access checked, which takes several queries each.
+/// The number of nodes that one query reads for a page. It also limits the access checks per page, which take several queries
+/// each.
 const NODES_PER_QUERY: u32 = 300;
 /// The most queries for the nodes of one page.
 const READS_MAX: usize = 40;
 
-/// `<item/>` of a node.
-pub(crate) fn listed(service: &str, name: &str, title: &str) -> Element {
+/// The `disco#items` entry for a node.
+pub(crate) fn node_item(service: &str, name: &str, title: &str) -> Element {
     Element::new("item", ns::DISCO_ITEMS)
         .with_attr("jid", service)
         .with_attr("node", name)
@@ -162,8 +163,8 @@ impl Engine {
         let mut visible = Vec::new();
         for stored in self.storage.pubsub_nodes(service, None, ALL).await? {
             let node = Node::read(stored)?;
-            if self.sees(call, &node).await? {
-                visible.push(listed(service, &node.name, &node.config.title));
+            if self.can_discover(call, &node).await? {
+                visible.push(node_item(service, &node.name, &node.config.title));
             }
         }
         Ok(Element::new("query", ns::DISCO_ITEMS).with_children(visible))
@@ -176,7 +177,7 @@ impl Engine {
         call: &Call<'_>,
         set: Option<&Element>,
     ) -> Result<Element, Problem> {
-        let (after, most) = paging::forwards(set, PAGE)?;
+        let (after, max_count) = paging::forwards(set, PAGE)?;
         let service = call.service.as_str();
         let after = match after {
             Some(number) => {
@@ -188,14 +189,14 @@ impl Engine {
         };
         let (candidates, mut end) = self.candidates(call, after).await?;
         let (mut items, mut first, mut last) = (Vec::new(), None, None);
-        let mut is_whole = end.is_none();
+        let mut is_complete = end.is_none();
         for node in candidates {
-            if items.len() == most as usize {
-                (is_whole, end) = (false, None);
+            if items.len() == max_count as usize {
+                (is_complete, end) = (false, None);
                 break;
             }
-            if self.sees(call, &node).await? {
-                items.push(listed(service, &node.name, &node.config.title));
+            if self.can_discover(call, &node).await? {
+                items.push(node_item(service, &node.name, &node.config.title));
                 first.get_or_insert(node.id);
             }
             last = Some(node.id);
@@ -206,14 +207,14 @@ impl Engine {
             ends: ends.as_ref().map(|(first, last)| (&**first, &**last)),
             ..Page::default()
         };
-        let shown = (set.is_some() || !is_whole).then(|| page.to_element());
+        let shown = (set.is_some() || !is_complete).then(|| page.to_element());
         Ok(Element::new("query", ns::DISCO_ITEMS)
             .with_children(items)
             .with_children(shown))
     }
 
-    /// The next top-level nodes that the requester might see, and the number of the last node read unless none follows. It reads
-    /// past the other nodes, because clients take an empty page for the end of the list.
+    /// Returns the next top-level nodes that the requester might be allowed to see, and the id of the last node read (`None` at
+    /// the end of the list). It keeps reading past hidden nodes, because clients take an empty page for the end of the list.
     async fn candidates(
         &self,
         call: &Call<'_>,
@@ -255,7 +256,7 @@ impl Engine {
         Ok((found, last))
     }
 
-    pub(crate) async fn sees(&self, call: &Call<'_>, node: &Node) -> Result<bool, Problem> {
+    pub(crate) async fn can_discover(&self, call: &Call<'_>, node: &Node) -> Result<bool, Problem> {
         let standing = self.standing(call, node, call.from).await?;
         Ok(standing.may_discover(&node.config).is_ok())
     }

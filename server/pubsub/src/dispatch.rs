@@ -49,7 +49,7 @@ impl Node {
     }
 }
 
-/// A configuration as storage keeps it.
+/// Serialises a configuration for the database.
 pub(crate) fn stored(config: &NodeConfig) -> Vec<u8> {
     serde_json::to_vec(config).expect("a configuration has only plain fields")
 }
@@ -67,16 +67,16 @@ pub(crate) fn relation(node: &str, jid: &str, state: &str) -> PubsubRelation {
 }
 
 /// §8.8.2, §8.9.2: parses all changes of an owner's request, before any is applied.
-pub(crate) fn wanted<T>(
+pub(crate) fn parse_changes<T>(
     changes: &[Change],
     read: impl Fn(&str) -> Option<T>,
 ) -> Result<Vec<(Jid, T)>, Problem> {
-    let wanted = changes.iter().map(|change| {
+    let parsed = changes.iter().map(|change| {
         let jid = Jid::parse(&change.jid).map_err(|_| Problem::NotAcceptable)?;
         let value = read(&change.value).ok_or(Problem::NotAcceptable)?;
         Ok((jid, value))
     });
-    wanted.collect()
+    parsed.collect()
 }
 
 /// Checks the length of a node name or item id.
@@ -206,7 +206,6 @@ impl Engine {
         }
     }
 
-    /// Reads the node, if it exists.
     pub(crate) async fn find(
         &self,
         service: &BareJid,
@@ -217,9 +216,6 @@ impl Engine {
     }
 
     /// Whether there is such a node.
-    ///
-    /// # Errors
-    /// If the database fails.
     pub async fn has_node(
         &self,
         service: &BareJid,
@@ -246,9 +242,9 @@ impl Engine {
     }
 
     /// Reads the node. Fails unless the requester has owner rights.
-    pub(crate) async fn owned(&self, call: &Call<'_>, name: &str) -> Result<Node, Problem> {
+    pub(crate) async fn owned_node(&self, call: &Call<'_>, name: &str) -> Result<Node, Problem> {
         let (node, standing) = self.node(call, name).await?;
-        standing.may_own()?;
+        standing.require_owner()?;
         Ok(node)
     }
 
@@ -314,9 +310,11 @@ impl Engine {
         config: &NodeConfig,
         entity: &BareJid,
     ) -> Result<Contact, Problem> {
-        let asked = config.roster_of.as_deref().filter(|_| config.uses_roster());
-        let asked = owners.iter().find(|owner| asked == Some(owner.as_str()));
-        let found = match asked {
+        let roster_owner = config.roster_of.as_deref().filter(|_| config.uses_roster());
+        let roster_owner = owners
+            .iter()
+            .find(|owner| roster_owner == Some(owner.as_str()));
+        let found = match roster_owner {
             Some(owner) => self.audience.contact(owner, entity).await?,
             None => Contact::stranger(entity),
         };

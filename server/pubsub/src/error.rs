@@ -14,10 +14,8 @@ pub enum Problem {
     /// The requester is blocked or banned, or lacks the required affiliation.
     #[error("insufficient privileges")]
     Forbidden,
-    /// No such node, or no such item.
     #[error("no such node or item")]
     NotFound,
-    /// The node exists already.
     #[error("the node already exists")]
     Exists,
     /// XEP-0060 §6.1.3.1
@@ -97,7 +95,7 @@ pub enum Problem {
     Changed,
     /// XEP-0248 §7.2.3: for example, the parent is not a collection, or a node would contain itself.
     #[error("this change would make the collection hierarchy invalid")]
-    Place,
+    InvalidHierarchy,
     /// XEP-0248 §7.2.3.3
     #[error("too many nodes in the collection")]
     CollectionFull,
@@ -139,7 +137,7 @@ impl Problem {
             Problem::Forbidden => (C::Forbidden, Auth, None),
             Problem::NotFound => (C::ItemNotFound, Cancel, None),
             Problem::Exists | Problem::SubscribedAlready => (C::Conflict, Cancel, None),
-            Problem::Place => (C::NotAllowed, Cancel, Some("invalid-options")),
+            Problem::InvalidHierarchy => (C::NotAllowed, Cancel, Some("invalid-options")),
             Problem::CollectionFull => (C::NotAllowed, Cancel, Some("max-nodes-exceeded")),
             Problem::InvalidJid => (C::BadRequest, Modify, Some("invalid-jid")),
             Problem::PresenceRequired => (

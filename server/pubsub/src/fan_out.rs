@@ -1,7 +1,8 @@
 //! XEP-0060 §7.1.2: notifies the subscribers of a standalone service, where a node can have any number of them.
 //!
-//! A node's events are sent in order, one page of subscribers at a time, so a crash at worst repeats one page. Access is checked
-//! again for each subscriber, and a subscription that is no longer allowed is removed.
+//! Each change stores an event in the database. A node's events are sent in order, one page of subscribers at a time, and the
+//! progress is stored after each page, so a crash at worst repeats one page. Access is checked again for each subscriber, and a
+//! subscription that is no longer allowed is removed.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +19,7 @@ use crate::access::{Affiliation, Standing, SubscriptionState};
 use crate::config::{Amount, NodeConfig, NotificationType};
 use crate::progress::Progress;
 use crate::recipients::{Addressee, PAGE, Recipient, Subject};
-use crate::subscriptions::{Options, has_ended, is_same, state_message};
+use crate::subscriptions::{Options, is_expired, is_same, state_message};
 use crate::{Engine, Problem};
 
 /// Subscribers that are checked at once, so that changes of their subscriptions share commits.
@@ -28,8 +29,8 @@ const ATTEMPTS_MAX: usize = 600;
 
 /// Delivers notifications to subscribers.
 pub trait Carrier: Send + Sync {
-    /// Delivers a message without `to` to subscribers, with `only_online` only to those who are online. Completes when each copy
-    /// is stored, delivered or given up. Returns the indices of those whose copy cannot be accepted now, but may be later.
+    /// Delivers a message, which has no `to` yet, to subscribers. With `only_online`, offline subscribers are skipped.
+    /// Completes when each copy is stored, delivered or dropped. Returns the indices of the subscribers to retry later.
     fn carry<'a>(
         &'a self,
         to: &'a [Addressee],
@@ -37,14 +38,15 @@ pub trait Carrier: Send + Sync {
         only_online: bool,
     ) -> BoxFuture<'a, Vec<usize>>;
 
-    /// Waits before a retry. Returns false if there must be none, because the server is stopping or the node is moving.
+    /// Waits before a retry. Returns false to cancel it, because the server is stopping or the node moves to another cluster
+    /// member.
     fn pause(&self) -> BoxFuture<'_, bool>;
 
     /// The service's administrators, who have owner rights on every node.
     fn admins(&self, service: &str) -> Vec<BareJid>;
 }
 
-/// A message as it is stored for subscribers.
+/// Serialises a notification for the node's event queue in the database.
 pub(crate) fn stored(message: &Element) -> Vec<u8> {
     Stanza::from_element(message).into_bytes().to_vec()
 }
@@ -68,7 +70,7 @@ pub(crate) fn expiry(config: &NodeConfig, now: Timestamp) -> Option<Element> {
 /// A stored event, with the data needed to check its recipients.
 struct Event<'a> {
     event: &'a PubsubEvent,
-    /// Its owners include the administrators.
+    /// The node that the event is about. Here its `owners` include the service's administrators.
     subject: Subject,
     admins: Vec<BareJid>,
     message: Option<Stanza>,
@@ -76,21 +78,22 @@ struct Event<'a> {
     is_of_items: bool,
     /// The node is deleted.
     is_deletion: bool,
-    /// A subscriber without an affiliation keeps its subscription, whoever it is.
+    /// Whether the access model allows every subscriber without an affiliation, so that these need no individual check.
     admits_all: bool,
     now: Timestamp,
 }
 
 impl Event<'_> {
-    /// Whether a subscriber needs no check of its own, as is true for most: it has one ordinary subscription to the node itself.
-    fn is_plain(&self, own: &[Recipient], jid: &Jid) -> bool {
-        let [only] = own else { return false };
+    /// Whether the access check can be skipped, as it can for most subscribers: those with one active subscription to the node
+    /// itself, no options and no affiliation.
+    fn needs_no_check(&self, subscriptions: &[Recipient], jid: &Jid) -> bool {
+        let [only] = subscriptions else { return false };
         let subscription = &only.subscription;
         self.admits_all
             && only.steps == 0
             && subscription.state == SubscriptionState::Subscribed.as_str()
             && subscription.options.is_empty()
-            && !has_ended(subscription, self.now)
+            && !is_expired(subscription, self.now)
             && !self.subject.affiliations.contains_key(jid.bare_str())
     }
 }
@@ -106,16 +109,13 @@ fn admits_all(config: &NodeConfig) -> bool {
 }
 
 impl Engine {
-    /// The nodes with pending notifications whose numbers are above `after`.
-    ///
-    /// # Errors
-    /// If the database fails.
+    /// The nodes that have pending notifications and an id greater than `after`.
     pub async fn pending_nodes(
         &self,
         after: i64,
-        most: u32,
+        max_count: u32,
     ) -> Result<Vec<PubsubUntold>, eider_storage::Error> {
-        self.storage.pubsub_untold(after, most).await
+        self.storage.pubsub_untold(after, max_count).await
     }
 
     /// Notifies the next page of a node's subscribers. Returns false if no event is pending, or if the page was interrupted.
@@ -150,7 +150,7 @@ impl Engine {
                 .as_ref()
                 .is_some_and(|message| has_event(message, names))
         };
-        let what = Event {
+        let context = Event {
             admits_all: admits_all(&subject.config),
             subject,
             admins,
@@ -160,46 +160,50 @@ impl Engine {
             now,
             event: &event,
         };
-        let left = self
-            .notify_with_retries(&what, &page, &progress, carrier, token)
+        let remaining = self
+            .notify_with_retries(&context, &page, &progress, carrier, token)
             .await;
-        let told = progress.after(page.iter().map(Recipient::jid), &left);
-        let is_done = is_last && left.is_empty();
-        if is_done || told != event.told {
-            let up_to = (!is_done).then_some(told.as_str());
+        let new_progress = progress.after(page.iter().map(Recipient::jid), &remaining);
+        let is_done = is_last && remaining.is_empty();
+        if is_done || new_progress != event.told {
+            let up_to = (!is_done).then_some(new_progress.as_str());
             let store = || self.storage.pubsub_told(node, event.seq, up_to);
             store_progress(carrier, store).await;
         }
-        Ok(left.is_empty())
+        Ok(remaining.is_empty())
     }
 
     /// Notifies a page, with retries. Returns the subscribers who are left if the server stops or the node moves.
     async fn notify_with_retries<'p>(
         &self,
-        what: &Event<'_>,
+        context: &Event<'_>,
         page: &'p [Recipient],
         progress: &Progress<'_>,
         carrier: &dyn Carrier,
         token: &(dyn Fn() -> String + Send + Sync),
     ) -> BTreeSet<&'p str> {
-        let mut left: Vec<&'p [Recipient]> = page.chunk_by(|a, b| a.jid() == b.jid()).collect();
-        left.retain(|own| !progress.includes(own[0].jid()));
+        let mut remaining: Vec<&'p [Recipient]> =
+            page.chunk_by(|a, b| a.jid() == b.jid()).collect();
+        remaining.retain(|subscriptions| !progress.includes(subscriptions[0].jid()));
         let mut attempts = 0;
         while attempts < ATTEMPTS_MAX {
-            let failed = self.notify_once(what, &left, carrier, token).await;
-            left = failed.into_iter().map(|index| left[index]).collect();
-            if left.is_empty() || !carrier.pause().await {
-                return left.into_iter().map(|own| own[0].jid()).collect();
+            let failed = self.notify_once(context, &remaining, carrier, token).await;
+            remaining = failed.into_iter().map(|index| remaining[index]).collect();
+            if remaining.is_empty() || !carrier.pause().await {
+                return remaining
+                    .into_iter()
+                    .map(|subscriptions| subscriptions[0].jid())
+                    .collect();
             }
             attempts += 1;
-            if attempts == ATTEMPTS_MAX && !self.is_writable(what.event).await {
+            if attempts == ATTEMPTS_MAX && !self.is_writable(context.event).await {
                 attempts = 0;
             }
         }
-        let service = &what.event.service;
+        let service = &context.event.service;
         tracing::error!(
             service,
-            count = left.len(),
+            count = remaining.len(),
             "gave up notifying pubsub subscribers"
         );
         BTreeSet::new()
@@ -207,24 +211,26 @@ impl Engine {
 
     /// Tests whether the database accepts writes, by storing the unchanged progress.
     async fn is_writable(&self, event: &PubsubEvent) -> bool {
-        let told = Some(event.told.as_str());
-        let same = self.storage.pubsub_told(event.node.id, event.seq, told);
+        let unchanged = Some(event.told.as_str());
+        let same = self
+            .storage
+            .pubsub_told(event.node.id, event.seq, unchanged);
         same.await.is_ok()
     }
 
     /// Notifies these subscribers, each given by its subscriptions. Returns the indices of those that are worth another try.
     async fn notify_once(
         &self,
-        what: &Event<'_>,
+        context: &Event<'_>,
         subscribers: &[&[Recipient]],
         carrier: &dyn Carrier,
         token: &(dyn Fn() -> String + Send + Sync),
     ) -> Vec<usize> {
         let (mut to, mut indices) = (Vec::with_capacity(subscribers.len()), Vec::new());
         let (mut unchecked, mut failed) = (Vec::new(), Vec::new());
-        for (index, own) in subscribers.iter().enumerate() {
-            match Jid::parse(own[0].jid()) {
-                Ok(jid) if what.is_plain(own, &jid) => {
+        for (index, subscriptions) in subscribers.iter().enumerate() {
+            match Jid::parse(subscriptions[0].jid()) {
+                Ok(jid) if context.needs_no_check(subscriptions, &jid) => {
                     to.push(Addressee::new(jid));
                     indices.push(index);
                 }
@@ -236,7 +242,7 @@ impl Engine {
         let checked = &outcomes;
         stream::iter(unchecked)
             .for_each_concurrent(AT_ONCE, |(index, jid)| async move {
-                let outcome = self.check(what, subscribers[index], jid, carrier, token);
+                let outcome = self.check(context, subscribers[index], jid, carrier, token);
                 let outcome = outcome.await;
                 checked.lock().push((index, outcome));
             })
@@ -250,12 +256,12 @@ impl Engine {
                 Ok(None) => {}
                 Err(Problem::Storage(error)) if error.is_transient() => failed.push(index),
                 Err(error) => {
-                    tracing::warn!(service = what.event.service, %error, "cannot notify a pubsub subscriber; skipping it");
+                    tracing::warn!(service = context.event.service, %error, "cannot notify a pubsub subscriber; skipping it");
                 }
             }
         }
-        if let Some(message) = &what.message {
-            let only_online = what.subject.config.presence_based_delivery;
+        if let Some(message) = &context.message {
+            let only_online = context.subject.config.presence_based_delivery;
             let refused = carrier.carry(&to, message, only_online).await;
             failed.extend(refused.into_iter().map(|at| indices[at]));
         }
@@ -265,21 +271,21 @@ impl Engine {
     /// Checks the subscriptions of one JID. If any wants the event, the JID gets it once for all of them (§6.1.6).
     async fn check(
         &self,
-        what: &Event<'_>,
-        own: &[Recipient],
+        context: &Event<'_>,
+        subscriptions: &[Recipient],
         jid: Jid,
         carrier: &dyn Carrier,
         token: &(dyn Fn() -> String + Send + Sync),
     ) -> Result<Option<Addressee>, Problem> {
         let mut wanted: Vec<&Recipient> = Vec::new();
-        for recipient in own {
+        for recipient in subscriptions {
             let is_notified = match recipient.steps {
                 0 => {
-                    self.is_notified_directly(what, recipient, &jid, carrier, token)
+                    self.is_notified_directly(context, recipient, &jid, carrier, token)
                         .await?
                 }
                 _ => {
-                    self.is_notified_by_collection(what, recipient, &jid.bare())
+                    self.is_notified_by_collection(context, recipient, &jid.bare())
                         .await?
                 }
             };
@@ -294,23 +300,23 @@ impl Engine {
     /// Updates the state of a subscription to the node itself. Returns whether the subscription gets the event.
     async fn is_notified_directly(
         &self,
-        what: &Event<'_>,
+        context: &Event<'_>,
         recipient: &Recipient,
         jid: &Jid,
         carrier: &dyn Carrier,
         token: &(dyn Fn() -> String + Send + Sync),
     ) -> Result<bool, Problem> {
         let subscription = &recipient.subscription;
-        let state = self.state_of(what, recipient, &jid.bare()).await?;
+        let state = self.state_of(context, recipient, &jid.bare()).await?;
         if subscription.state != state.as_str() {
             let id = token();
-            self.change(what, subscription, state, jid, carrier, &id)
+            self.change_state(context, subscription, state, jid, carrier, &id)
                 .await?;
         }
         Ok(match state {
             SubscriptionState::Subscribed => Options::of(subscription).deliver,
-            // §8.4.2: applicants are notified when the node is deleted.
-            SubscriptionState::Pending => what.is_deletion,
+            // §8.4.2: subscribers who still await approval are notified only of the node's deletion.
+            SubscriptionState::Pending => context.is_deletion,
             SubscriptionState::None | SubscriptionState::Unconfigured => false,
         })
     }
@@ -318,52 +324,52 @@ impl Engine {
     /// XEP-0248 §6.1: whether a subscription to a collection above the node gets the event. It grants no access to the node.
     async fn is_notified_by_collection(
         &self,
-        what: &Event<'_>,
+        context: &Event<'_>,
         recipient: &Recipient,
         entity: &BareJid,
     ) -> Result<bool, Problem> {
         let subscription = &recipient.subscription;
         let options = Options::of(subscription);
         if subscription.state != SubscriptionState::Subscribed.as_str()
-            || has_ended(subscription, what.now)
+            || is_expired(subscription, context.now)
             || !options.deliver
-            || !options.covers(what.is_of_items, recipient.steps)
+            || !options.covers(context.is_of_items, recipient.steps)
         {
             return Ok(false);
         }
         let none = SubscriptionState::None;
-        let standing = self.standing_of(what, none, entity).await?;
-        Ok(standing.may_retrieve(&what.subject.config).is_ok())
+        let standing = self.standing_of(context, none, entity).await?;
+        Ok(standing.may_retrieve(&context.subject.config).is_ok())
     }
 
     /// The state that a subscription should have now. It may have expired, or the access rules may have changed.
     async fn state_of(
         &self,
-        what: &Event<'_>,
+        context: &Event<'_>,
         recipient: &Recipient,
         entity: &BareJid,
     ) -> Result<SubscriptionState, Problem> {
         let subscription = &recipient.subscription;
         let state = SubscriptionState::from_word(&subscription.state);
         let state = state.unwrap_or(SubscriptionState::None);
-        if has_ended(subscription, what.now) {
+        if is_expired(subscription, context.now) {
             return Ok(SubscriptionState::None);
         }
-        let standing = self.standing_of(what, state, entity).await?;
-        Ok(standing.current_state(&what.subject.config, state))
+        let standing = self.standing_of(context, state, entity).await?;
+        Ok(standing.current_state(&context.subject.config, state))
     }
 
     /// A subscriber's rights on the node that the event is about.
     async fn standing_of(
         &self,
-        what: &Event<'_>,
+        context: &Event<'_>,
         subscription: SubscriptionState,
         entity: &BareJid,
     ) -> Result<Standing, Problem> {
-        if what.admins.contains(entity) {
+        if context.admins.contains(entity) {
             return Ok(Standing::owner());
         }
-        let subject = &what.subject;
+        let subject = &context.subject;
         let contact = self.contact_of(&subject.owners, &subject.config, entity);
         let contact = contact.await?;
         let affiliation = subject.affiliations.get(entity.as_str());
@@ -378,19 +384,19 @@ impl Engine {
     }
 
     /// Stores a subscription's new state, and notifies the subscriber (§12.14). A deleted node's subscriptions all end anyway.
-    async fn change(
+    async fn change_state(
         &self,
-        what: &Event<'_>,
+        context: &Event<'_>,
         subscription: &PubsubRelation,
         state: SubscriptionState,
         jid: &Jid,
         carrier: &dyn Carrier,
         id: &str,
     ) -> Result<(), Problem> {
-        let Ok(service) = BareJid::parse(&what.event.service) else {
+        let Ok(service) = BareJid::parse(&context.event.service) else {
             return Ok(());
         };
-        let node = what.event.node.id;
+        let node = context.event.node.id;
         let changed = self.store_state(&service, node, subscription, state);
         if let Some(changed) = changed.await? {
             let message = Stanza::from_element(&state_message(&service, id, &changed));
@@ -406,11 +412,11 @@ pub(crate) async fn store_progress<'s>(
     carrier: &dyn Carrier,
     store: impl Fn() -> BoxFuture<'s, Result<(), eider_storage::Error>>,
 ) {
-    let mut is_known = false;
+    let mut is_logged = false;
     while let Err(error) = store().await {
-        if !is_known {
+        if !is_logged {
             tracing::warn!(%error, "cannot store the progress of pubsub notifications; retrying");
-            is_known = true;
+            is_logged = true;
         }
         if !carrier.pause().await {
             return;

@@ -10,7 +10,7 @@ use eider_xmpp::payload::data_validate;
 use eider_xmpp::{datetime, ns};
 
 use crate::Problem;
-use crate::collections::{CHILDREN, COLLECTION, Place};
+use crate::collections::{CHILDREN, COLLECTION, Hierarchy};
 use crate::config::{Field, Kind, METADATA, NODE_TYPE, NodeConfig, Submitted};
 use crate::dispatch::Node;
 use crate::subscriptions::{Options, SubscriptionType};
@@ -92,14 +92,14 @@ fn form_field(field: &Field, config: &NodeConfig, groups: &BTreeSet<String>) -> 
     options.into_iter().fold(shown, FormField::option)
 }
 
-/// XEP-0060 §8.2.2: the form to configure a node with. Without a place there are no collections. `groups` are the roster groups
-/// of the requester.
+/// XEP-0060 §8.2.2: the node configuration form. `hierarchy` is `None` for PEP, which has no collections. `groups` are the
+/// requester's roster groups.
 pub(crate) fn configuration(
     config: &NodeConfig,
-    place: Option<&Place>,
+    hierarchy: Option<&Hierarchy>,
     groups: &BTreeSet<String>,
 ) -> Element {
-    let form = configuration_fields(config, place, groups).to_element();
+    let form = configuration_fields(config, hierarchy, groups).to_element();
     let open = config
         .fields()
         .filter(|field| matches!(field.kind, Kind::Groups | Kind::Language));
@@ -108,14 +108,14 @@ pub(crate) fn configuration(
 
 fn configuration_fields(
     config: &NodeConfig,
-    place: Option<&Place>,
+    hierarchy: Option<&Hierarchy>,
     groups: &BTreeSet<String>,
 ) -> Form {
     let mut form = Form::typed(FormKind::Form, ns::PUBSUB_NODE_CONFIG);
     for field in config.fields() {
         form = form.with(match field.var {
             // PEP has only leaf nodes, and a collection cannot become a leaf.
-            NODE_TYPE if place.is_none() || config.is_collection() => {
+            NODE_TYPE if hierarchy.is_none() || config.is_collection() => {
                 let own = config.node_type.as_str();
                 FormField::new(NODE_TYPE, FieldKind::ListSingle)
                     .label(field.label)
@@ -125,22 +125,22 @@ fn configuration_fields(
             _ => form_field(field, config, groups),
         });
     }
-    let Some(place) = place else {
+    let Some(hierarchy) = hierarchy else {
         return form;
     };
     let collection = FormField::new(COLLECTION, FieldKind::TextMulti)
         .label("Parent collection")
-        .values(place.collection.clone());
+        .values(hierarchy.collection.clone());
     let children = config.is_collection().then(|| {
         FormField::new(CHILDREN, FieldKind::TextMulti)
             .label("Child nodes")
-            .values(place.children.clone())
+            .values(hierarchy.children.clone())
     });
-    let places = [collection].into_iter().chain(children);
-    places.fold(form, Form::with)
+    let hierarchy_fields = [collection].into_iter().chain(children);
+    hierarchy_fields.fold(form, Form::with)
 }
 
-/// XEP-0060 §8.2.5.3: the configuration as it is now.
+/// XEP-0060 §8.2.5.3: the current configuration as a result form, for the notification of a change.
 pub(crate) fn result(config: &NodeConfig) -> Element {
     let empty = Form::typed(FormKind::Result, ns::PUBSUB_NODE_CONFIG);
     config
@@ -192,17 +192,17 @@ pub(crate) fn subscription_options(options: &Options, is_collection: bool) -> El
     if !is_collection {
         return form.to_element();
     }
-    let told = FormField::new(SUBSCRIPTION_TYPE, FieldKind::ListSingle)
+    let type_field = FormField::new(SUBSCRIPTION_TYPE, FieldKind::ListSingle)
         .label("Notify about items, nodes or all")
         .value(options.told.as_str());
     let depth = options.depth.map(|depth| depth.to_string());
     let depth = FormField::new(DEPTH, FieldKind::TextSingle)
         .label("Depth of the subscription (a number of levels or 'all')")
         .value(depth.as_deref().unwrap_or("all"));
-    let told = SubscriptionType::WORDS
+    let type_field = SubscriptionType::WORDS
         .iter()
-        .fold(told, |told, word| told.option(*word));
-    form.with(told).with(depth).to_element()
+        .fold(type_field, |type_field, word| type_field.option(*word));
+    form.with(type_field).with(depth).to_element()
 }
 
 /// XEP-0060 §8.6: the form that asks an owner to approve a subscription.

@@ -19,34 +19,35 @@ use crate::{Answer, Call, Engine, Problem, paging};
 const MAX_ANSWER_BYTES: u64 = 256 * 1024;
 
 impl Engine {
-    /// §6.5
+    /// §6.5: returns the requested items of a node.
     pub(crate) async fn items(&self, call: &Call<'_>, request: &Items) -> Result<Answer, Problem> {
         let (node, standing) = self.node(call, &request.node).await?;
         standing.may_retrieve(&node.config)?;
         match standing.check_subid(request.subid.as_deref()) {
-            // A client that has merely repeated its request does not know that it has several.
-            Err(Problem::SubidRequired) if self.subscribed_alike(call, &node.name).await? => {}
+            // A client that merely repeated its subscription request does not know that it has several subscriptions.
+            Err(Problem::SubidRequired)
+                if self.has_identical_subscriptions(call, &node.name).await? => {}
             other => other?,
         }
         if !node.config.persist_items {
             return Err(Problem::Unsupported("persistent-items"));
         }
         let service = call.service.as_str();
-        let mut asked = request.set.as_ref().map(paging::read).transpose()?;
+        let mut requested = request.set.as_ref().map(paging::read).transpose()?;
         let mut newest = request.max_items.filter(|_| request.ids.is_empty());
         // A client that pages back from the newest items may repeat `max_items`, which is then the page size.
-        if let Some(page) = &mut asked
+        if let Some(page) = &mut requested
             && matches!(page.position, Position::Before(_))
         {
             page.max = page.max.or(newest.take());
         }
         // Payloads are read later, for the returned page only. One extra item shows whether there are older ones.
-        let most = newest.map_or(ALL, |count| {
-            count.saturating_add(u32::from(asked.is_none()))
+        let limit = newest.map_or(ALL, |count| {
+            count.saturating_add(u32::from(requested.is_none()))
         });
         let mut found = self
             .storage
-            .pubsub_item_heads(service, &node.name, most)
+            .pubsub_item_heads(service, &node.name, limit)
             .await?;
         if !request.ids.is_empty() {
             let mut by_id: HashMap<String, PubsubItemHead> = found
@@ -61,16 +62,16 @@ impl Engine {
         }
         found.retain(|item| !has_expired(&node, item.at, call.now));
         let mut unread = 0;
-        if asked.is_none() && found.len() == most as usize {
+        if requested.is_none() && found.len() == limit as usize {
             let count = self.storage.pubsub_item_count(node.id).await?;
             unread = (count as usize).saturating_sub(found.len());
         }
-        let page = asked.unwrap_or(Request {
+        let page = requested.unwrap_or(Request {
             max: newest,
             position: newest.map_or(Position::First, |_| Position::Last),
             until: None,
         });
-        let range = fitting(&found, &page)?;
+        let range = range_that_fits(&found, &page)?;
         let (start, shown) = (unread + range.start, &found[range]);
         let set = (request.set.is_some() || shown.len() < found.len())
             .then(|| paging::result_set(shown, |item| &item.id, start, unread + found.len()));
@@ -86,7 +87,7 @@ impl Engine {
             .with_attr("node", node.name.as_str())
             .with_children(content);
         let shown = [items].into_iter().chain(set);
-        Ok(Answer::showing(ns::PUBSUB, shown))
+        Ok(Answer::with_payload(ns::PUBSUB, shown))
     }
 }
 
@@ -99,22 +100,22 @@ pub(crate) fn has_expired(node: &Node, at: Timestamp, now: Timestamp) -> bool {
 }
 
 /// The requested page, shortened if its payloads exceed one answer.
-fn fitting(found: &[PubsubItemHead], page: &Request) -> Result<Range<usize>, Problem> {
+fn range_that_fits(found: &[PubsubItemHead], page: &Request) -> Result<Range<usize>, Problem> {
     let range = paging::range(found, |item| &item.id, page)?;
     let sizes = found[range.clone()].iter().map(|item| &item.bytes);
-    let least = range.len().min(1);
+    let min_len = range.len().min(1);
     Ok(if page.is_backwards() {
-        range.end - count_within(sizes.rev(), MAX_ANSWER_BYTES).max(least)..range.end
+        range.end - count_within(sizes.rev(), MAX_ANSWER_BYTES).max(min_len)..range.end
     } else {
-        range.start..range.start + count_within(sizes, MAX_ANSWER_BYTES).max(least)
+        range.start..range.start + count_within(sizes, MAX_ANSWER_BYTES).max(min_len)
     })
 }
 
 /// The length of the longest prefix whose sum is within the limit.
-fn count_within<'a>(sizes: impl Iterator<Item = &'a u64>, most: u64) -> usize {
+fn count_within<'a>(sizes: impl Iterator<Item = &'a u64>, limit: u64) -> usize {
     let sums = sizes.scan(0u64, |sum, size| {
         *sum = sum.saturating_add(*size);
         Some(*sum)
     });
-    sums.take_while(|sum| *sum <= most).count()
+    sums.take_while(|sum| *sum <= limit).count()
 }

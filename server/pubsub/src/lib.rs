@@ -1,4 +1,5 @@
-//! XEP-0060 and XEP-0163: the pubsub engine, used both for accounts (PEP) and for each host's standalone service (`service/`).
+//! XEP-0060 and XEP-0163: the pubsub engine, used both for accounts (PEP) and for each host's standalone service
+//! (`services/src/pubsub/`).
 //!
 //! [`Engine`] answers requests from storage and returns the notifications to send. It sends nothing itself and knows nothing
 //! about sessions or cluster members. [`Audience`] gives it rosters and presence, and [`Authority`] the ownership rules and
@@ -42,13 +43,12 @@ pub use form::NODE as NODE_FIELD;
 use futures_util::future::BoxFuture;
 pub use nodes::farewell;
 use prometheus_client::metrics::counter::Counter;
-use quota::Space;
+use quota::Quotas;
 pub use recipients::Addressee;
 
 /// The parts of a roster entry that pubsub needs.
 #[derive(Debug, Clone)]
 pub struct Contact {
-    /// The contact's address.
     pub jid: BareJid,
     /// Sees the account's presence (`from` or `both`).
     pub sees_presence: bool,
@@ -109,7 +109,6 @@ pub struct Call<'a> {
     pub from: &'a Jid,
     /// The iq is a set.
     pub set: bool,
-    /// The time of the request.
     pub now: Timestamp,
     /// Generates unpredictable item ids, message ids and names of instant nodes.
     pub token: &'a (dyn Fn() -> String + Send + Sync),
@@ -120,7 +119,6 @@ pub struct Call<'a> {
 pub struct Notice {
     /// The recipients, without duplicates.
     pub to: Vec<Jid>,
-    /// The message, `from` and `id` set.
     pub message: Element,
 }
 
@@ -135,21 +133,22 @@ pub struct Answer {
     pub queued: Queued,
 }
 
-/// The nodes of a standalone service at which a request may have stored notifications.
+/// The nodes for which a request may have queued notifications in the database. A standalone service uses this to wake the
+/// background task that sends them.
 #[derive(Debug, Default)]
 pub enum Queued {
-    /// At none.
+    /// No node.
     #[default]
     Nowhere,
-    /// At the node with this name.
+    /// The node with this name.
     At(String),
-    /// At any, because collections are notified too.
+    /// Any node, because the change can also affect collections.
     Anywhere,
 }
 
 impl Answer {
     /// An answer with these children in a `<pubsub/>` of this namespace.
-    fn showing(namespace: &'static str, shown: impl IntoIterator<Item = Element>) -> Answer {
+    fn with_payload(namespace: &'static str, shown: impl IntoIterator<Item = Element>) -> Answer {
         Answer {
             payload: Some(Element::new("pubsub", namespace).with_children(shown)),
             ..Answer::default()
@@ -162,7 +161,7 @@ pub struct Engine {
     storage: Arc<dyn Storage>,
     audience: Arc<dyn Audience>,
     limits: Box<dyn Fn() -> Limits + Send + Sync>,
-    space: Space,
+    quotas: Quotas,
     /// Items published.
     pub publishes: Counter,
     /// Notifications sent, counted by whoever delivers them.
@@ -180,7 +179,7 @@ impl Engine {
             storage,
             audience,
             limits: Box::new(limits),
-            space: Space::default(),
+            quotas: Quotas::default(),
             publishes: Counter::default(),
             notifications: Counter::default(),
         }
@@ -188,7 +187,7 @@ impl Engine {
 
     /// Tells the engine that other processes publish to the same services, and so use up the same quotas.
     pub fn share_quotas(&self) {
-        self.space.share();
+        self.quotas.share();
     }
 
     /// The rules for a request by `from` to an account's PEP service.

@@ -7,7 +7,7 @@ use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 
-use crate::collections::{CHILDREN, COLLECTION, Place};
+use crate::collections::{CHILDREN, COLLECTION, Hierarchy};
 use crate::config::{AccessModel, NODE_TYPE, NodeConfig, SendLast};
 use crate::dispatch::{Node, checked_name, stored};
 use crate::notify::{event_message, last_item_message, message, push, queued};
@@ -15,7 +15,7 @@ use crate::publish::retention;
 use crate::{Answer, Call, Engine, Problem, fan_out, form};
 
 impl Engine {
-    /// §8.1
+    /// §8.1: creates a node, with a generated name if none is given.
     pub(crate) async fn create(
         &self,
         call: &Call<'_>,
@@ -40,7 +40,7 @@ impl Engine {
         self.place_new_node(call, &name, &fields).await?;
         let created = Element::new("create", ns::PUBSUB).with_attr("node", name);
         Ok(if instant {
-            Answer::showing(ns::PUBSUB, [created])
+            Answer::with_payload(ns::PUBSUB, [created])
         } else {
             Answer::default()
         })
@@ -90,13 +90,13 @@ impl Engine {
             Ok(_) => Ok(()),
             // Somebody else configured the node between reading and writing.
             Err(eider_storage::Error::Conflict(_)) => Err(Problem::NotAcceptable),
-            Err(eider_storage::Error::Impossible(_)) => Err(Problem::Place),
+            Err(eider_storage::Error::Impossible(_)) => Err(Problem::InvalidHierarchy),
             Err(eider_storage::Error::Full(_)) => Err(Problem::CollectionFull),
             Err(error) => Err(error.into()),
         }
     }
 
-    /// XEP-0248 §7.1.3.1: an account has no collections.
+    /// XEP-0248 §7.1.3.1: refuses a collection node on an account (PEP).
     pub(crate) fn checked_type(call: &Call<'_>, config: &NodeConfig) -> Result<(), Problem> {
         if config.is_collection() && !call.authority.is_standalone() {
             Err(Problem::Unsupported("collections"))
@@ -105,36 +105,40 @@ impl Engine {
         }
     }
 
-    /// §8.2.2
+    /// §8.2.2: returns a node's configuration form.
     pub(crate) async fn configuration(
         &self,
         call: &Call<'_>,
         name: &str,
     ) -> Result<Answer, Problem> {
-        let node = self.owned(call, name).await?;
-        let place = self.place(call, &node).await?;
+        let node = self.owned_node(call, name).await?;
+        let hierarchy = self.hierarchy(call, &node).await?;
         let groups = self.audience.groups(&call.from.bare()).await?;
         let configure = Element::new("configure", ns::PUBSUB_OWNER)
             .with_attr("node", name)
-            .with_child(form::configuration(&node.config, place.as_ref(), &groups));
-        Ok(Answer::showing(ns::PUBSUB_OWNER, [configure]))
+            .with_child(form::configuration(
+                &node.config,
+                hierarchy.as_ref(),
+                &groups,
+            ));
+        Ok(Answer::with_payload(ns::PUBSUB_OWNER, [configure]))
     }
 
-    /// §8.2.4
+    /// §8.2.4: applies a submitted configuration form.
     pub(crate) async fn configure(
         &self,
         call: &Call<'_>,
         name: &str,
         form: &Element,
     ) -> Result<Answer, Problem> {
-        let before = self.owned(call, name).await?;
+        let before = self.owned_node(call, name).await?;
         let Some(fields) = form::submission(form, ns::PUBSUB_NODE_CONFIG)? else {
             return Ok(Answer::default());
         };
         let mut config = before.config.submit(&form::submitted(&fields))?;
         Self::checked_type(call, &config)?;
         if before.config.is_collection() && !config.is_collection() {
-            return Err(Problem::Place);
+            return Err(Problem::InvalidHierarchy);
         }
         let access_changed = config.changes_access(&before.config);
         if access_changed {
@@ -177,7 +181,7 @@ impl Engine {
         Ok(answer)
     }
 
-    /// §12.2, fifth case: after a node was opened, sends its last item to those who now have access.
+    /// §12.2, fifth case: after a node's access rules have changed, sends its last item to those who now have access.
     async fn send_last_after_opening(
         &self,
         call: &Call<'_>,
@@ -205,16 +209,16 @@ impl Engine {
         Ok(())
     }
 
-    /// §8.4
+    /// §8.4: deletes a node and notifies its subscribers.
     pub(crate) async fn delete(
         &self,
         call: &Call<'_>,
         name: &str,
         redirect: Option<String>,
     ) -> Result<Answer, Problem> {
-        let node = self.owned(call, name).await?;
+        let node = self.owned_node(call, name).await?;
         let mut to = self.recipients(call, &node).await?.all();
-        to.extend(self.waiting(call, name).await?);
+        to.extend(self.pending_subscribers(call, name).await?);
         let notification = node.config.notify_delete.then(|| {
             let redirect = redirect
                 .map(|uri| Element::new("redirect", ns::PUBSUB_EVENT).with_attr("uri", uri));
@@ -247,13 +251,13 @@ pub(crate) fn with_roster_owner(call: &Call<'_>, config: NodeConfig) -> NodeConf
     }
 }
 
-/// The stored headline that announces a node's deletion.
+/// The serialised headline message that announces a node's deletion.
 pub fn farewell(service: &BareJid, id: &str, node: &str) -> Vec<u8> {
     let deleted = Element::new("delete", ns::PUBSUB_EVENT).with_attr("node", node);
     fan_out::stored(&event_message(service, id, "headline", deleted))
 }
 
-/// §8.3, and XEP-0248 §7.3 for collections.
+/// §8.3, XEP-0248 §7.3: returns the default configuration form for a new leaf node or collection.
 pub(crate) fn default_configuration(
     call: &Call<'_>,
     node_type: Option<&str>,
@@ -266,8 +270,8 @@ pub(crate) fn default_configuration(
     let wanted: Vec<_> = wanted.into_iter().collect();
     let config = call.authority.defaults.submit(&wanted)?;
     Engine::checked_type(call, &config)?;
-    let place = call.authority.is_standalone().then(Place::default);
-    let form = form::configuration(&config, place.as_ref(), groups);
+    let hierarchy = call.authority.is_standalone().then(Hierarchy::default);
+    let form = form::configuration(&config, hierarchy.as_ref(), groups);
     let default = Element::new("default", ns::PUBSUB_OWNER).with_child(form);
-    Ok(Answer::showing(ns::PUBSUB_OWNER, [default]))
+    Ok(Answer::with_payload(ns::PUBSUB_OWNER, [default]))
 }

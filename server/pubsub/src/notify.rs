@@ -13,7 +13,7 @@ use crate::config::{ItemReply, NodeConfig, SendLast};
 use crate::dispatch::Node;
 use crate::fan_out::stored;
 use crate::items::has_expired;
-use crate::subscriptions::{Options, has_ended};
+use crate::subscriptions::{Options, is_expired};
 use crate::{Answer, Call, Contact, Engine, Notice, Problem};
 
 /// The maximum number of nodes used from one `+notify` list.
@@ -115,7 +115,6 @@ pub(crate) fn push_published(
     push(answer, recipients.others, message);
 }
 
-/// Adds a notice unless nobody gets it.
 pub(crate) fn push(answer: &mut Answer, to: Vec<Jid>, message: Element) {
     if !to.is_empty() {
         answer.notices.push(Notice { to, message });
@@ -152,11 +151,11 @@ impl Engine {
         contacts.retain(|contact| {
             standing_of(contact, &affiliations, &subscriptions, call.now).is_auto_subscribed(config)
         });
-        // Query concurrently, because contacts can have their homes on other members.
-        let asked = contacts
+        // Query concurrently, because the contacts' sessions can be on other cluster members.
+        let queries = contacts
             .iter()
             .map(|one| self.audience.resources(&one.jid, name));
-        let resources = join_all(asked).await;
+        let resources = join_all(queries).await;
         for (contact, resources) in contacts.into_iter().zip(resources) {
             let resources = interested(resources);
             if !resources.is_empty() {
@@ -202,7 +201,7 @@ impl Engine {
         let state = SubscriptionState::from_word(&subscription.state);
         if state != Some(SubscriptionState::Subscribed)
             || !Options::of(subscription).deliver
-            || has_ended(subscription, call.now)
+            || is_expired(subscription, call.now)
         {
             return Ok(false);
         }
@@ -222,12 +221,12 @@ impl Engine {
     /// XEP-0163 §4.3.2: where notifications for a subscribed JID go.
     async fn addresses(&self, name: &str, config: &NodeConfig, jid: Jid) -> Vec<Jid> {
         let available = self.audience.resources(&jid.bare(), name).await;
-        let is_there = available
+        let is_online = available
             .iter()
             .any(|(full, _)| jid.is_bare() || *full == jid);
         match interested(available) {
             interested if jid.is_bare() && !interested.is_empty() => interested,
-            _ if config.presence_based_delivery && !is_there => Vec::new(),
+            _ if config.presence_based_delivery && !is_online => Vec::new(),
             _ => vec![jid],
         }
     }
@@ -336,7 +335,7 @@ fn standing_of(
     let affiliation = affiliation.and_then(|found| Affiliation::from_word(&found.state));
     let subscribed = subscriptions.iter().any(|s| {
         s.state == SubscriptionState::Subscribed.as_str()
-            && !has_ended(s, now)
+            && !is_expired(s, now)
             && Jid::parse(&s.jid).is_ok_and(|jid| jid.bare() == contact.jid)
     });
     Standing {

@@ -7,8 +7,8 @@ use eider_xmpp::payload::rsm::{Page, Position, Request};
 
 use crate::Problem;
 
-/// The limit for reading a list whose length is enforced when it is written. The configured limit would hide entries that were
-/// imported, or stored before it was lowered.
+/// A query limit that reads a whole list. Using the configured limit instead would hide entries that were imported, or stored
+/// before it was lowered. The configured limit is enforced on writing.
 pub(crate) const ALL: u32 = u32::MAX;
 
 /// Reads `<set/>` of a request.
@@ -17,14 +17,17 @@ pub(crate) fn read(set: &Element) -> Result<Request, Problem> {
 }
 
 /// Parses a request for a list that can only be paged forwards. Returns the entry to continue after, if any, and the page size.
-pub(crate) fn forwards(set: Option<&Element>, most: u32) -> Result<(Option<String>, u32), Problem> {
-    let asked = set.map(read).transpose()?.unwrap_or_default();
-    let after = match asked.position {
+pub(crate) fn forwards(
+    set: Option<&Element>,
+    max_count: u32,
+) -> Result<(Option<String>, u32), Problem> {
+    let request = set.map(read).transpose()?.unwrap_or_default();
+    let after = match request.position {
         Position::First => None,
         Position::After(entry) => Some(entry),
         _ => return Err(Problem::Unsupported("rsm")),
     };
-    Ok((after, asked.max.unwrap_or(most).min(most)))
+    Ok((after, request.max.unwrap_or(max_count).min(max_count)))
 }
 
 /// The requested range of the list. An unknown item id gives `item-not-found` (XEP-0059 §2.2).
@@ -33,20 +36,20 @@ pub(crate) fn range<T>(
     id: impl Fn(&T) -> &str,
     request: &Request,
 ) -> Result<Range<usize>, Problem> {
-    let place = |wanted: &str| {
+    let index_of = |wanted: &str| {
         list.iter()
             .position(|entry| id(entry) == wanted)
             .ok_or(Problem::NotFound)
     };
     let (start, end) = match &request.position {
         Position::First => (0, list.len()),
-        Position::After(wanted) => (place(wanted)? + 1, list.len()),
-        Position::Before(wanted) => (0, place(wanted)?),
+        Position::After(wanted) => (index_of(wanted)? + 1, list.len()),
+        Position::Before(wanted) => (0, index_of(wanted)?),
         Position::Last => (0, list.len()),
         Position::Index(index) => ((*index as usize).min(list.len()), list.len()),
     };
     let end = match &request.until {
-        Some(wanted) => place(wanted)?.max(start),
+        Some(wanted) => index_of(wanted)?.max(start),
         None => end,
     };
     let max = request.max.map_or(usize::MAX, |max| max as usize);

@@ -32,17 +32,22 @@ impl Engine {
         if own.is_empty() && !call.authority.is_owner(&requester) {
             return Err(Problem::Forbidden);
         }
-        let (mut deciding, is_complete) = (Vec::new(), own.len() <= NODES_MAX);
+        let (mut nodes, is_complete) = (Vec::new(), own.len() <= NODES_MAX);
         for one in own.into_iter().take(NODES_MAX) {
             let node = self.find(call.service, &one.node).await?;
-            let asks = node.is_some_and(|node| node.config.access_model == AccessModel::Authorize);
-            deciding.extend(asks.then_some(one.node));
+            let needs_approval =
+                node.is_some_and(|node| node.config.access_model == AccessModel::Authorize);
+            nodes.extend(needs_approval.then_some(one.node));
         }
-        Ok(form::pending_form(deciding, is_complete))
+        Ok(form::pending_form(nodes, is_complete))
     }
 
     /// A PEP node's pending subscribers, to notify of its deletion (§8.4.2). A standalone service finds them during fan-out.
-    pub(crate) async fn waiting(&self, call: &Call<'_>, name: &str) -> Result<Vec<Jid>, Problem> {
+    pub(crate) async fn pending_subscribers(
+        &self,
+        call: &Call<'_>,
+        name: &str,
+    ) -> Result<Vec<Jid>, Problem> {
         if call.authority.is_standalone() {
             return Ok(Vec::new());
         }
@@ -59,7 +64,7 @@ impl Engine {
     /// # Errors
     /// If the node does not exist, the requester does not own it, or the database fails.
     pub async fn pending(&self, call: &Call<'_>, name: &str) -> Result<Answer, Problem> {
-        let node = self.owned(call, name).await?;
+        let node = self.owned_node(call, name).await?;
         let (mut answer, mut after) = (Answer::default(), String::new());
         loop {
             let (found, is_last) = self.next_subscriptions(call, node.id, &after, PAGE).await?;
@@ -67,7 +72,11 @@ impl Engine {
                 .iter()
                 .filter(|one| one.state == SubscriptionState::Pending.as_str());
             for one in waiting.take(REQUESTS_MAX - answer.notices.len()) {
-                push(&mut answer, vec![call.from.clone()], question(call, one));
+                push(
+                    &mut answer,
+                    vec![call.from.clone()],
+                    approval_request(call, one),
+                );
             }
             match found.last() {
                 Some(last) if !is_last && answer.notices.len() < REQUESTS_MAX => {
@@ -80,7 +89,7 @@ impl Engine {
 }
 
 /// §8.6: the message that asks an owner to approve a subscription.
-pub(crate) fn question(call: &Call<'_>, subscription: &PubsubRelation) -> Element {
+pub(crate) fn approval_request(call: &Call<'_>, subscription: &PubsubRelation) -> Element {
     Element::new("message", ns::CLIENT)
         .with_attr("from", call.service.as_str())
         .with_attr("id", (call.token)())

@@ -1,15 +1,16 @@
-//! Records which subscribers have been notified of a stored event, so that the node's next home repeats nothing.
+//! Records which subscribers have been notified of a stored event, so that sending can continue without duplicates after a
+//! restart or on another cluster member. Subscribers are notified in the order of their JIDs.
 
 use std::collections::BTreeSet;
 
 /// The subscribers who have been notified.
 ///
-/// It is stored as one JID per line. A line break sorts before every character of a JID, so version 0.1, which takes the whole
-/// text for one JID, continues after the first line.
+/// It is stored as one JID per line, with `up_to` first. Eider 0.1 reads the whole text as one JID. It still continues after
+/// `up_to`, because a line break sorts before every character of a JID.
 pub(crate) struct Progress<'a> {
-    /// This JID and all that sort before it.
+    /// This JID and all that sort before it have been notified.
     pub up_to: &'a str,
-    /// Later ones, if a page was interrupted while an earlier subscriber waited for a retry.
+    /// Notified JIDs after `up_to`. There are some if a page was interrupted while an earlier subscriber waited for a retry.
     beyond: BTreeSet<&'a str>,
 }
 
@@ -26,12 +27,16 @@ impl<'a> Progress<'a> {
         jid <= self.up_to || self.beyond.contains(jid)
     }
 
-    /// The stored form after the next page, whose subscribers have been notified except for those that are `left`.
-    pub fn after(mut self, page: impl Iterator<Item = &'a str>, left: &BTreeSet<&str>) -> String {
+    /// Adds the subscribers of `page`, except those in `remaining`, and returns the text to store.
+    pub fn after(
+        mut self,
+        page: impl Iterator<Item = &'a str>,
+        remaining: &BTreeSet<&str>,
+    ) -> String {
         for jid in page {
-            if left.first().is_none_or(|first| jid < *first) {
+            if remaining.first().is_none_or(|first| jid < *first) {
                 self.up_to = jid;
-            } else if !left.contains(jid) {
+            } else if !remaining.contains(jid) {
                 self.beyond.insert(jid);
             }
         }

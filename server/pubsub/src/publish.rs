@@ -23,7 +23,7 @@ use crate::{Answer, Call, Engine, Problem, fan_out, form};
 const CREATE_TRIES: usize = 2;
 
 impl Engine {
-    /// §7.1
+    /// §7.1: publishes an item and notifies the subscribers.
     pub(crate) async fn publish(
         &self,
         call: &Call<'_>,
@@ -60,12 +60,18 @@ impl Engine {
             let id = item.id.as_str();
             result = result.with_child(Element::new("item", ns::PUBSUB).with_attr("id", id));
         }
-        let any = standing.may_change_any_item();
+        let may_replace_others = standing.may_change_any_item();
         let trimmed = self
-            .store_item(call, &node, item.as_ref(), any, &notification)
+            .store_item(
+                call,
+                &node,
+                item.as_ref(),
+                may_replace_others,
+                &notification,
+            )
             .await?;
         self.publishes.inc();
-        let mut answer = Answer::showing(ns::PUBSUB, [result]);
+        let mut answer = Answer::with_payload(ns::PUBSUB, [result]);
         let recipients = self.recipients(call, &node).await?;
         let retracted = notifies_trimmed(config).filter(|()| !trimmed.is_empty());
         let retracted = retracted.map(|()| retraction(call, &node)(&trimmed));
@@ -119,7 +125,6 @@ impl Engine {
         Err(Problem::NotFound)
     }
 
-    /// Creates a node with this configuration.
     pub(crate) async fn create_node(
         &self,
         call: &Call<'_>,
@@ -128,16 +133,16 @@ impl Engine {
     ) -> Result<(), Problem> {
         Self::checked_type(call, config)?;
         let (service, bytes) = (call.service.as_str(), stored(config));
-        let (most, now) = (call.authority.limits.max_nodes, call.now);
+        let (limit, now) = (call.authority.limits.max_nodes, call.now);
         let created = if call.authority.is_standalone() {
             let owner = call.from.bare();
             let storage = &self.storage;
             storage
-                .pubsub_create_for(service, name, &bytes, owner.as_str(), most, now)
+                .pubsub_create_for(service, name, &bytes, owner.as_str(), limit, now)
                 .await
         } else {
             self.storage
-                .pubsub_create(service, name, &bytes, most, now)
+                .pubsub_create(service, name, &bytes, limit, now)
                 .await
         };
         match created {
@@ -174,23 +179,23 @@ impl Engine {
             [payload] => payload.to_xml(),
             _ => return Err(Problem::InvalidPayload),
         };
-        let most = config
+        let limit = config
             .max_payload_size
             .or_max(call.authority.limits.max_payload_bytes);
-        if payload.len() > most as usize {
+        if payload.len() > limit as usize {
             return Err(Problem::PayloadTooBig);
         }
         Ok(Bytes::from(payload))
     }
 
-    /// Stores the item, if the node persists items, and its queued notification. With `any`, it may replace another publisher's
-    /// item. Returns the ids of the items that were removed to make room.
+    /// Stores the item, if the node persists items, and its queued notification. Returns the ids of the items that were removed
+    /// to make room.
     async fn store_item(
         &self,
         call: &Call<'_>,
         node: &Node,
         item: Option<&PubsubItem>,
-        any: bool,
+        may_replace_others: bool,
         notification: &Element,
     ) -> Result<Vec<String>, Problem> {
         let (service, config) = (call.service.as_str(), &node.config);
@@ -209,9 +214,9 @@ impl Engine {
             let heads = self
                 .storage
                 .pubsub_item_heads(service, &node.name, keep.items);
-            let there = heads.await?;
-            let is_new = !there.iter().any(|head| head.id == item.id);
-            if there.len() >= keep.items as usize && is_new {
+            let existing = heads.await?;
+            let is_new = !existing.iter().any(|head| head.id == item.id);
+            if existing.len() >= keep.items as usize && is_new {
                 return Err(Problem::NodeFull);
             }
         }
@@ -226,8 +231,8 @@ impl Engine {
         let terms = PubsubTerms {
             keep,
             version: node.version,
-            service_bytes: self.take_space(call, item).await?,
-            replaces_others: any,
+            service_bytes: self.charge_quota(call, item).await?,
+            replaces_others: may_replace_others,
         };
         let written = self
             .storage
@@ -244,14 +249,14 @@ impl Engine {
     }
 
     /// Charges the item to a standalone service's quota. Returns the limit for storage to enforce, which only PEP needs.
-    async fn take_space(&self, call: &Call<'_>, item: &PubsubItem) -> Result<u64, Problem> {
-        let most = call.authority.limits.max_bytes;
+    async fn charge_quota(&self, call: &Call<'_>, item: &PubsubItem) -> Result<u64, Problem> {
+        let limit = call.authority.limits.max_bytes;
         if !call.authority.is_standalone() {
-            return Ok(most);
+            return Ok(limit);
         }
-        let wanted = (item.payload.len() as u64, most);
+        let wanted = (item.payload.len() as u64, limit);
         let taken = self
-            .space
+            .quotas
             .take(&*self.storage, call.service, wanted, call.now);
         if taken.await? {
             Ok(u64::MAX)
@@ -260,7 +265,7 @@ impl Engine {
         }
     }
 
-    /// §7.2
+    /// §7.2: deletes items from a node.
     pub(crate) async fn retract(
         &self,
         call: &Call<'_>,
@@ -282,8 +287,8 @@ impl Engine {
             standing.may_retract(&node.config, own)?;
         }
         let notification = (notify || node.config.notify_retract).then(|| {
-            let there: Vec<String> = items.into_iter().map(|item| item.id).collect();
-            retraction(call, &node)(&there)
+            let existing: Vec<String> = items.into_iter().map(|item| item.id).collect();
+            retraction(call, &node)(&existing)
         });
         let news = queued(call, &node.config, notification.as_ref());
         let gone = self
@@ -303,9 +308,9 @@ impl Engine {
         Ok(answer)
     }
 
-    /// §8.5
+    /// §8.5: deletes all items of a node.
     pub(crate) async fn purge(&self, call: &Call<'_>, name: &str) -> Result<Answer, Problem> {
-        let node = self.owned(call, name).await?;
+        let node = self.owned_node(call, name).await?;
         if !node.config.persist_items {
             return Err(Problem::Unsupported("persistent-items"));
         }
@@ -376,8 +381,8 @@ fn retraction(
 
 /// §7.1.2.5: whether subscribers are notified of items removed to make room. A single-item node only replaces its item.
 fn notifies_trimmed(config: &NodeConfig) -> Option<()> {
-    let tells = config.notify_retract
+    let notifies = config.notify_retract
         && config.publish_node_full == NodeFull::RetractOldest
         && config.max_items != Amount::Of(1);
-    tells.then_some(())
+    notifies.then_some(())
 }

@@ -8,29 +8,30 @@ use eider_storage::{Storage, Timestamp};
 use eider_xmpp::jid::BareJid;
 use parking_lot::Mutex;
 
-/// How long a total is trusted if it leaves no room, or if other members add to it.
-const TRUSTED_SECONDS: u64 = 5;
-/// A member of a cluster reads the total again once it has used this fraction of the free space.
-const SHARES: u64 = 16;
+/// After this time, the total is read from the database again if the quota seems used up, or if other cluster members publish
+/// too.
+const MAX_AGE_SECONDS: u64 = 5;
+/// A cluster member also reads the total again once it has used the free space divided by this number.
+const REREAD_DIVISOR: u64 = 16;
 
-/// Bytes of items by service.
+/// The running total of item bytes of each service.
 #[derive(Default)]
-pub(crate) struct Space {
-    counts: Mutex<HashMap<BareJid, Count>>,
+pub(crate) struct Quotas {
+    counts: Mutex<HashMap<BareJid, Usage>>,
     /// Other members of a cluster publish too.
     is_shared: AtomicBool,
 }
 
 /// The total that was read at `at`, and the bytes published since. Removals since then are not subtracted.
-struct Count {
+struct Usage {
     read: u64,
     added: u64,
     at: Timestamp,
 }
 
-impl Count {
-    fn take(&mut self, bytes: u64, most: u64) -> bool {
-        let fits = self.added.saturating_add(bytes) <= most.saturating_sub(self.read);
+impl Usage {
+    fn take(&mut self, bytes: u64, quota: u64) -> bool {
+        let fits = self.added.saturating_add(bytes) <= quota.saturating_sub(self.read);
         if fits {
             self.added += bytes;
         }
@@ -38,32 +39,29 @@ impl Count {
     }
 }
 
-impl Space {
+impl Quotas {
     pub(crate) fn share(&self) {
         self.is_shared.store(true, Ordering::Relaxed);
     }
 
     /// Reserves `bytes`. Returns false if that would exceed the quota.
-    ///
-    /// # Errors
-    /// If the database fails.
     pub(crate) async fn take(
         &self,
         storage: &dyn Storage,
         service: &BareJid,
-        (bytes, most): (u64, u64),
+        (bytes, quota): (u64, u64),
         now: Timestamp,
     ) -> Result<bool, eider_storage::Error> {
-        if let Some(fits) = self.take_counted(service, (bytes, most), now) {
+        if let Some(fits) = self.take_counted(service, (bytes, quota), now) {
             return Ok(fits);
         }
-        let mut count = Count {
+        let mut usage = Usage {
             read: storage.pubsub_bytes(service.as_str()).await?,
             added: 0,
             at: now,
         };
-        let fits = count.take(bytes, most);
-        self.counts.lock().insert(service.clone(), count);
+        let fits = usage.take(bytes, quota);
+        self.counts.lock().insert(service.clone(), usage);
         Ok(fits)
     }
 
@@ -71,16 +69,17 @@ impl Space {
     fn take_counted(
         &self,
         service: &BareJid,
-        (bytes, most): (u64, u64),
+        (bytes, quota): (u64, u64),
         now: Timestamp,
     ) -> Option<bool> {
         let mut counts = self.counts.lock();
-        let count = counts.get_mut(service)?;
-        let is_fresh = count.at > now.minus_seconds(TRUSTED_SECONDS);
-        if !count.take(bytes, most) {
+        let usage = counts.get_mut(service)?;
+        let is_fresh = usage.at > now.minus_seconds(MAX_AGE_SECONDS);
+        if !usage.take(bytes, quota) {
             return is_fresh.then_some(false);
         }
-        let is_within_share = is_fresh && count.added <= most.saturating_sub(count.read) / SHARES;
+        let is_within_share =
+            is_fresh && usage.added <= quota.saturating_sub(usage.read) / REREAD_DIVISOR;
         (is_within_share || !self.is_shared.load(Ordering::Relaxed)).then_some(true)
     }
 }

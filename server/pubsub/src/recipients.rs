@@ -19,18 +19,18 @@ use crate::{Engine, Problem};
 
 /// Subscriptions read at once.
 pub(crate) const PAGE: u32 = 1_000;
-/// XEP-0131.
+/// The namespace of stanza headers (XEP-0131).
 const SHIM: &str = "http://jabber.org/protocol/shim";
 
 /// A subscription through which an address may get an event.
 pub(crate) struct Recipient {
     pub subscription: PubsubRelation,
-    /// Steps from the subscribed node down to the one that the event is about.
+    /// The number of levels from the subscribed collection down to the event's node, or 0 for a subscription to that node
+    /// itself.
     pub steps: u32,
 }
 
 impl Recipient {
-    /// The subscribed address.
     pub fn jid(&self) -> &str {
         &self.subscription.jid
     }
@@ -56,7 +56,6 @@ pub(crate) struct Subject {
 /// An address that gets a notification, with the headers of its copy (§7.1.2.4 and XEP-0248 §5.3.1).
 #[derive(Debug, Clone)]
 pub struct Addressee {
-    /// The subscribed address.
     pub jid: Jid,
     /// The ids of its subscriptions, if it has several.
     pub subids: Vec<String>,
@@ -123,7 +122,8 @@ fn child_of(message: &Stanza) -> Option<String> {
 }
 
 impl Engine {
-    /// Returns `None` if the event is about a child that has been deleted. The deletion has its own notification.
+    /// Loads the node that an event is about, and the collections above it. Returns `None` for an event about a child that has
+    /// since been deleted, because the deletion has its own notification.
     pub(crate) async fn subject(
         &self,
         event: &PubsubEvent,

@@ -11,8 +11,8 @@ use eider_xmpp::payload::pubsub::Change;
 use eider_xmpp::payload::rsm::Page;
 
 use crate::access::SubscriptionState;
-use crate::dispatch::{Node, relation, wanted};
-use crate::subscriptions::{distinct, entry, has_ended, select_rows, state_message, subid};
+use crate::dispatch::{Node, parse_changes, relation};
+use crate::subscriptions::{distinct, entry, is_expired, select_rows, state_message, subid};
 use crate::{Answer, Call, Engine, Notice, Problem, paging};
 
 /// The maximum subscriptions in one answer. It is exceeded to include all those of the last JID.
@@ -26,27 +26,29 @@ impl Engine {
         name: &str,
         set: Option<&Element>,
     ) -> Result<Answer, Problem> {
-        let node = self.owned(call, name).await?;
-        let (after, most) = paging::forwards(set, LISTED_MAX)?;
+        let node = self.owned_node(call, name).await?;
+        let (after, max_count) = paging::forwards(set, LISTED_MAX)?;
         let after = after.unwrap_or_default();
-        let (found, is_whole) = self.next_subscriptions(call, node.id, &after, most).await?;
+        let (found, is_complete) = self
+            .next_subscriptions(call, node.id, &after, max_count)
+            .await?;
         let ends = found.first().zip(found.last());
         let page = Page {
             ends: ends.map(|(first, last)| (first.jid.as_str(), last.jid.as_str())),
             count: usize::try_from(node.subscriptions).ok(),
             ..Page::default()
         };
-        let shown = (set.is_some() || !is_whole).then(|| page.to_element());
+        let shown = (set.is_some() || !is_complete).then(|| page.to_element());
         // Pending requests are retrieved separately (§8.6, §8.7).
         let subscribed = found.iter().filter(|one| {
-            one.state != SubscriptionState::Pending.as_str() && !has_ended(one, call.now)
+            one.state != SubscriptionState::Pending.as_str() && !is_expired(one, call.now)
         });
         let subscribed = distinct(subscribed).into_iter();
         let list = Element::new("subscriptions", ns::PUBSUB_OWNER)
             .with_attr("node", name)
             .with_children(subscribed.map(|one| entry(ns::PUBSUB_OWNER, one)));
         let shown = [list].into_iter().chain(shown);
-        Ok(Answer::showing(ns::PUBSUB_OWNER, shown))
+        Ok(Answer::with_payload(ns::PUBSUB_OWNER, shown))
     }
 
     /// A page of subscriptions after this JID, and whether it is the last. One JID's subscriptions are not split between pages.
@@ -55,19 +57,19 @@ impl Engine {
         call: &Call<'_>,
         node: i64,
         after: &str,
-        most: u32,
+        max_count: u32,
     ) -> Result<(Vec<PubsubRelation>, bool), Problem> {
-        let limit = most + call.authority.limits.max_per_account;
+        let limit = max_count + call.authority.limits.max_per_account;
         let read = self
             .storage
             .pubsub_subscribers(node, i64::MAX, after, limit);
         let mut found = read.await?;
         let count = found.len();
-        let last = found.iter().take(most as usize).next_back();
+        let last = found.iter().take(max_count as usize).next_back();
         let last = last.map(|one| one.jid.clone());
         found.retain(|one| last.as_ref().is_some_and(|last| one.jid <= *last));
-        let is_whole = found.len() == count && count < limit as usize;
-        Ok((found, is_whole))
+        let is_complete = found.len() == count && count < limit as usize;
+        Ok((found, is_complete))
     }
 
     /// §8.8.2: applies either all changes or none.
@@ -77,9 +79,9 @@ impl Engine {
         name: &str,
         changes: &[Change],
     ) -> Result<Answer, Problem> {
-        let node = self.owned(call, name).await?;
+        let node = self.owned_node(call, name).await?;
         let (mut next, mut new) = (Vec::new(), BTreeMap::new());
-        for ((jid, state), change) in wanted(changes, SubscriptionState::from_word)?
+        for ((jid, state), change) in parse_changes(changes, SubscriptionState::from_word)?
             .into_iter()
             .zip(changes)
         {
@@ -157,7 +159,7 @@ impl Engine {
             });
             added.push(subscription);
         }
-        self.welcome(call, node, jids, &mut answer).await?;
+        self.send_last_item(call, node, jids, &mut answer).await?;
         Ok(answer)
     }
 

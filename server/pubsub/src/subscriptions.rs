@@ -31,7 +31,7 @@ words! {
 pub(crate) struct Options {
     /// Notifications are wanted.
     pub deliver: bool,
-    /// The subscription type, for a collection.
+    /// The subscription type, for a collection. The field's name is part of the stored JSON.
     pub told: SubscriptionType,
     /// How many levels below a collection are included. `None` means all.
     pub depth: Option<u32>,
@@ -72,7 +72,7 @@ fn boolean(values: &[String]) -> Result<bool, Problem> {
 }
 
 /// Parses an expiry time, which must be in the future. An empty value means no expiry.
-fn end(values: &[String], now: Timestamp) -> Result<Option<Timestamp>, Problem> {
+fn parse_expiry(values: &[String], now: Timestamp) -> Result<Option<Timestamp>, Problem> {
     let given = values.first().filter(|value| !value.is_empty());
     let end = given.map(|value| datetime::parse(value)).transpose();
     let end = end.map_err(|_| Problem::InvalidOptions)?.map(Timestamp);
@@ -83,7 +83,7 @@ fn end(values: &[String], now: Timestamp) -> Result<Option<Timestamp>, Problem> 
 }
 
 /// Whether the subscription has expired.
-pub(crate) fn has_ended(subscription: &PubsubRelation, now: Timestamp) -> bool {
+pub(crate) fn is_expired(subscription: &PubsubRelation, now: Timestamp) -> bool {
     subscription.ends_at.is_some_and(|end| end <= now)
 }
 
@@ -116,11 +116,11 @@ impl Options {
 
     /// Returns the subscription with these options.
     fn apply_to(&self, subscription: PubsubRelation) -> PubsubRelation {
-        let lasting = Options {
+        let without_expiry = Options {
             ends_at: None,
             ..self.clone()
         };
-        let stored = if lasting == Options::default() {
+        let stored = if without_expiry == Options::default() {
             Vec::new()
         } else {
             serde_json::to_vec(self).expect("options have only plain fields")
@@ -147,14 +147,14 @@ impl Options {
         for (var, values) in &fields {
             match var.as_str() {
                 form::SUBSCRIPTION_TYPE if is_collection => {
-                    let told = values
+                    let kind = values
                         .first()
                         .and_then(|word| SubscriptionType::from_word(word));
-                    next.told = told.ok_or(Problem::InvalidOptions)?;
+                    next.told = kind.ok_or(Problem::InvalidOptions)?;
                 }
                 form::DEPTH if is_collection => next.depth = depth(values)?,
                 "pubsub#deliver" => next.deliver = boolean(values)?,
-                "pubsub#expire" => next.ends_at = end(values, now)?,
+                "pubsub#expire" => next.ends_at = parse_expiry(values, now)?,
                 "pubsub#digest" if boolean(values)? => return Err(Problem::InvalidOptions),
                 _ => {}
             }
@@ -185,16 +185,16 @@ pub(crate) fn state_message(service: &BareJid, id: &str, subscription: &PubsubRe
 }
 
 /// The subscriber's JID, which must be the requester's own.
-fn own_jid(call: &Call<'_>, jid: Option<&str>, wrong: Problem) -> Result<Jid, Problem> {
+fn own_jid(call: &Call<'_>, jid: Option<&str>, mismatch_error: Problem) -> Result<Jid, Problem> {
     let jid = Jid::parse(jid.ok_or(Problem::JidRequired)?).map_err(|_| Problem::InvalidJid)?;
     if jid.bare() != call.from.bare() {
-        return Err(wrong);
+        return Err(mismatch_error);
     }
     Ok(jid)
 }
 
-/// Whether two rows are one subscription. Concurrent requests and version 0.1 store it several times, and each of its ids is
-/// valid.
+/// Whether two rows are duplicates of one subscription. Concurrent requests and Eider 0.1 create such rows, and the id of each
+/// is valid.
 pub(crate) fn is_same(a: &PubsubRelation, b: &PubsubRelation) -> bool {
     a.jid == b.jid && a.node == b.node && Options::of(a) == Options::of(b)
 }
@@ -245,12 +245,12 @@ impl Engine {
             .storage
             .pubsub_subscriptions(service, Some(node), Some(jid.as_str()));
         let mut found = found.await?;
-        found.retain(|one| !has_ended(one, call.now));
+        found.retain(|one| !is_expired(one, call.now));
         Ok(found)
     }
 
     /// Whether the requester's subscriptions to a node all have the same options, so that it does not matter which is meant.
-    pub(crate) async fn subscribed_alike(
+    pub(crate) async fn has_identical_subscriptions(
         &self,
         call: &Call<'_>,
         node: &str,
@@ -279,15 +279,15 @@ impl Engine {
         let (ended, own): (Vec<_>, Vec<_>) = own
             .await?
             .into_iter()
-            .partition(|one| has_ended(one, call.now));
+            .partition(|one| is_expired(one, call.now));
         self.remove_subscriptions(call, node, &ended).await?;
         if distinct(own.iter()).len() >= limits.max_per_account as usize {
             return Err(Problem::TooManySubscriptions);
         }
-        let most = limits.max_subscriptions;
+        let max_count = limits.max_subscriptions;
         let added = self
             .storage
-            .pubsub_subscribe(service, node.id, subscription, most);
+            .pubsub_subscribe(service, node.id, subscription, max_count);
         added.await.map_err(|error| match error {
             eider_storage::Error::Full(_) => Problem::TooManySubscriptions,
             eider_storage::Error::Conflict(_) => Problem::Changed,
@@ -309,7 +309,8 @@ impl Engine {
         Ok(())
     }
 
-    /// §6.1. A repeated request returns the existing subscription. If subscriptions have ids, other options add one (§6.1.6).
+    /// §6.1: subscribes to a node. A repeated request returns the existing subscription. On a standalone service, a request
+    /// with different options adds another subscription (§6.1.6).
     pub(crate) async fn subscribe(
         &self,
         call: &Call<'_>,
@@ -322,8 +323,8 @@ impl Engine {
         let state = standing.may_subscribe(&node.config)?;
         let mut found = self.subscriptions_at(call, name, &jid).await?;
         let has_ids = call.authority.is_standalone();
-        let kept = found.first().filter(|_| form.is_none() || !has_ids);
-        let mut options = kept.map_or(Options::default(), Options::of);
+        let existing = found.first().filter(|_| form.is_none() || !has_ids);
+        let mut options = existing.map_or(Options::default(), Options::of);
         if let Some(form) = form {
             options = options.submit(form, &node, call.now)?.unwrap_or(options);
         }
@@ -332,7 +333,7 @@ impl Engine {
         }
         found.retain(|one| !has_ids || Options::of(one) == options);
         let before = (!found.is_empty()).then(|| found.remove(0));
-        // The answer names the id that remains.
+        // Duplicate rows can be removed, because the answer tells the client which subscription id remains.
         self.remove_subscriptions(call, &node, &found).await?;
         let subscription = options.apply_to(PubsubRelation {
             subid: match &before {
@@ -357,7 +358,7 @@ impl Engine {
                 }
             }
         }
-        let mut answer = Answer::showing(ns::PUBSUB, [entry(ns::PUBSUB, &subscription)]);
+        let mut answer = Answer::with_payload(ns::PUBSUB, [entry(ns::PUBSUB, &subscription)]);
         if is_new {
             self.notify_subscribed(call, &node, &subscription, &mut answer)
                 .await?;
@@ -378,11 +379,11 @@ impl Engine {
         }
         self.notify_owners(call, node, subscription, answer).await?;
         let to = Jid::parse(&subscription.jid).into_iter().collect();
-        self.welcome(call, node, to, answer).await
+        self.send_last_item(call, node, to, answer).await
     }
 
     /// §6.1.7: sends the last item to new subscribers, if the node is configured to.
-    pub(crate) async fn welcome(
+    pub(crate) async fn send_last_item(
         &self,
         call: &Call<'_>,
         node: &Node,
@@ -400,8 +401,8 @@ impl Engine {
         if let Some(item) =
             newest.filter(|item| !crate::items::has_expired(node, item.at, call.now))
         {
-            let told = last_item_message(call.service, &(call.token)(), node, item);
-            push(answer, to, told);
+            let message = last_item_message(call.service, &(call.token)(), node, item);
+            push(answer, to, message);
         }
         Ok(())
     }
@@ -415,13 +416,17 @@ impl Engine {
         answer: &mut Answer,
     ) -> Result<(), Problem> {
         if node.config.notify_sub {
-            let told = state_message(call.service, &(call.token)(), subscription);
-            push(answer, self.owner_addresses(call, &node.name).await?, told);
+            let message = state_message(call.service, &(call.token)(), subscription);
+            push(
+                answer,
+                self.owner_addresses(call, &node.name).await?,
+                message,
+            );
         }
         Ok(())
     }
 
-    /// §6.2
+    /// §6.2: removes a subscription.
     pub(crate) async fn unsubscribe(
         &self,
         call: &Call<'_>,
@@ -461,7 +466,7 @@ impl Engine {
                     &options,
                     node.config.is_collection(),
                 ));
-            return Ok(Answer::showing(ns::PUBSUB, [shown]));
+            return Ok(Answer::with_payload(ns::PUBSUB, [shown]));
         };
         let Some(next) = options.submit(form, &node, call.now)? else {
             return Ok(Answer::default());
@@ -480,11 +485,11 @@ impl Engine {
         Ok(Answer::default())
     }
 
-    /// §6.4
+    /// §6.4: returns the default subscription options.
     pub(crate) fn default_options(&self) -> Answer {
         let form = form::subscription_options(&Options::default(), false);
         let default = Element::new("default", ns::PUBSUB).with_child(form);
-        Answer::showing(ns::PUBSUB, [default])
+        Answer::with_payload(ns::PUBSUB, [default])
     }
 
     /// §5.6: lists the subscriptions of the requester's account and all its resources.
@@ -501,7 +506,7 @@ impl Engine {
             .storage
             .pubsub_subscriptions_of(service, name, bare.as_str());
         let mut found = found.await?;
-        found.retain(|one| !has_ended(one, call.now));
+        found.retain(|one| !is_expired(one, call.now));
         let list = Element::new("subscriptions", ns::PUBSUB)
             .with_attr_opt("node", name)
             .with_children(
@@ -509,7 +514,7 @@ impl Engine {
                     .into_iter()
                     .map(|one| entry(ns::PUBSUB, one)),
             );
-        Ok(Answer::showing(ns::PUBSUB, [list]))
+        Ok(Answer::with_payload(ns::PUBSUB, [list]))
     }
 
     /// The nodes to which the requester is subscribed by its bare or full JID.

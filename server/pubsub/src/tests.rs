@@ -131,8 +131,11 @@ impl Audience for World {
     ) -> BoxFuture<'a, Vec<(Jid, bool)>> {
         Box::pin(async move {
             let interested = self.resources(entity, Some(node));
-            let told = |full: FullJid| (full.to_jid(), interested.contains(&full));
-            self.resources(entity, None).into_iter().map(told).collect()
+            let with_interest = |full: FullJid| (full.to_jid(), interested.contains(&full));
+            self.resources(entity, None)
+                .into_iter()
+                .map(with_interest)
+                .collect()
         })
     }
 }
@@ -218,7 +221,7 @@ impl Service {
     }
 
     /// An iq in the namespace of owners.
-    async fn own(&self, from: &str, set: bool, inner: &str) -> Result<Answer, StanzaError> {
+    async fn owner_iq(&self, from: &str, set: bool, inner: &str) -> Result<Answer, StanzaError> {
         let xml = format!("<pubsub xmlns='{}'>{inner}</pubsub>", ns::PUBSUB_OWNER);
         self.send(from, set, &xml).await
     }
@@ -232,7 +235,7 @@ impl Service {
     }
 }
 
-/// A submission in this element: `access_model=open max_items=max`; empty for none.
+/// Builds `element` with a submitted form from fields such as `access_model=open max_items=max`. Returns "" for no fields.
 fn submit(element: &str, fields: &str) -> String {
     if fields.is_empty() {
         return String::new();
@@ -256,7 +259,7 @@ fn refusal<T: std::fmt::Debug>(result: Result<T, StanzaError>) -> (StanzaConditi
 }
 
 /// The sorted recipients and the event's XML for each notification.
-fn told(answer: &Answer) -> Vec<(Vec<String>, String)> {
+fn notifications(answer: &Answer) -> Vec<(Vec<String>, String)> {
     let each = answer.notices.iter().map(|notice| {
         let mut to: Vec<String> = notice
             .to
@@ -272,7 +275,10 @@ fn told(answer: &Answer) -> Vec<(Vec<String>, String)> {
 
 /// The recipients of all notifications.
 fn audience(answer: &Answer) -> Vec<String> {
-    let mut all: Vec<String> = told(answer).into_iter().flat_map(|(to, _)| to).collect();
+    let mut all: Vec<String> = notifications(answer)
+        .into_iter()
+        .flat_map(|(to, _)| to)
+        .collect();
     all.sort();
     all
 }

@@ -8,9 +8,7 @@ use super::{
 /// How a form shows the field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// `boolean`.
     Boolean,
-    /// `text-single`.
     Text,
     /// `list-multi` of the owner's roster groups. Other names are accepted too.
     Groups,
@@ -24,19 +22,14 @@ pub enum Kind {
 
 /// One field of the configuration.
 pub struct Field {
-    /// The field's name in the form.
     pub var: &'static str,
-    /// How it is shown.
     pub kind: Kind,
-    /// The human-readable label.
     pub label: &'static str,
-    /// Returns the current values.
     pub get: fn(&NodeConfig) -> Vec<String>,
     /// Sets the values. Returns `None` if they are invalid.
     pub(super) set: fn(&mut NodeConfig, &[&str]) -> Option<()>,
 }
 
-/// The field of this name.
 pub fn field(var: &str) -> Option<&'static Field> {
     FIELDS.iter().find(|field| field.var == var)
 }
@@ -73,7 +66,7 @@ pub const COLLECTION_FIELDS: &[&str] = &[
     NODE_TYPE,
 ];
 
-fn one<'a>(values: &[&'a str]) -> Option<&'a str> {
+fn single_value<'a>(values: &[&'a str]) -> Option<&'a str> {
     match values {
         [value] => Some(value.trim()),
         _ => None,
@@ -89,7 +82,7 @@ fn text(values: &[&str]) -> Option<String> {
 }
 
 fn boolean(values: &[&str]) -> Option<bool> {
-    match one(values)? {
+    match single_value(values)? {
         "1" | "true" => Some(true),
         "0" | "false" => Some(false),
         _ => None,
@@ -119,7 +112,7 @@ fn word(value: &str) -> Vec<String> {
     vec![value.to_owned()]
 }
 
-fn words_of(text: &str) -> Vec<String> {
+fn text_values(text: &str) -> Vec<String> {
     if text.is_empty() {
         Vec::new()
     } else {
@@ -127,7 +120,7 @@ fn words_of(text: &str) -> Vec<String> {
     }
 }
 
-fn shown(amount: Amount) -> Vec<String> {
+fn amount_values(amount: Amount) -> Vec<String> {
     match amount {
         Amount::Max => word("max"),
         Amount::Of(n) => vec![n.to_string()],
@@ -150,14 +143,13 @@ macro_rules! list {
             label: $label,
             get: |c| word(c.$member.as_str()),
             set: |c, v| {
-                c.$member = $type::from_word(one(v)?)?;
+                c.$member = $type::from_word(single_value(v)?)?;
                 Some(())
             },
         }
     };
 }
 
-/// A boolean field.
 macro_rules! switch {
     ($var:literal, $label:literal, $member:ident) => {
         Field {
@@ -180,7 +172,7 @@ macro_rules! count {
             var: $var,
             kind: Kind::Text,
             label: $label,
-            get: |c| shown(c.$member),
+            get: |c| amount_values(c.$member),
             set: |c, v| {
                 c.$member = amount(v)?;
                 Some(())
@@ -189,14 +181,13 @@ macro_rules! count {
     };
 }
 
-/// A line of text.
 macro_rules! line {
     ($var:literal, $label:literal, $member:ident) => {
         Field {
             var: $var,
             kind: Kind::Text,
             label: $label,
-            get: |c| words_of(&c.$member),
+            get: |c| text_values(&c.$member),
             set: |c, v| {
                 c.$member = text(v)?;
                 Some(())

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn every_field_takes_back_what_it_shows() {
+fn every_field_round_trips() {
     let config = NodeConfig {
         title: "Princely Musings".into(),
         contact: vec!["hamlet@denmark.lit".into()],
@@ -44,7 +44,7 @@ fn every_field_takes_back_what_it_shows() {
 }
 
 #[test]
-fn what_is_not_submitted_is_kept_and_what_is_not_known_skipped() {
+fn omitted_fields_are_kept_and_unknown_ones_ignored() {
     let open = NodeConfig::default()
         .submit(&[
             (
@@ -75,22 +75,22 @@ fn preconditions_create_or_are_compared() {
         ("pubsub#max_items", vec!["max"]),
         ("pubsub#persist_items", vec!["true"]),
     ];
-    let made = NodeConfig::default()
+    let created = NodeConfig::default()
         .created_with(&wanted)
         .expect("known fields");
-    assert_eq!(made.access_model, AccessModel::Open);
-    assert_eq!(made.max_items, Amount::Max);
-    assert_eq!(made.check(&wanted), Ok(()));
+    assert_eq!(created.access_model, AccessModel::Open);
+    assert_eq!(created.max_items, Amount::Max);
+    assert_eq!(created.check(&wanted), Ok(()));
     assert_eq!(
         NodeConfig::default().check(&wanted),
         Err(Error::Precondition("pubsub#access_model".into()))
     );
     let unknown = [("pubsub#color", vec!["red"])];
     assert_eq!(
-        made.check(&unknown),
+        created.check(&unknown),
         Err(Error::Unknown("pubsub#color".into()))
     );
-    assert!(made.created_with(&unknown).is_err());
+    assert!(created.created_with(&unknown).is_err());
 }
 
 #[test]

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use eider_storage::PubsubRelation;
 use futures_util::future::join_all;
 
-use super::fan_out::{DOMAIN, Heard, ask, item, tell};
+use super::fan_out::{DOMAIN, Recorder, ask, item, notify_next_page};
 use super::*;
 
 /// Subscribes to a node. For a collection, this includes items at any depth.
@@ -25,7 +25,7 @@ async fn subscribe(service: &Service, node: &str, jid: &str, subid: &str) {
 }
 
 #[tokio::test]
-async fn who_hears_by_several_subscriptions_hears_once() {
+async fn several_subscriptions_give_one_notification() {
     const SUBSCRIBERS: usize = 1_100;
     let service = Service::new(World::default()).await;
     for (node, fields) in [
@@ -46,15 +46,15 @@ async fn who_hears_by_several_subscriptions_hears_once() {
     });
     join_all(subscribers).await;
     ask(&service, "juliet@a/x", &item("1")).await.expect("told");
-    let heard = Heard::default();
+    let recorder = Recorder::default();
     for node in service.engine.pending_nodes(0, 9).await.expect("nodes") {
-        while tell(&service, node.id, &heard).await {}
+        while notify_next_page(&service, node.id, &recorder).await {}
     }
-    let mut told = heard.told();
-    told.retain(|(_, message)| message.contains("<item id='1'>"));
-    let names: std::collections::HashSet<_> = told.iter().map(|(to, _)| to).collect();
-    assert_eq!((told.len(), names.len()), (SUBSCRIBERS, SUBSCRIBERS));
-    for (to, message) in told {
+    let mut notified = recorder.notified();
+    notified.retain(|(_, message)| message.contains("<item id='1'>"));
+    let names: std::collections::HashSet<_> = notified.iter().map(|(to, _)| to).collect();
+    assert_eq!((notified.len(), names.len()), (SUBSCRIBERS, SUBSCRIBERS));
+    for (to, message) in notified {
         let number: usize = to[1..to.len() - 2].parse().expect("a number");
         assert!(
             message.contains("name='Collection'>top</header>"),

@@ -15,22 +15,22 @@ pub(super) const DOMAIN: &str = "pubsub.capulet.lit";
 
 /// A carrier that records notifications.
 #[derive(Default)]
-pub(super) struct Heard {
-    told: Mutex<Vec<(String, String)>>,
+pub(super) struct Recorder {
+    notified: Mutex<Vec<(String, String)>>,
     /// Each entry makes one delivery to that address fail.
     busy: Mutex<Vec<String>>,
     /// Simulates a shutdown, so that nothing is retried.
     stops: bool,
 }
 
-impl Heard {
+impl Recorder {
     /// The recipients and their events, in order.
-    pub(super) fn told(self) -> Vec<(String, String)> {
-        self.told.into_inner()
+    pub(super) fn notified(self) -> Vec<(String, String)> {
+        self.notified.into_inner()
     }
 }
 
-impl Carrier for Heard {
+impl Carrier for Recorder {
     fn carry<'a>(
         &'a self,
         to: &'a [Addressee],
@@ -49,8 +49,8 @@ impl Carrier for Heard {
                 let event = message.child("event", ns::PUBSUB_EVENT).expect("an event");
                 let headers = message.child("headers", "http://jabber.org/protocol/shim");
                 let headers = headers.map(|headers| headers.to_xml()).unwrap_or_default();
-                let told = (one.jid.as_str().to_owned(), event.to_xml() + &headers);
-                self.told.lock().push(told);
+                let notified = (one.jid.as_str().to_owned(), event.to_xml() + &headers);
+                self.notified.lock().push(notified);
             }
             failed
         })
@@ -66,7 +66,7 @@ impl Carrier for Heard {
 }
 
 /// Runs `what` as a request by `from` to a service that lets anyone create nodes and has a quota of 100 bytes.
-async fn asking<T>(service: &Service, from: &str, what: impl AsyncFnOnce(&Call<'_>) -> T) -> T {
+async fn with_call<T>(service: &Service, from: &str, what: impl AsyncFnOnce(&Call<'_>) -> T) -> T {
     let (domain, from) = (bare(DOMAIN), Jid::parse(from).expect("test input"));
     let token = service.token();
     let call = Call {
@@ -98,23 +98,23 @@ pub(super) async fn ask(service: &Service, from: &str, inner: &str) -> Result<An
     let xml = format!("<pubsub xmlns='{}'>{inner}</pubsub>", ns::PUBSUB);
     let request = Element::parse(&xml).expect("test input");
     let answer = async |call: &Call<'_>| service.engine.handle(call, &request).await;
-    asking(service, from, answer).await
+    with_call(service, from, answer).await
 }
 
 pub(super) fn item(id: &str) -> String {
     format!("<publish node='n'><item id='{id}'><x xmlns='urn:x'/></item></publish>")
 }
 
-pub(super) async fn tell(service: &Service, node: i64, heard: &Heard) -> bool {
+pub(super) async fn notify_next_page(service: &Service, node: i64, recorder: &Recorder) -> bool {
     let token = service.token();
-    let told = service
+    let notified = service
         .engine
-        .notify_page(node, heard, service.now(), &token);
-    told.await.expect("told")
+        .notify_page(node, recorder, service.now(), &token);
+    notified.await.expect("told")
 }
 
 #[tokio::test]
-async fn everybody_is_told_once_in_one_order_also_where_it_was_cut_off() {
+async fn subscribers_get_each_event_once_and_in_order_despite_interruptions() {
     const SUBSCRIBERS: usize = 1_100;
     let service = Service::new(World::default()).await;
     let open = submit("configure", "publish_model=open");
@@ -146,19 +146,19 @@ async fn everybody_is_told_once_in_one_order_also_where_it_was_cut_off() {
     }
     let nodes = service.engine.pending_nodes(0, 9).await.expect("nodes");
     let busy = (0..SUBSCRIBERS).step_by(7);
-    let heard = Heard {
+    let recorder = Recorder {
         busy: Mutex::new(busy.map(|number| format!("s{number}@a")).collect()),
-        ..Heard::default()
+        ..Recorder::default()
     };
-    assert!(tell(&service, nodes[0].id, &heard).await);
-    let told = heard.told.lock().len();
-    assert!((1..SUBSCRIBERS).contains(&told), "a page");
+    assert!(notify_next_page(&service, nodes[0].id, &recorder).await);
+    let notified = recorder.notified.lock().len();
+    assert!((1..SUBSCRIBERS).contains(&notified), "a page");
     // Only the stored progress is used, as after a crash.
-    while tell(&service, nodes[0].id, &heard).await {}
-    let untold = service.engine.pending_nodes(0, 9).await.expect("nodes");
-    assert!(untold.is_empty());
+    while notify_next_page(&service, nodes[0].id, &recorder).await {}
+    let pending = service.engine.pending_nodes(0, 9).await.expect("nodes");
+    assert!(pending.is_empty());
     let mut by_subscriber: HashMap<String, Vec<String>> = HashMap::new();
-    for (to, event) in heard.told.into_inner() {
+    for (to, event) in recorder.notified.into_inner() {
         by_subscriber.entry(to).or_default().push(event);
     }
     assert_eq!(by_subscriber.len(), SUBSCRIBERS);
@@ -185,38 +185,46 @@ async fn a_stop_neither_skips_nor_repeats_a_subscriber() {
         .await
         .expect("published");
     let node = service.engine.pending_nodes(0, 9).await.expect("nodes")[0].id;
-    let cut_off = Heard {
+    let cut_off = Recorder {
         busy: Mutex::new(vec!["c@d".into()]),
         stops: true,
-        ..Heard::default()
+        ..Recorder::default()
     };
-    assert!(!tell(&service, node, &cut_off).await);
-    let next = Heard::default();
-    while tell(&service, node, &next).await {}
-    let mut told: Vec<String> = next
-        .told
+    assert!(!notify_next_page(&service, node, &cut_off).await);
+    let next = Recorder::default();
+    while notify_next_page(&service, node, &next).await {}
+    let mut notified: Vec<String> = next
+        .notified
         .into_inner()
         .into_iter()
         .map(|(to, _)| to)
         .collect();
-    told.sort();
-    assert_eq!(told, ["c@d"], "the others were notified before the stop");
+    notified.sort();
+    assert_eq!(
+        notified,
+        ["c@d"],
+        "the others were notified before the stop"
+    );
 }
 
 #[tokio::test]
-async fn who_was_told_is_noted_until_that_is_stored() {
+async fn storing_the_progress_is_retried_until_the_server_stops() {
     let tries = AtomicU64::new(0);
-    let fails = |most| {
+    let fails = |max_count| {
         let error = || eider_storage::Error::Unavailable("the server is read-only".into());
         let tried = tries.fetch_add(1, Ordering::Relaxed);
-        let result = if tried < most { Err(error()) } else { Ok(()) };
+        let result = if tried < max_count {
+            Err(error())
+        } else {
+            Ok(())
+        };
         ready(result).boxed()
     };
-    store_progress(&Heard::default(), || fails(3)).await;
+    store_progress(&Recorder::default(), || fails(3)).await;
     assert_eq!(tries.swap(0, Ordering::Relaxed), 4);
-    let stopped = Heard {
+    let stopped = Recorder {
         stops: true,
-        ..Heard::default()
+        ..Recorder::default()
     };
     store_progress(&stopped, || fails(u64::MAX)).await;
     assert_eq!(tries.into_inner(), 1);
@@ -238,12 +246,12 @@ async fn only_nodes_that_send_their_last_item_are_read_for_it() {
         assert_eq!(nodes, ["n", "quiet"]);
         service.engine.sending_last(call, &nodes).await
     };
-    let sending = asking(&service, "romeo@b/y", sending).await;
+    let sending = with_call(&service, "romeo@b/y", sending).await;
     assert_eq!(sending.expect("nodes"), ["n"]);
 }
 
 #[tokio::test]
-async fn items_of_others_are_for_owners_and_publishers() {
+async fn only_owners_and_publishers_change_the_items_of_others() {
     let service = Service::new(World::default()).await;
     let open = submit("configure", "publish_model=open");
     ask(&service, "juliet@a/x", &format!("<create node='n'/>{open}"))
@@ -263,7 +271,7 @@ async fn items_of_others_are_for_owners_and_publishers() {
 }
 
 #[tokio::test]
-async fn a_list_of_nodes_goes_on_behind_hidden_ones() {
+async fn paging_continues_past_hidden_nodes() {
     let service = Service::new(World::default()).await;
     let closed = submit("configure", "access_model=presence");
     let make = async |number: usize| {
@@ -281,7 +289,9 @@ async fn a_list_of_nodes_goes_on_behind_hidden_ones() {
         let set = format!("<set xmlns='{}'>{after}</set>", ns::RSM);
         let set = Element::parse(&set).expect("test input");
         let list = async |call: &Call<'_>| service.engine.node_page(call, Some(&set)).await;
-        let page = asking(&service, "romeo@b/y", list).await.expect("a page");
+        let page = with_call(&service, "romeo@b/y", list)
+            .await
+            .expect("a page");
         pages.push(page.to_xml());
         let set = page.child("set", ns::RSM).expect("asked for");
         match set.child_text("last", ns::RSM) {
@@ -317,7 +327,7 @@ async fn bytes_of_a_service_are_counted() {
 }
 
 #[tokio::test]
-async fn members_share_the_bytes_of_a_service() {
+async fn cluster_members_share_the_quota_of_a_service() {
     let service = Service::new(World::default()).await;
     let (storage, audience) = (&service.engine.storage, &service.engine.audience);
     let other = Engine::new(storage.clone(), audience.clone(), Limits::default);
@@ -329,7 +339,7 @@ async fn members_share_the_bytes_of_a_service() {
         let xml = format!("<pubsub xmlns='{}'>{publish}</pubsub>", ns::PUBSUB);
         let request = Element::parse(&xml).expect("test input");
         let answer = async |call: &Call<'_>| members[id % 2].handle(call, &request).await;
-        accepted += usize::from(asking(&service, "juliet@a/x", answer).await.is_ok());
+        accepted += usize::from(with_call(&service, "juliet@a/x", answer).await.is_ok());
     }
     assert_eq!(accepted, 100 / "<x xmlns='urn:x'/>".len());
 }

@@ -17,7 +17,7 @@ fn verona() -> World {
 }
 
 #[tokio::test]
-async fn a_publication_reaches_who_may_see_it_and_wants_it() {
+async fn a_publication_reaches_authorised_and_interested_resources() {
     let service = Service::new(verona()).await;
     let answer = service.publish(TUNE, "1", "").await.expect("published");
     let payload = answer.payload.as_ref().expect("a result").to_xml();
@@ -25,18 +25,18 @@ async fn a_publication_reaches_who_may_see_it_and_wants_it() {
         payload.contains("<publish node='http://jabber.org/protocol/tune'>"),
         "{payload}"
     );
-    let told = told(&answer);
-    assert_eq!(told.len(), 1);
+    let sent = notifications(&answer);
+    assert_eq!(sent.len(), 1);
     assert_eq!(
-        told[0].0,
+        sent[0].0,
         ["juliet@capulet.lit/balcony", "romeo@montague.lit/orchard"]
     );
     assert!(
-        told[0]
+        sent[0]
             .1
             .contains("<item id='1'><x xmlns='urn:x'>1</x></item>"),
         "{}",
-        told[0].1
+        sent[0].1
     );
     let message = &answer.notices[0].message;
     assert_eq!(message.attr("type"), Some("headline"));
@@ -74,7 +74,7 @@ async fn the_service_names_items_that_come_without_id() {
 }
 
 #[tokio::test]
-async fn preconditions_make_the_node_and_then_bind() {
+async fn preconditions_configure_a_new_node_and_must_match_an_existing_one() {
     let service = Service::new(World::default()).await;
     let open = "access_model=open persist_items=1 max_items=max";
     service.publish("n", "1", open).await.expect("made");
@@ -105,7 +105,11 @@ async fn a_single_item_node_keeps_the_newest() {
     let service = Service::new(World::default().online(&format!("{OWNER}/a"), &["n"])).await;
     service.publish("n", "1", "").await.expect("published");
     let answer = service.publish("n", "2", "").await.expect("published");
-    assert_eq!(told(&answer).len(), 1, "replacing is not retracting");
+    assert_eq!(
+        notifications(&answer).len(),
+        1,
+        "replacing is not retracting"
+    );
     let items = service
         .get(OWNER, "<items node='n'/>")
         .await
@@ -117,7 +121,7 @@ async fn a_single_item_node_keeps_the_newest() {
 }
 
 #[tokio::test]
-async fn what_gives_way_to_a_new_item_is_retracted() {
+async fn a_full_node_retracts_its_oldest_item_or_rejects_the_new_one() {
     let service = Service::new(World::default().online(&format!("{OWNER}/a"), &["n"])).await;
     for id in ["1", "2"] {
         service
@@ -129,8 +133,8 @@ async fn what_gives_way_to_a_new_item_is_retracted() {
         .publish("n", "3", "max_items=2")
         .await
         .expect("published");
-    let told = told(&answer);
-    assert!(told[1].1.contains("<retract id='1'/>"), "{}", told[1].1);
+    let sent = notifications(&answer);
+    assert!(sent[1].1.contains("<retract id='1'/>"), "{}", sent[1].1);
     let full = "max_items=1 publish_node_full=reject";
     service.publish("m", "1", full).await.expect("published");
     service.publish("m", "1", full).await.expect("replaced");
@@ -325,7 +329,7 @@ async fn a_resource_that_comes_online_gets_last_items_it_wants() {
 }
 
 #[tokio::test]
-async fn retraction_and_purge_are_told() {
+async fn retract_and_purge_remove_items() {
     let service = Service::new(World::default().online(&format!("{OWNER}/a"), &["n"])).await;
     let options = "max_items=max notify_retract=0";
     for id in ["1", "2", "3"] {
@@ -335,10 +339,14 @@ async fn retraction_and_purge_are_told() {
     let quiet = retract(OWNER, "<retract node='n'><item id='1'/></retract>")
         .await
         .expect("gone");
-    assert!(told(&quiet).is_empty());
+    assert!(notifications(&quiet).is_empty());
     let loud = "<retract node='n' notify='true'><item id='2'/></retract>";
     let loud_answer = retract(OWNER, loud).await.expect("gone");
-    assert!(told(&loud_answer)[0].1.contains("<retract id='2'/>"));
+    assert!(
+        notifications(&loud_answer)[0]
+            .1
+            .contains("<retract id='2'/>")
+    );
     assert_eq!(
         refusal(retract(OWNER, loud).await).0,
         StanzaCondition::ItemNotFound
@@ -346,11 +354,11 @@ async fn retraction_and_purge_are_told() {
     let stranger = retract("x@y/z", "<retract node='n'><item id='3'/></retract>").await;
     assert_eq!(refusal(stranger).0, StanzaCondition::Forbidden);
     assert_eq!(
-        refusal(service.own("x@y/z", true, "<purge node='n'/>").await).0,
+        refusal(service.owner_iq("x@y/z", true, "<purge node='n'/>").await).0,
         StanzaCondition::Forbidden
     );
     service
-        .own(OWNER, true, "<purge node='n'/>")
+        .owner_iq(OWNER, true, "<purge node='n'/>")
         .await
         .expect("purged");
     let items = service
@@ -421,7 +429,7 @@ async fn items_expire() {
 }
 
 #[tokio::test]
-async fn whom_the_account_blocks_hears_and_reads_nothing() {
+async fn a_blocked_contact_gets_no_notifications_or_items() {
     let service = Service::new(verona().block("romeo@montague.lit")).await;
     let answer = service
         .publish(TUNE, "1", "access_model=open")

@@ -176,13 +176,13 @@ async fn an_owner_decides_on_requests_by_message() {
     let answer = decide("juliet@capulet.lit/balcony")
         .await
         .expect("a decision");
-    let told = told(&answer);
+    let sent = notifications(&answer);
     assert!(
-        told[0].1.contains("subscription='subscribed'"),
+        sent[0].1.contains("subscription='subscribed'"),
         "{}",
-        told[0].1
+        sent[0].1
     );
-    assert!(told[1].1.contains("<item id='2'>"), "{}", told[1].1);
+    assert!(sent[1].1.contains("<item id='2'>"), "{}", sent[1].1);
     assert!(service.get("x@y/z", "<items node='n'/>").await.is_ok());
     assert_eq!(
         audience(&service.publish("n", "3", "").await.expect("published")),
@@ -191,7 +191,7 @@ async fn an_owner_decides_on_requests_by_message() {
 }
 
 #[tokio::test]
-async fn configuration_is_read_changed_and_defended() {
+async fn only_the_owner_reads_and_changes_the_configuration() {
     let service = Service::new(romeo_online()).await;
     service
         .publish("n", "1", "max_items=max")
@@ -199,7 +199,7 @@ async fn configuration_is_read_changed_and_defended() {
         .expect("published");
     service.publish("n", "2", "").await.expect("published");
     let form = service
-        .own(OWNER, false, "<configure node='n'/>")
+        .owner_iq(OWNER, false, "<configure node='n'/>")
         .await
         .expect("a form");
     let form = form.payload.expect("a form").to_xml();
@@ -207,7 +207,7 @@ async fn configuration_is_read_changed_and_defended() {
     let configure =
         |fields: &str| submit("configure", fields).replace("<configure>", "<configure node='n'>");
     service
-        .own(OWNER, true, &configure("max_items=1 title=T"))
+        .owner_iq(OWNER, true, &configure("max_items=1 title=T"))
         .await
         .expect("configured");
     let items = service
@@ -216,7 +216,7 @@ async fn configuration_is_read_changed_and_defended() {
         .expect("items");
     assert!(!items.contains("<item id='1'>"), "trimmed at once: {items}");
     let bad = service
-        .own(OWNER, true, &configure("access_model=friends"))
+        .owner_iq(OWNER, true, &configure("access_model=friends"))
         .await;
     assert_eq!(
         refusal(bad),
@@ -226,16 +226,16 @@ async fn configuration_is_read_changed_and_defended() {
         )
     );
     let stranger = service
-        .own("romeo@montague.lit/o", false, "<configure node='n'/>")
+        .owner_iq("romeo@montague.lit/o", false, "<configure node='n'/>")
         .await;
     assert_eq!(refusal(stranger).0, StanzaCondition::Forbidden);
     let cancel = "<configure node='n'><x xmlns='jabber:x:data' type='cancel'/></configure>";
     service
-        .own(OWNER, true, cancel)
+        .owner_iq(OWNER, true, cancel)
         .await
         .expect("nothing happens");
     let default = service
-        .own(OWNER, false, "<default/>")
+        .owner_iq(OWNER, false, "<default/>")
         .await
         .expect("defaults");
     assert!(
@@ -248,7 +248,7 @@ async fn configuration_is_read_changed_and_defended() {
 }
 
 #[tokio::test]
-async fn who_loses_access_loses_the_subscription() {
+async fn losing_access_ends_the_subscription() {
     let service = Service::new(World::default()).await;
     service
         .publish("n", "1", "access_model=open")
@@ -260,13 +260,20 @@ async fn who_loses_access_loses_the_subscription() {
         .expect("subscribed");
     let close = submit("configure", "access_model=whitelist")
         .replace("<configure>", "<configure node='n'>");
-    let answer = service.own(OWNER, true, &close).await.expect("configured");
-    assert!(told(&answer)[0].1.contains("jid='x@y' subscription='none'"));
+    let answer = service
+        .owner_iq(OWNER, true, &close)
+        .await
+        .expect("configured");
+    assert!(
+        notifications(&answer)[0]
+            .1
+            .contains("jid='x@y' subscription='none'")
+    );
     assert!(audience(&service.publish("n", "2", "").await.expect("published")).is_empty());
 }
 
 #[tokio::test]
-async fn nodes_are_created_once_and_deleted_loudly() {
+async fn node_names_are_unique_and_deletion_notifies() {
     let service = Service::new(World::default().online(&format!("{OWNER}/a"), &["n"])).await;
     service
         .set(OWNER, "<create node='n'/>")
@@ -282,16 +289,19 @@ async fn nodes_are_created_once_and_deleted_loudly() {
             .to_xml()
             .contains("<create node='token")
     );
-    let stranger = service.own("x@y/z", true, "<delete node='n'/>").await;
+    let stranger = service.owner_iq("x@y/z", true, "<delete node='n'/>").await;
     assert_eq!(refusal(stranger).0, StanzaCondition::Forbidden);
     let delete = "<delete node='n'><redirect uri='xmpp:a@b?;node=m'/></delete>";
-    let answer = service.own(OWNER, true, delete).await.expect("deleted");
+    let answer = service
+        .owner_iq(OWNER, true, delete)
+        .await
+        .expect("deleted");
     assert!(
-        told(&answer)[0]
+        notifications(&answer)[0]
             .1
             .contains("<redirect uri='xmpp:a@b?;node=m'/>")
     );
-    let gone = service.own(OWNER, true, delete).await;
+    let gone = service.owner_iq(OWNER, true, delete).await;
     assert_eq!(refusal(gone).0, StanzaCondition::ItemNotFound);
     for number in 0..30 {
         let made = service
@@ -304,7 +314,7 @@ async fn nodes_are_created_once_and_deleted_loudly() {
 }
 
 #[tokio::test]
-async fn affiliations_open_and_shut() {
+async fn affiliations_grant_and_revoke_access() {
     let service = Service::new(World::default()).await;
     service
         .publish("n", "1", "access_model=whitelist")
@@ -313,7 +323,7 @@ async fn affiliations_open_and_shut() {
     let affiliate = async |jid: &str, affiliation: &str| {
         let entry = format!("<affiliation jid='{jid}' affiliation='{affiliation}'/>");
         let change = format!("<affiliations node='n'>{entry}</affiliations>");
-        service.own(OWNER, true, &change).await
+        service.owner_iq(OWNER, true, &change).await
     };
     affiliate("x@y", "member").await.expect("affiliated");
     assert!(service.get("x@y/z", "<items node='n'/>").await.is_ok());
@@ -321,7 +331,7 @@ async fn affiliations_open_and_shut() {
     let item = "<publish node='n'><item id='2'><x xmlns='urn:x'/></item></publish>";
     service.set("x@y/z", item).await.expect("published");
     let list = service
-        .own(OWNER, false, "<affiliations node='n'/>")
+        .owner_iq(OWNER, false, "<affiliations node='n'/>")
         .await
         .expect("a list");
     let list = list.payload.expect("a list").to_xml();
@@ -356,7 +366,7 @@ async fn a_full_list_of_affiliations_can_shrink() {
         });
         let entries: String = entries.collect();
         let change = format!("<affiliations node='n'>{entries}</affiliations>");
-        service.own(OWNER, true, &change).await
+        service.owner_iq(OWNER, true, &change).await
     };
     let all: Vec<_> = (0..20).map(|number| (number, "member")).collect();
     affiliate(&all[..]).await.expect("as many as there may be");
@@ -369,7 +379,7 @@ async fn a_full_list_of_affiliations_can_shrink() {
 }
 
 #[tokio::test]
-async fn subscriptions_whose_time_is_over_take_no_room() {
+async fn expired_subscriptions_do_not_count_against_the_limit() {
     let service = Service::new(World::default()).await;
     service
         .publish("n", "1", "access_model=open")
@@ -404,7 +414,7 @@ async fn owners_manage_subscriptions() {
         let entry = format!("<subscription jid='x@y' subscription='{state}'/>");
         format!("<subscriptions node='n'>{entry}</subscriptions>")
     };
-    let unasked = service.own(OWNER, true, &change("subscribed")).await;
+    let unasked = service.owner_iq(OWNER, true, &change("subscribed")).await;
     assert_eq!(refusal(unasked).0, StanzaCondition::NotAcceptable);
     for jid in ["x@y", "x@y/z", "x@z"] {
         service
@@ -415,7 +425,7 @@ async fn owners_manage_subscriptions() {
     let list = async |set: &str| {
         let set = format!("<set xmlns='{}'>{set}</set>", ns::RSM);
         let page = format!("<subscriptions node='n'/>{set}");
-        let answer = service.own(OWNER, false, &page).await.expect("a list");
+        let answer = service.owner_iq(OWNER, false, &page).await.expect("a list");
         answer.payload.expect("a list").to_xml()
     };
     let first = list("<max>2</max>").await;
@@ -423,15 +433,15 @@ async fn owners_manage_subscriptions() {
     assert!(first.contains("jid='x@y'") && !first.contains("jid='x@z'"));
     let rest = list("<after>x@y/z</after>").await;
     assert!(rest.contains("jid='x@z'") && !rest.contains("jid='x@y"));
-    let answer = service.own(OWNER, true, &change("none")).await;
+    let answer = service.owner_iq(OWNER, true, &change("none")).await;
     assert!(
-        told(&answer.expect("changed"))[0]
+        notifications(&answer.expect("changed"))[0]
             .1
             .contains("subscription='none'")
     );
-    let refused = service.own(OWNER, true, &change("perhaps")).await;
+    let refused = service.owner_iq(OWNER, true, &change("perhaps")).await;
     assert_eq!(refusal(refused).0, StanzaCondition::NotAcceptable);
-    let stranger = service.own("x@y/z", true, &change("none")).await;
+    let stranger = service.owner_iq("x@y/z", true, &change("none")).await;
     assert_eq!(refusal(stranger).0, StanzaCondition::Forbidden);
 }
 

@@ -51,17 +51,20 @@ const ERRORS: [(&str, StanzaCondition, ErrorType); 5] = [
 /// A PEP or standalone service whose nodes Juliet creates.
 struct Nodes {
     service: Service,
-    is_public: bool,
+    is_standalone: bool,
 }
 
 impl Nodes {
-    async fn new(world: World, is_public: bool) -> Nodes {
+    async fn new(world: World, is_standalone: bool) -> Nodes {
         let service = Service::new(world).await;
-        Nodes { service, is_public }
+        Nodes {
+            service,
+            is_standalone,
+        }
     }
 
     fn domain(&self) -> BareJid {
-        bare(if self.is_public { DOMAIN } else { OWNER })
+        bare(if self.is_standalone { DOMAIN } else { OWNER })
     }
 
     /// Sends a request. Returns the subscription state, `result`, or the error condition.
@@ -69,7 +72,7 @@ impl Nodes {
         let (domain, from) = (self.domain(), from.with_resource("r").expect("a JID"));
         let (from, token) = (from.to_jid(), self.service.token());
         let of_account = Authority::of_account(&domain, &from, Limits::default());
-        let authority = if self.is_public {
+        let authority = if self.is_standalone {
             Authority {
                 sole_owner: None,
                 may_create: from.bare() == bare(OWNER),
@@ -101,7 +104,12 @@ impl Nodes {
         let own = bare(OWNER);
         let others = who.iter().filter(|(jid, _)| *jid != own);
         let all: String = others
-            .map(|(jid, is)| format!("<affiliation jid='{jid}' affiliation='{}'/>", is.as_str()))
+            .map(|(jid, affiliation)| {
+                format!(
+                    "<affiliation jid='{jid}' affiliation='{}'/>",
+                    affiliation.as_str()
+                )
+            })
             .collect();
         let change = format!("<affiliations node='{node}'>{all}</affiliations>");
         let done = self.ask(&own, ns::PUBSUB_OWNER, true, &change).await;
@@ -113,7 +121,7 @@ impl Nodes {
         let (storage, domain) = (&self.service.engine.storage, self.domain());
         let found = storage.pubsub_node(domain.as_str(), node).await;
         let id = found.expect("read").expect("a node").id;
-        let subid = if self.is_public { "s" } else { "" };
+        let subid = if self.is_standalone { "s" } else { "" };
         let subscription = PubsubRelation {
             node: node.into(),
             jid: who.as_str().into(),
@@ -164,7 +172,12 @@ fn outcome(result: Result<Answer, StanzaError>) -> String {
 }
 
 /// The outcome of an action on a new node that has one item by Juliet and one by `who`.
-async fn does(nodes: &Nodes, privilege: &str, who: &BareJid, affiliation: Affiliation) -> String {
+async fn attempt(
+    nodes: &Nodes,
+    privilege: &str,
+    who: &BareJid,
+    affiliation: Affiliation,
+) -> String {
     let node = format!("{privilege}-{}", affiliation.as_str());
     nodes
         .make(&node, "access_model=authorize max_items=max")
@@ -219,22 +232,25 @@ async fn table_1_privileges_of_affiliations() {
         ("delete node", ["result", no, no, no, no, no]),
     ];
     let mut cells = 0;
-    for is_public in [false, true] {
-        let nodes = Nodes::new(World::default(), is_public).await;
+    for is_standalone in [false, true] {
+        let nodes = Nodes::new(World::default(), is_standalone).await;
         for (privilege, expected) in table {
             let mut found = Vec::new();
             for affiliation in AFFILIATIONS {
                 // An account owns its nodes alone.
-                let is_account = affiliation == Affiliation::Owner && !is_public;
+                let is_account = affiliation == Affiliation::Owner && !is_standalone;
                 let who = if is_account {
                     OWNER
                 } else {
                     "romeo@montague.lit"
                 };
-                found.push(does(&nodes, privilege, &bare(who), affiliation).await);
+                found.push(attempt(&nodes, privilege, &bare(who), affiliation).await);
                 cells += 1;
             }
-            assert_eq!(found, expected, "{privilege}, at a service: {is_public}");
+            assert_eq!(
+                found, expected,
+                "{privilege}, at a service: {is_standalone}"
+            );
         }
     }
     println!("table 1 of XEP-0060: {cells} cells");
@@ -244,7 +260,7 @@ async fn table_1_privileges_of_affiliations() {
 const ROSTER: [&str; 3] = ["stranger", "contact", "friend"];
 
 /// An entity for each combination of affiliation, subscription state and roster relation.
-fn everybody(is_public: bool) -> Vec<(BareJid, Affiliation, &'static str, &'static str)> {
+fn everybody(is_standalone: bool) -> Vec<(BareJid, Affiliation, &'static str, &'static str)> {
     let mut all = Vec::new();
     for affiliation in AFFILIATIONS {
         for state in ["none", "pending", "subscribed"] {
@@ -254,7 +270,7 @@ fn everybody(is_public: bool) -> Vec<(BareJid, Affiliation, &'static str, &'stat
             }
         }
     }
-    if !is_public {
+    if !is_standalone {
         all.retain(|(_, affiliation, ..)| *affiliation != Affiliation::Owner);
         all.push((bare(OWNER), Affiliation::Owner, "none", "stranger"));
     }
@@ -280,8 +296,8 @@ fn without_affiliation(model: &str, state: &str, roster: &str) -> [&'static str;
 #[tokio::test]
 async fn table_6_access_models() {
     let mut cells = 0;
-    for is_public in [false, true] {
-        let all = everybody(is_public);
+    for is_standalone in [false, true] {
+        let all = everybody(is_standalone);
         let mut world = World::default();
         for (jid, _, _, roster) in &all {
             world = match *roster {
@@ -290,11 +306,13 @@ async fn table_6_access_models() {
                 _ => world,
             };
         }
-        let nodes = Nodes::new(world, is_public).await;
+        let nodes = Nodes::new(world, is_standalone).await;
         for model in ["open", "presence", "roster", "authorize", "whitelist"] {
             let fields = format!("access_model={model} roster_groups_allowed=Friends");
             nodes.make(model, &fields).await;
-            let affiliations = all.iter().map(|(jid, is, ..)| (jid.clone(), *is));
+            let affiliations = all
+                .iter()
+                .map(|(jid, affiliation, ..)| (jid.clone(), *affiliation));
             nodes
                 .affiliate(model, &affiliations.collect::<Vec<_>>())
                 .await;
@@ -316,7 +334,7 @@ async fn table_6_access_models() {
                 ];
                 assert_eq!(
                     found, expected,
-                    "{who} at {model}, at a service: {is_public}"
+                    "{who} at {model}, at a service: {is_standalone}"
                 );
                 cells += found.len();
             }
