@@ -7,10 +7,11 @@ use futures_util::future::BoxFuture;
 
 /// Routes a stanza like one from a client, so that limits, archives and notifications apply as usual.
 pub trait Actor: Send + Sync {
-    /// Sends a message or an IQ request from an account whose home is this member, or a message from a host. Returns when the
-    /// message is stored or the request is answered.
+    /// Sends a message or an IQ request from an account that this cluster member serves, or a message from a host. Returns when
+    /// the message is stored or the request is answered.
     ///
-    /// A groupchat message is addressed to the sender's nickname in a room whose home is this member, and needs no occupant.
+    /// For a groupchat message, `to` is `room@service/nickname`, and occupants see that nickname as the sender. The room must
+    /// run on this cluster member. The sender need not have joined it.
     ///
     /// # Errors
     /// The error that the sender would get.

@@ -1,5 +1,7 @@
-//! Keeps ban lists up to date. It subscribes to each list, rereads it in full periodically, and stores the contents. A list
-//! therefore still applies while its server is unreachable, and immediately after a restart.
+//! Keeps ban lists up to date. A ban list is a pubsub node, local or remote, whose items are hashes of banned addresses.
+//!
+//! This module subscribes to each list, rereads it in full periodically, and stores the contents. A list therefore still
+//! applies while its server is unreachable, and immediately after a restart.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -28,15 +30,15 @@ use crate::requests;
 /// Items read at once.
 const PAGE_ITEMS: u32 = 1_000;
 /// How often a list is reread, because notifications from remote servers can be lost.
-const READ_AGAIN: Duration = Duration::from_secs(60 * 60);
+const REREAD_INTERVAL: Duration = Duration::from_secs(60 * 60);
 /// The retry delay after a failed read.
 const RETRY_PAUSE: Duration = Duration::from_secs(60);
 /// Changes from notifications are stored together after this delay.
-const STORE_PAUSE: Duration = Duration::from_secs(10);
-/// Notices that wait while a list is read.
+const STORE_DELAY: Duration = Duration::from_secs(10);
+/// The maximum number of notifications that are queued while a list is being read.
 const NOTICES_MAX: usize = 256;
 
-/// Acts on new entries.
+/// Enforces new entries of a ban list, for example by removing occupants from rooms.
 pub trait Bans: Send + Sync {
     /// Called with the entries that were added to a list.
     fn banned<'a>(&'a self, list: &'a Source, new: Hashes) -> BoxFuture<'a, ()>;
@@ -52,7 +54,7 @@ pub struct Follower {
     pub routes: Weak<Routes>,
     pub remote_domains: Arc<RemoteDomains>,
     pub metrics: Arc<Metrics>,
-    /// Only the keeper follows lists. It sends their changes to the other members.
+    /// Only one cluster member, the keeper, subscribes to the lists. It sends their changes to the others.
     pub peers: Peers,
     /// Cancelled at shutdown.
     pub closing: CancellationToken,
@@ -60,7 +62,7 @@ pub struct Follower {
 }
 
 /// All lists that the configuration names.
-fn wanted(config: &Config) -> Vec<Source> {
+fn configured_lists(config: &Config) -> Vec<Source> {
     let hosts = config.hosts.iter();
     let hosts = hosts.filter(|host| Component::Rooms.is_served(config, host));
     let of_rooms = hosts.flat_map(|host| {
@@ -75,7 +77,7 @@ fn wanted(config: &Config) -> Vec<Source> {
     of_rooms.chain(of_rules).collect()
 }
 
-/// Entries that a list may have.
+/// The maximum number of entries that are accepted from a list.
 pub fn entries_max(config: &Config, list: &Source) -> usize {
     let rooms = Component::of(config, list.reader.as_str());
     let max = rooms.map(|(_, host)| host.rooms.ban_list_entries);
@@ -107,7 +109,7 @@ impl Follower {
 
     /// Starts and stops following lists to match the configuration.
     async fn apply_config(self: &Arc<Self>) {
-        let wanted = wanted(&self.config.borrow());
+        let wanted = configured_lists(&self.config.borrow());
         let mut known = HashMap::new();
         for list in wanted {
             let stored = if self.lists.knows(&list) {
@@ -138,7 +140,7 @@ impl Follower {
             () = self.closing.cancelled() => return,
         }
         let mut stored = self.lists.stored(&list).unwrap_or_default();
-        let (mut config, mut is_known) = (self.config.clone(), false);
+        let (mut config, mut is_logged) = (self.config.clone(), false);
         loop {
             // The full read supersedes queued notifications.
             while notices.try_recv().is_ok() {}
@@ -147,12 +149,12 @@ impl Follower {
             let Some(read) = read.await else { return };
             let pause = match read {
                 Ok(banned) => {
-                    is_known = false;
+                    is_logged = false;
                     self.change(&list, News::whole(banned)).await;
-                    READ_AGAIN
+                    REREAD_INTERVAL
                 }
                 Err(error) => {
-                    if !std::mem::replace(&mut is_known, true) {
+                    if !std::mem::replace(&mut is_logged, true) {
                         let (list, condition) = (list.name(), error.condition.as_str());
                         tracing::warn!(
                             list,
@@ -171,9 +173,9 @@ impl Follower {
                     event = notices.recv() => match event {
                         Some(event) => {
                             self.change(&list, News::of(&event)).await;
-                            store_at.get_or_insert_with(|| Instant::now() + STORE_PAUSE);
+                            store_at.get_or_insert_with(|| Instant::now() + STORE_DELAY);
                         }
-                        None => return self.leave(&list).await,
+                        None => return self.stop_following(&list).await,
                     },
                     () = tokio::time::sleep_until(store_at.unwrap_or(until)), if store_at.is_some() => {
                         store_at = None;
@@ -236,11 +238,11 @@ impl Follower {
         &self,
         list: &Source,
         set: bool,
-        asked: impl IntoIterator<Item = Element>,
+        children: impl IntoIterator<Item = Element>,
     ) -> Result<Element, StanzaError> {
         let unavailable = || StanzaError::new(StanzaCondition::ServiceUnavailable);
         let routes = self.routes.upgrade().ok_or_else(unavailable)?;
-        let payload = Element::new("pubsub", ns::PUBSUB).with_children(asked);
+        let payload = Element::new("pubsub", ns::PUBSUB).with_children(children);
         let config = self.config.borrow().clone();
         let ends = (&list.reader, &list.service);
         let answer =
@@ -250,10 +252,10 @@ impl Follower {
 
     /// Subscribes, so that nothing is missed from then on, and reads the whole list.
     async fn read(&self, list: &Source) -> Result<Hashes, StanzaError> {
-        let about = |name: &'static str| {
+        let node_element = |name: &'static str| {
             Element::new(name, ns::PUBSUB).with_attr("node", list.node.as_str())
         };
-        let subscribe = about("subscribe").with_attr("jid", list.reader.as_str());
+        let subscribe = node_element("subscribe").with_attr("jid", list.reader.as_str());
         self.ask(list, true, [subscribe]).await?;
         let max = entries_max(&self.config.borrow(), list);
         let (mut banned, mut count) = (Hashes::default(), 0);
@@ -263,7 +265,7 @@ impl Follower {
             let set = Element::new("set", ns::RSM)
                 .with_child(text("max", &PAGE_ITEMS.to_string()))
                 .with_children(after.as_deref().map(|last| text("after", last)));
-            let page = self.ask(list, false, [about("items"), set]).await?;
+            let page = self.ask(list, false, [node_element("items"), set]).await?;
             if let Some(items) = page.child("items", ns::PUBSUB) {
                 banned.extend(hashes_of(items, "item"));
                 count += items.children().count();
@@ -290,15 +292,17 @@ impl Follower {
 
     /// Ends our subscriptions. Each read of the list has added one if its service has `multi-subscribe`.
     async fn unsubscribe(&self, list: &Source) -> Result<(), StanzaError> {
-        let about = |name: &'static str| {
+        let node_element = |name: &'static str| {
             Element::new(name, ns::PUBSUB).with_attr("node", list.node.as_str())
         };
-        let unsubscribe = about("unsubscribe").with_attr("jid", list.reader.as_str());
+        let unsubscribe = node_element("unsubscribe").with_attr("jid", list.reader.as_str());
         match self.ask(list, true, [unsubscribe.clone()]).await {
             Err(error) if error.condition == StanzaCondition::BadRequest => {}
             other => return other.map(drop),
         }
-        let answer = self.ask(list, false, [about("subscriptions")]).await?;
+        let answer = self
+            .ask(list, false, [node_element("subscriptions")])
+            .await?;
         let all = answer.children().flat_map(Element::children);
         let subids: Vec<&str> = all.filter_map(|one| one.attr("subid")).collect();
         for subid in subids {
@@ -309,7 +313,7 @@ impl Follower {
     }
 
     /// Deletes the stored copy of a list that is no longer configured, and unsubscribes.
-    async fn leave(&self, list: &Source) {
+    async fn stop_following(&self, list: &Source) {
         if let Err(error) = self.storage.meta_set(&key(list), &[]).await {
             tracing::warn!(%error, list = list.name(), "cannot delete the stored copy of a ban list");
         }

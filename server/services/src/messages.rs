@@ -22,21 +22,17 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::stanza::{Stanza, error_reply};
 
-/// Runs a message through the pipeline and the writer on behalf of a sender that has no session on this member.
+/// Sends messages for a sender that has no session on this server. The pipeline applies the recipient's rules, and the writer
+/// stores the message.
 pub struct Post {
-    /// The current configuration.
     pub config: ConfigWatch,
-    /// The stages of messages.
     pub pipeline: Pipeline,
-    /// The account cache.
     pub cache: Arc<AccountCache>,
-    /// Rosters.
     pub rosters: Arc<Rosters>,
     /// Delivery to local accounts.
     pub delivery: Arc<LocalDelivery>,
-    /// The archive writer.
     pub writer: Writer,
-    /// The other homes.
+    /// The other members of the cluster.
     pub peers: Peers,
 }
 
@@ -45,16 +41,17 @@ fn not_stored() -> StanzaError {
 }
 
 impl Post {
-    /// Sends a message whose `from` is an address of the service; done once it is stored and delivered.
+    /// Sends a message whose `from` is an address of the service. Returns once it is stored and delivered.
     ///
     /// # Errors
     /// If the message is refused or cannot be confirmed.
     pub async fn send(&self, stanza: &Stanza, to: &Jid) -> Result<(), StanzaError> {
-        // The last home of its room may have sent it before it died.
+        // If this server has just taken over from a failed cluster member, that member may already have sent the message.
         self.send_again(stanza, to, self.peers.inherited()).await
     }
 
-    /// Like [`Post::send`]. With `repeated`, a member that has failed may have sent or stored the message since that time.
+    /// Like [`Post::send`]. If `repeated` is set, a failed cluster member may have sent the same message since that time, so it
+    /// is checked for being a duplicate.
     ///
     /// # Errors
     /// If the message is refused or cannot be confirmed.
@@ -67,16 +64,17 @@ impl Post {
         let unavailable = || StanzaError::new(StanzaCondition::ServiceUnavailable);
         let config = self.config.borrow().clone();
         let destination = Destination::of(&config, to);
-        // A possible duplicate takes the path between members, on which duplicates are detected.
+        // A possible duplicate is sent as a peer message even if its recipient is here, because only that path detects
+        // duplicates.
         let doubt = doubt_of(None, repeated, stanza);
-        let here = match doubt {
+        let local = match doubt {
             Some(_) if matches!(destination, Destination::Account(_)) => {
                 Err(self.slot(to, destination))
             }
             _ => self.enter(to, destination),
         };
-        let refusal = match here {
-            Ok(_stay) => match self.staged(stanza, to, Sides::Both).await? {
+        let refusal = match local {
+            Ok(_slot_guard) => match self.staged(stanza, to, Sides::Both).await? {
                 Next::Deliver(message) => {
                     self.delivery.deliver(&message, &[]);
                     return Ok(());
@@ -103,10 +101,10 @@ impl Post {
         Err(error.map_or_else(unavailable, |error| StanzaError::from_element(&error)))
     }
 
-    /// Keeps the destination's slot on this member until the result is dropped.
+    /// Returns a guard that keeps the destination's slot from moving to another cluster member until it is dropped.
     ///
     /// # Errors
-    /// Returns the slot if its home is another member.
+    /// The slot, if another member serves it.
     pub fn enter(&self, to: &Jid, destination: Destination<'_>) -> Result<Stay, Slot> {
         match destination {
             Destination::Remote => self.peers.enter_slot(self.slot(to, destination)),
@@ -114,7 +112,7 @@ impl Post {
         }
     }
 
-    /// The slot of the destination account or remote domain.
+    /// The slot of the destination account or remote domain. Slots are the partitions that a cluster assigns to its members.
     pub fn slot(&self, to: &Jid, destination: Destination<'_>) -> Slot {
         match destination {
             Destination::Remote => self.peers.slot_of_domain(to.domain()),
@@ -153,7 +151,7 @@ impl Post {
     /// Stores a private message that a room has forwarded, in its sender's own archive.
     pub async fn keep_own(&self, own: Message) {
         match self.peers.enter(&own.from) {
-            Ok(_stay) => drop(self.commit(own).await),
+            Ok(_slot_guard) => drop(self.commit(own).await),
             Err(slot) => {
                 let peer_message = messages::Whispered {
                     stanza: own.stanza.clone(),
@@ -167,7 +165,7 @@ impl Post {
     /// Commits a message, and waits for its delivery.
     ///
     /// # Errors
-    /// `resource-constraint` where it surely was not stored.
+    /// `resource-constraint` if the message was not stored.
     async fn commit(&self, message: Message) -> Result<(), StanzaError> {
         match self.writer.submit(message, SERVICE_WEIGHT).await {
             Ok(Ok(_)) => Ok(()),

@@ -1,8 +1,8 @@
 //! XEP-0060: the standalone publish-subscribe service of each host, built on the engine in `pubsub/`.
 //!
-//! `requests` answers IQs and messages, and `commands` the owners' ad-hoc command. `homes` decides which nodes this process
-//! serves, and `notifier` schedules those with pending notifications. `fan_out` divides them among the members, and `delivery`
-//! delivers them.
+//! `requests` answers IQs and messages, and `commands` runs the owners' ad-hoc command. Notifications are queued in the
+//! database and sent in the background: `homes` decides which pubsub nodes this server is responsible for, `notifier` schedules
+//! them, `fan_out` divides their subscribers among the cluster members, and `delivery` delivers each copy.
 
 use eider_pubsub::NodeConfig;
 use eider_xep::pep::token;
@@ -23,7 +23,7 @@ pub fn title_of(config: &[u8]) -> String {
     config.map(|config| config.title).unwrap_or_default()
 }
 
-/// The stored notification for a node that an administrator deletes.
+/// The serialised notification that announces an administrator's deletion of a node.
 pub fn farewell(service: &BareJid, node: &str) -> Vec<u8> {
     eider_pubsub::farewell(service, &token(), node)
 }

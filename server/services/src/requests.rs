@@ -14,7 +14,7 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::stanza::Stanza;
 
-/// Asks `to` in the name of the service `from`, and waits for the answer.
+/// Sends an IQ request to `to` in the name of the service `from`, and waits for the answer.
 ///
 /// # Errors
 /// The error in the response, or the reason why there was no response.

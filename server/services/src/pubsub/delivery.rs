@@ -1,5 +1,5 @@
 //! Delivers the service's notifications. Headlines, and notifications meant only for online subscribers, go directly to the
-//! current sessions. All others are stored with a delivery debt, like ordinary messages.
+//! current sessions. All others are stored until the recipient has received them, like ordinary messages.
 
 use std::collections::HashMap;
 
@@ -29,16 +29,16 @@ pub(super) struct Batch<'a> {
     message: &'a Stanza,
     /// It is only for those who are online, and is not stored.
     pub is_transient: bool,
-    /// A session waits for the batch, which therefore waits only briefly for other members.
-    is_hurried: bool,
-    /// The copies for the subscribers of one collection, who share their bytes.
+    /// Whether a client's session is blocked until the batch is done. If so, other cluster members are awaited only briefly.
+    blocks_session: bool,
+    /// One copy per collection, with its name as a header, shared by all who subscribed through that collection.
     by_collection: HashMap<&'a str, Stanza>,
 }
 
 /// The collection whose name is the only header of an addressee's copy.
-fn sole_collection(one: &Addressee) -> Option<&str> {
-    match one.collections.as_slice() {
-        [name] if one.subids.is_empty() => Some(name.as_str()),
+fn sole_collection(addressee: &Addressee) -> Option<&str> {
+    match addressee.collections.as_slice() {
+        [name] if addressee.subids.is_empty() => Some(name.as_str()),
         _ => None,
     }
 }
@@ -51,10 +51,10 @@ impl<'a> Batch<'a> {
         only_online: bool,
     ) -> Batch<'a> {
         let mut by_collection = HashMap::new();
-        for one in to {
-            if let Some(name) = sole_collection(one) {
+        for addressee in to {
+            if let Some(name) = sole_collection(addressee) {
                 let copy = by_collection.entry(name);
-                copy.or_insert_with(|| one.copy_of(message));
+                copy.or_insert_with(|| addressee.copy_of(message));
             }
         }
         Batch {
@@ -62,12 +62,13 @@ impl<'a> Batch<'a> {
             to,
             message,
             is_transient: only_online || message.message_type() == MessageType::Headline,
-            is_hurried: false,
+            blocks_session: false,
             by_collection,
         }
     }
 
-    /// Lists and counts the addressees that may get the notification.
+    /// The indices of the addressees that no information barrier separates from the service, or none if the notification has
+    /// expired. They are counted in the metrics.
     pub fn admit(&self) -> Vec<usize> {
         if expired_rule(self.message, eider_base::clock::timestamp().0).is_some() {
             return Vec::new();
@@ -82,7 +83,7 @@ impl<'a> Batch<'a> {
         indices
     }
 
-    /// The slot whose home takes the copy for an address.
+    /// The slot (partition of the cluster) whose member delivers the copy for an address.
     pub fn slot(&self, to: &Jid) -> Slot {
         let peers = &self.shared.sessions.peers;
         if self.is_for_ban_list(to) {
@@ -98,13 +99,15 @@ impl<'a> Batch<'a> {
         self.shared.ban_lists.is_notice(to, self.message)
     }
 
-    fn copy(&self, one: &Addressee) -> Stanza {
-        let shared = sole_collection(one).and_then(|name| self.by_collection.get(name));
-        shared.cloned().unwrap_or_else(|| one.copy_of(self.message))
+    fn copy(&self, addressee: &Addressee) -> Stanza {
+        let shared = sole_collection(addressee).and_then(|name| self.by_collection.get(name));
+        shared
+            .cloned()
+            .unwrap_or_else(|| addressee.copy_of(self.message))
     }
 
-    /// Delivers these copies, one by one to other members if necessary. With `repeated`, they may have been stored since that
-    /// time already. Returns those that cannot be accepted now.
+    /// Delivers the copies with these indices, and forwards single ones to other cluster members if necessary. If `repeated` is
+    /// set, they may already have been stored since that time. Returns the indices to retry later.
     pub async fn deliver(
         &self,
         mut indices: Vec<usize>,
@@ -125,19 +128,19 @@ impl<'a> Batch<'a> {
         refused.into_inner()
     }
 
-    /// Delivers the transient copies that need no waiting, and removes them from the list. These are nearly all copies for
-    /// accounts whose home is here.
+    /// The fast path: delivers the transient copies that need no I/O, and removes them from the list. These are nearly all
+    /// copies for the accounts on this server.
     fn deliver_at_once(&self, indices: &mut Vec<usize>) {
         let (shared, mut local_domain) = (self.shared, "");
         let peers = &shared.sessions.peers;
         indices.retain(|index| {
-            let one = &self.to[*index];
-            let to = &one.jid;
+            let addressee = &self.to[*index];
+            let to = &addressee.jid;
             if to.is_domain() || (to.domain() != local_domain && shared.remote_domains.has(to)) {
                 return true;
             }
             local_domain = to.domain();
-            let Ok(_stay) = peers.enter_slot(peers.slot(to.bare_str())) else {
+            let Ok(_slot_guard) = peers.enter_slot(peers.slot(to.bare_str())) else {
                 return true;
             };
             shared.sessions.with(to.bare_str(), |entry| {
@@ -145,18 +148,18 @@ impl<'a> Batch<'a> {
                 let Some(account) = shared.cache.cached(to.bare_str()) else {
                     return true;
                 };
-                let ends = account.as_deref().zip(self.message.from());
-                if !ends.is_some_and(|(account, service)| account.blocks(service)) {
-                    push(entry, to, &self.copy(one));
+                let parties = account.as_deref().zip(self.message.from());
+                if !parties.is_some_and(|(account, service)| account.blocks(service)) {
+                    push(entry, to, &self.copy(addressee));
                 }
                 false
             })
         });
     }
 
-    /// Delivers any one copy. Returns false if it cannot be accepted now.
-    async fn deliver_one(&self, one: &Addressee, repeated: Option<Timestamp>) -> bool {
-        let (shared, to, copy) = (self.shared, &one.jid, self.copy(one));
+    /// The general path: delivers one copy of any kind. Returns false if it must be retried later.
+    async fn deliver_one(&self, addressee: &Addressee, repeated: Option<Timestamp>) -> bool {
+        let (shared, to, copy) = (self.shared, &addressee.jid, self.copy(addressee));
         if !self.is_transient && !self.is_for_ban_list(to) {
             let addressed = copy.rewrite().to(to.clone()).build();
             let refused = shared.post.send_again(&addressed, to, repeated).await.err();
@@ -168,18 +171,18 @@ impl<'a> Batch<'a> {
                 .is_none_or(|error| error.condition != StanzaCondition::ResourceConstraint);
         }
         let (peers, slot) = (&shared.sessions.peers, self.slot(to));
-        let stay = peers.enter_slot(slot).ok();
+        let slot_guard = peers.enter_slot(slot).ok();
         if shared.remote_domains.has(to) {
             // Only the remote server knows whether the recipient is online.
             let stanza = copy.rewrite().to(to.clone()).build();
-            if stay.is_some() {
+            if slot_guard.is_some() {
                 let _ = (shared.remote_domains).deliver_locally(Outbound::fleeting(stanza));
             } else {
                 let is_kept = false;
                 let answer = peers.ask(slot, &messages::Outward { stanza, is_kept });
                 self.wait(answer).await;
             }
-        } else if stay.is_some() {
+        } else if slot_guard.is_some() {
             shared.notify_here(to, &copy).await;
         } else {
             let notice = messages::Notice {
@@ -193,7 +196,7 @@ impl<'a> Batch<'a> {
     }
 
     async fn wait(&self, answer: Answer) {
-        if self.is_hurried {
+        if self.blocks_session {
             handled([answer]).await;
         } else {
             answer.get().await;
@@ -216,19 +219,20 @@ fn push(entry: &Entry, to: &Jid, message: &Stanza) {
 }
 
 impl Shared {
-    /// Sends the notifications that follow a request, and are not stored with its change. With `only_online`, none is stored.
+    /// Sends the notifications that a request returns directly, as opposed to those that it queues in the database. With
+    /// `only_online`, none is stored for offline recipients.
     pub(super) async fn send(&self, notices: Vec<Notice>, only_online: bool) {
         for notice in notices {
             let message = Stanza::from_element(&notice.message);
             let to: Vec<Addressee> = notice.to.into_iter().map(Addressee::new).collect();
             let mut batch = Batch::new(self, &to, &message, only_online);
-            batch.is_hurried = true;
+            batch.blocks_session = true;
             let repeated = self.sessions.peers.inherited();
             batch.deliver(batch.admit(), repeated).await;
         }
     }
 
-    /// Notifies the current sessions of an address whose home is this member.
+    /// Notifies the current sessions of an address that this cluster member serves.
     async fn notify_here(&self, to: &Jid, message: &Stanza) {
         let Some(service) = message.from() else {
             return;
@@ -250,7 +254,7 @@ impl Shared {
 }
 
 impl PubsubServices {
-    /// Delivers a notification from another member to an account whose home is this member, or to a ban list on the keeper.
+    /// Delivers a notification from another cluster member to an account or a ban list subscription on this one.
     pub async fn notify_here(&self, to: &Jid, notice: &Stanza) {
         self.0.notify_here(to, notice).await;
     }

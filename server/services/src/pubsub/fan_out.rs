@@ -1,6 +1,8 @@
-//! Sends a page of notifications: once to each member, with the addresses of the subscribers whose home it is.
+//! Sends a notification to one page (batch) of a pubsub node's subscribers. Each cluster member gets it once, with the
+//! addresses of the subscribers that it serves.
 //!
-//! A page is complete when all members have answered, so a node's next event cannot overtake it, wherever that is sent from.
+//! A page is complete only when all members have answered. The node's next event therefore cannot overtake it, even if another
+//! member sends that event.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -18,14 +20,15 @@ use super::homes::Page;
 use super::notifier::RETRY_PAUSE;
 use super::requests::{PubsubServices, admins};
 
-/// A message between members has about this many bytes of addresses at most.
+/// The approximate limit on the bytes of addresses in one message between members.
 const ADDRESS_BYTES: usize = 256 * 1024;
-/// A member that has failed received its part of a page at most this long ago, including a margin for clock skew.
-const REPEATED_SECONDS: u64 = 180;
-/// How often a pause checks whether its page must end.
+/// How far back to search for duplicates when the part of a failed member is delivered again. It includes a margin for clock
+/// skew.
+const DUPLICATE_WINDOW_SECONDS: u64 = 180;
+/// How many times during a retry delay the page checks whether it must stop.
 const CHECKS_PER_PAUSE: u32 = 10;
 
-/// The addressees, by index, that one message takes to another member.
+/// The addressees that are sent to another member in one message, with their indices in the batch.
 #[derive(Default)]
 struct Part {
     indices: Vec<usize>,
@@ -34,38 +37,43 @@ struct Part {
 }
 
 impl Part {
-    fn add(&mut self, index: usize, one: &Addressee) {
-        let headers = one.subids.iter().chain(&one.collections);
-        self.bytes += one.jid.as_str().len() + headers.map(String::len).sum::<usize>();
+    fn add(&mut self, index: usize, addressee: &Addressee) {
+        let headers = addressee.subids.iter().chain(&addressee.collections);
+        self.bytes += addressee.jid.as_str().len() + headers.map(String::len).sum::<usize>();
         self.indices.push(index);
-        (self.to).push((one.jid.clone(), one.subids.clone(), one.collections.clone()));
+        (self.to).push((
+            addressee.jid.clone(),
+            addressee.subids.clone(),
+            addressee.collections.clone(),
+        ));
     }
 }
 
 /// Divides addressees into those that this member must deal with, and the parts for other members.
 fn divide(batch: &Batch<'_>, indices: Vec<usize>) -> (Vec<usize>, Vec<(Run, Part)>) {
     let peers = &batch.shared.sessions.peers;
-    // A failed home may have sent this page before, and only single messages are checked for duplicates.
+    // After a takeover, the failed member may have sent this page already. The copies are then sent one by one, because only
+    // single messages are checked for duplicates.
     let may_repeat = !batch.is_transient && peers.inherited().is_some();
     if !peers.is_member() || may_repeat {
         return (indices, Vec::new());
     }
-    let (mut own, mut parts) = (Vec::new(), Vec::new());
+    let (mut local, mut parts) = (Vec::new(), Vec::new());
     let mut open = HashMap::<Run, Part>::new();
     for index in indices {
-        let one = &batch.to[index];
-        let Some(run) = peers.direct_home(batch.slot(&one.jid)) else {
-            own.push(index);
+        let addressee = &batch.to[index];
+        let Some(run) = peers.direct_home(batch.slot(&addressee.jid)) else {
+            local.push(index);
             continue;
         };
         let part = open.entry(run).or_default();
         if part.bytes >= ADDRESS_BYTES {
             parts.push((run, std::mem::take(part)));
         }
-        part.add(index, one);
+        part.add(index, addressee);
     }
     parts.extend(open);
-    (own, parts)
+    (local, parts)
 }
 
 impl Carrier for Page<'_> {
@@ -78,8 +86,8 @@ impl Carrier for Page<'_> {
         Box::pin(async move {
             let peers = &self.shared.sessions.peers;
             let batch = Batch::new(self.shared, to, message, only_online);
-            let (own, parts) = divide(&batch, batch.admit());
-            let mut asked = Vec::new();
+            let (local, parts) = divide(&batch, batch.admit());
+            let mut replies = Vec::new();
             for (run, part) in parts {
                 if let Some((service, (first, ..))) = message.from().zip(part.to.first()) {
                     let bytes = message.as_bytes().len() + part.bytes;
@@ -90,19 +98,21 @@ impl Carrier for Page<'_> {
                     to: part.to,
                     only_online,
                 };
-                asked.push((part.indices, peers.ask_directly(run, &notices)));
+                replies.push((part.indices, peers.ask_directly(run, &notices)));
             }
-            let mut failed = batch.deliver(own, peers.inherited()).await;
-            for (indices, answer) in asked {
+            let mut failed = batch.deliver(local, peers.inherited()).await;
+            for (indices, answer) in replies {
                 match answer.get().await {
                     Some(refused) => {
                         for at in refused {
                             failed.extend(indices.get(at).copied());
                         }
                     }
-                    // The gates hold these copies until their slots have new homes.
+                    // The member did not answer. Sent one by one, its copies wait until other members have taken over its
+                    // accounts.
                     None => {
-                        let since = eider_base::clock::timestamp().minus_seconds(REPEATED_SECONDS);
+                        let since =
+                            eider_base::clock::timestamp().minus_seconds(DUPLICATE_WINDOW_SECONDS);
                         let refused = batch.deliver(indices, Some(since)).await;
                         failed.extend(refused);
                     }
@@ -136,7 +146,8 @@ impl PubsubServices {
     /// Delivers this member's part of a page. Copies for slots that have moved meanwhile are forwarded. Returns the indices of
     /// the copies that cannot be accepted now, or `None` if this member is stopping.
     pub async fn receive(&self, notices: messages::Notices) -> Option<Vec<usize>> {
-        // Sessions that are being saved would miss their copies. The sender's gates keep those for the next homes.
+        // Sessions that are being saved for shutdown would miss their copies. The sender instead delivers them to the members
+        // that take these sessions over.
         if self.0.closing.is_cancelled() {
             return None;
         }

@@ -1,7 +1,8 @@
-//! Which nodes this process is the home of, and how it hands them over.
+//! Decides which cluster member sends the queued notifications of a pubsub node, and hands that work over to another.
 //!
-//! A node's home sends its stored notifications. Requests need no home, because each is one transaction in the database. They run
-//! where they arrive, and then wake the home.
+//! Each node belongs to a slot (a partition of the cluster), and the member that serves the slot is the node's home. Only the
+//! home sends its notifications. Requests can run on any member, because each is one database transaction, and then wake the
+//! home.
 
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ use eider_storage::PubsubUntold;
 
 use super::requests::{PubsubServices, Shared};
 
-/// A page of notifications that is being sent. Its node stays on this member until this is dropped.
+/// A guard that is held while one page (batch) of subscribers is notified. The node stays on this member until it is dropped.
 pub(super) struct Page<'a> {
     pub shared: &'a Shared,
     slot: Slot,
@@ -46,7 +47,8 @@ impl Shared {
 
     /// Begins a page of a node's notifications, if this process is its home.
     pub(super) fn begin_page(&self, node: &PubsubUntold) -> Option<Page<'_>> {
-        // A handover first changes the slot's state, and then looks at the pages.
+        // The slot is checked under this lock. A handover changes the slot's state before it reads the list, so it cannot miss
+        // a page.
         let mut pages = self.pages.lock();
         let slot = self.own_slot(node)?;
         pages.push(slot);
@@ -61,13 +63,13 @@ impl Shared {
             Queued::At(node) => {
                 let slot = peers.slot_of_node(service, node);
                 if peers.serves(slot) {
-                    self.news.notify_one();
+                    self.wake_notifier.notify_one();
                 } else {
                     peers.send(slot, &messages::NoticesPending {}, drop);
                 }
             }
             Queued::Anywhere => {
-                self.news.notify_one();
+                self.wake_notifier.notify_one();
                 peers.tell_all(|| Some(messages::NoticesPending {}));
             }
         }
@@ -80,9 +82,9 @@ impl PubsubServices {
         self.0.wake(service, &Queued::Anywhere);
     }
 
-    /// Looks for pending notifications of this process's nodes.
+    /// Wakes this server's background task, which then looks for pending notifications.
     pub fn wake_here(&self) {
-        self.0.news.notify_one();
+        self.0.wake_notifier.notify_one();
     }
 
     /// Waits for the pages that have begun in slots that are about to move. Returns the slots that still have one after

@@ -1,5 +1,5 @@
-//! The background task that sends the stored notifications of this process's nodes. Each node's events are sent in order, and
-//! several nodes are served concurrently, in turns.
+//! The background task that sends the queued notifications of the pubsub nodes for which this server is responsible (see
+//! `homes.rs`). Each node's events are sent in order. Several nodes are served concurrently, and they take turns.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use super::requests::{PubsubServices, Shared};
 
 /// The maximum number of nodes that are served concurrently.
 const NODES_AT_ONCE: usize = 16;
-/// The pages that one node sends before the next node gets its turn.
+/// The number of pages (batches) of subscribers that one node notifies before the next node gets its turn.
 const PAGES_PER_TURN: usize = 4;
 /// The number of nodes that one query lists. A search ends once it has found as many nodes of this process.
 const NODES_PER_QUERY: usize = 4_096;
@@ -26,11 +26,12 @@ const RECOVERY_DELAY: Duration = Duration::from_secs(10);
 pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// How often pending notifications are checked for if nothing wakes the task.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
-/// The same after a failed query.
+/// The poll interval after a failed query.
 const SHORT_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 impl PubsubServices {
-    /// Starts the background task. On a single server, call it once the sessions of the last run are restored.
+    /// Starts the background task. On a single server, call it after the sessions saved at the last shutdown have been
+    /// restored.
     pub fn start(&self) {
         self.0.tasks.spawn(run(self.0.clone()));
     }
@@ -43,47 +44,47 @@ impl PubsubServices {
     }
 }
 
-/// The nodes that have pending notifications and their home here.
+/// This server's nodes that have pending notifications.
 #[derive(Default)]
 struct Schedule {
-    /// Those that wait for their turn.
-    due: VecDeque<PubsubUntold>,
-    /// Those that have their turn, by task.
-    busy: HashMap<Id, i64>,
+    /// The nodes that wait for their turn.
+    waiting: VecDeque<PubsubUntold>,
+    /// The id of the node that each running task serves.
+    running: HashMap<Id, i64>,
     turns: JoinSet<()>,
-    /// Those that a crash has interrupted, with the time at which they continue.
+    /// The nodes that a crash has interrupted, with the time at which each continues.
     paused: HashMap<i64, Instant>,
-    /// The next search continues after the node with this number.
+    /// The next search continues after the node with this id.
     after: i64,
-    /// The view at the last search. On a single server it is empty.
-    searched: Option<Arc<View>>,
+    /// The cluster's view (its members and their slots) at the last search. On a single server it is empty.
+    last_view: Option<Arc<View>>,
 }
 
 impl Schedule {
-    /// Starts the turns of due nodes. Returns whether there is room for more.
+    /// Starts tasks for waiting nodes. Returns whether there is capacity for more.
     fn start_turns(&mut self, shared: &Arc<Shared>) -> bool {
-        while self.busy.len() < NODES_AT_ONCE {
-            let Some(node) = self.due.pop_front() else {
+        while self.running.len() < NODES_AT_ONCE {
+            let Some(node) = self.waiting.pop_front() else {
                 return true;
             };
             let number = node.id;
             let task = self.turns.spawn(run_turn(shared.clone(), node));
-            self.busy.insert(task.id(), number);
+            self.running.insert(task.id(), number);
         }
         false
     }
 
-    /// Whether the slot has come from a process that has exited, since the last search.
+    /// Whether, since the last search, this server has taken the slot over from a process that has exited.
     fn is_inherited(&self, shared: &Shared, view: &View, slot: Slot) -> bool {
         let peers = &shared.sessions.peers;
-        match &self.searched {
+        match &self.last_view {
             None if !peers.is_member() => true,
             None => peers.inherited().is_some(),
             Some(before) => !view.runs.contains(&before.home(slot)) && peers.inherited().is_some(),
         }
     }
 
-    /// Fills the empty queue of due nodes from the database.
+    /// Fills the empty queue of waiting nodes from the database.
     async fn search(&mut self, shared: &Shared) -> Result<(), eider_storage::Error> {
         let mut may_wrap = self.after > 0;
         loop {
@@ -99,22 +100,22 @@ impl Schedule {
                 .map_or(0, |last| last.id);
             let views = shared.sessions.peers.views();
             let view: Option<Arc<View>> = views.map(|views| views.borrow().clone());
-            let view = view.or_else(|| self.searched.clone()).unwrap_or_default();
+            let view = view.or_else(|| self.last_view.clone()).unwrap_or_default();
             for node in pending {
                 let is_known = self.paused.contains_key(&node.id)
-                    || self.busy.values().any(|busy| *busy == node.id);
+                    || self.running.values().any(|running| *running == node.id);
                 let Some(slot) = shared.own_slot(&node).filter(|_| !is_known) else {
                     continue;
                 };
                 if self.paused.len() < NODES_PER_QUERY && self.is_inherited(shared, &view, slot) {
                     self.paused.insert(node.id, Instant::now() + RECOVERY_DELAY);
                 } else {
-                    self.due.push_back(node);
+                    self.waiting.push_back(node);
                 }
             }
-            let wraps = is_last && self.due.is_empty() && std::mem::take(&mut may_wrap);
-            if self.due.len() >= NODES_PER_QUERY || (is_last && !wraps) {
-                self.searched = Some(view);
+            let wraps = is_last && self.waiting.is_empty() && std::mem::take(&mut may_wrap);
+            if self.waiting.len() >= NODES_PER_QUERY || (is_last && !wraps) {
+                self.last_view = Some(view);
                 return Ok(());
             }
         }
@@ -138,12 +139,12 @@ async fn run(shared: Arc<Shared>) {
         let next = schedule.paused.values().copied();
         let next = next.fold(Instant::now() + interval, Instant::min);
         tokio::select! {
-            () = shared.news.notified() => {}
+            () = shared.wake_notifier.notified() => {}
             Some(outcome) = schedule.turns.join_next_with_id() => {
                 let task = outcome.map_or_else(|panic| panic.id(), |(id, ())| id);
-                schedule.busy.remove(&task);
+                schedule.running.remove(&task);
             }
-            // Slots may have come here, or a member may have died before it could wake this one.
+            // This member may have gained nodes, or another may have failed before it could report new notifications.
             () = view_changed(&mut views) => {}
             () = sleep_until(next) => {}
             () = shared.closing.cancelled() => {}

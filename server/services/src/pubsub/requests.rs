@@ -41,25 +41,18 @@ const AFFILIATIONS_MAX: u32 = 2_000;
 /// The maximum subscriptions of an account and its resources to one node.
 const PER_SUBSCRIBER: u32 = 10;
 
-/// The dependencies of the services.
 pub struct PubsubParts {
-    /// The current configuration.
     pub config: ConfigWatch,
     /// Owns the engine, which PEP shares with the services.
     pub pep: Arc<Pep>,
-    /// Bound sessions.
     pub sessions: Arc<Sessions>,
-    /// The account cache.
     pub cache: Arc<AccountCache>,
-    /// Rosters.
     pub rosters: Arc<Rosters>,
     /// Delivery to local accounts.
     pub delivery: Arc<LocalDelivery>,
-    /// The archive writer.
     pub writer: Writer,
-    /// Federation.
     pub remote_domains: Arc<RemoteDomains>,
-    /// The subscriber of ban lists.
+    /// Receives the notifications of nodes that this server uses as ban lists.
     pub ban_lists: Arc<BanLists>,
 }
 
@@ -73,8 +66,8 @@ pub struct Shared {
     pub(super) post: Post,
     pub(super) ban_lists: Arc<BanLists>,
     /// Wakes the notifier when notifications have been queued.
-    pub(super) news: Notify,
-    /// The slot of each page of notifications that is being sent.
+    pub(super) wake_notifier: Notify,
+    /// The cluster slot of each page of notifications that is being sent (see `homes.rs`).
     pub(super) pages: Mutex<Vec<Slot>>,
     /// Cancelled at shutdown.
     pub(super) closing: CancellationToken,
@@ -135,7 +128,7 @@ impl PubsubServices {
             cache,
             post,
             ban_lists,
-            news: Notify::new(),
+            wake_notifier: Notify::new(),
             pages: Mutex::default(),
             closing: CancellationToken::new(),
             tasks: TaskTracker::new(),
@@ -180,7 +173,7 @@ impl PubsubServices {
     ) -> impl Future<Output = ()> + Send + use<> {
         let (shared, from, message) = (self.0.clone(), from.clone(), message.clone());
         async move {
-            let refused = shared.decision(&from, &message).await.err();
+            let refused = shared.handle_approval(&from, &message).await.err();
             let reply = refused.and_then(|error| error_reply(&message, &error));
             if let Some(reply) = reply {
                 let _ = from.mailbox.push(Delivery::answer(reply));
@@ -193,8 +186,8 @@ impl Shared {
     /// The rights and limits for a request by `from` to this service.
     fn authority(&self, service: &str, from: &Jid, session: Option<&SessionHandle>) -> Authority {
         let config = self.config.borrow();
-        let (none, requester) = (Host::default(), from.bare());
-        let host = Component::of(&config, service).map_or(&none, |(_, host)| host);
+        let (default_host, requester) = (Host::default(), from.bare());
+        let host = Component::of(&config, service).map_or(&default_host, |(_, host)| host);
         let admins = admins(host);
         let is_account = session.is_some_and(|session| session.account.is_some());
         let may_create = match host.pubsub.makers {
@@ -240,15 +233,20 @@ impl Shared {
         }
     }
 
-    async fn decision(&self, from: &SessionHandle, message: &Stanza) -> Result<(), StanzaError> {
-        let other = || StanzaError::new(StanzaCondition::ServiceUnavailable);
-        let form = message.child("x", ns::DATA_FORMS).ok_or_else(other)?;
-        let service = message.to().map(Jid::bare).ok_or_else(other)?;
+    async fn handle_approval(
+        &self,
+        from: &SessionHandle,
+        message: &Stanza,
+    ) -> Result<(), StanzaError> {
+        let unavailable = || StanzaError::new(StanzaCondition::ServiceUnavailable);
+        let form = message.child("x", ns::DATA_FORMS).ok_or_else(unavailable)?;
+        let service = message.to().map(Jid::bare).ok_or_else(unavailable)?;
         let sender = from.full.clone();
         let call = self.call(&service, &sender, Some(from), true);
         let decided = self.pep.engine().authorization(&call, &form).await;
         let answer = decided.map_err(|problem| problem.to_error())?;
-        self.send(answer.ok_or_else(other)?.notices, false).await;
+        self.send(answer.ok_or_else(unavailable)?.notices, false)
+            .await;
         Ok(())
     }
 
@@ -286,7 +284,7 @@ impl Shared {
         answer.map(Some).map_err(|problem| problem.to_error())
     }
 
-    /// The last items of the nodes that a client's account, or the client itself, is subscribed to.
+    /// Sends a client the last items of the nodes to which it or its account is subscribed.
     async fn last_items(&self, session: &SessionHandle) -> Result<(), eider_pubsub::Problem> {
         let Some(service) = self.service_of(&session.bare) else {
             return Ok(());
@@ -361,7 +359,8 @@ impl PresenceWatcher for Watcher {
         self.send_last_items(session);
     }
 
-    /// Access may depend on who sees the presence of an owner.
+    /// Rechecks the subscriptions of a contact who no longer sees an account's presence, because access to its nodes may depend
+    /// on that.
     fn subscription_changed<'a>(
         &'a self,
         account: &'a BareJid,
