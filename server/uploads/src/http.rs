@@ -39,7 +39,6 @@ const REDIRECT_MARGIN: Duration = Duration::from_secs(300);
 
 /// The state of the HTTP handlers.
 pub struct Served {
-    /// The current configuration.
     pub config: ConfigWatch,
     /// The database, with each file's owner and metadata.
     pub storage: Arc<dyn Storage>,
@@ -61,16 +60,16 @@ pub fn routes(served: Served) -> Router {
 /// The status and text of an error response.
 type Refusal = (StatusCode, &'static str);
 
-const ABSENT: Refusal = (StatusCode::NOT_FOUND, "There is no such file.\n");
+const NO_SUCH_FILE: Refusal = (StatusCode::NOT_FOUND, "There is no such file.\n");
 const UNAVAILABLE: Refusal = (
     StatusCode::SERVICE_UNAVAILABLE,
     "Files are temporarily unavailable. Try again later.\n",
 );
-const TAKEN: Refusal = (
+const ALREADY_UPLOADED: Refusal = (
     StatusCode::CONFLICT,
     "This upload URL has already been used. Request a new one.\n",
 );
-const SHORT: Refusal = (
+const TOO_SHORT: Refusal = (
     StatusCode::BAD_REQUEST,
     "The file is smaller than the size in the upload request.\n",
 );
@@ -83,7 +82,7 @@ impl Served {
     /// The database row of an upload, unless it has expired or its host is no longer served.
     async fn find(&self, id: &str) -> Result<Upload, Refusal> {
         if !store::is_id(id) {
-            return Err(ABSENT);
+            return Err(NO_SUCH_FILE);
         }
         let found = self.storage.upload_get(id).await.map_err(|error| {
             tracing::warn!(%error, "cannot look up an uploaded file in the database");
@@ -93,12 +92,12 @@ impl Served {
         let config = self.config.borrow();
         found
             .filter(|upload| upload.expires_at > now && config.host(&upload.host).is_some())
-            .ok_or(ABSENT)
+            .ok_or(NO_SUCH_FILE)
     }
 }
 
 /// An admitted upload, and the temporary file that receives it.
-struct Arrival {
+struct PendingUpload {
     id: String,
     size: u64,
     /// The content type that the client sent.
@@ -114,7 +113,7 @@ async fn upload(
     let (head, body) = request.into_parts();
     let mut body = body.into_data_stream();
     let received = match admit(&served, id, &head.headers).await {
-        Ok(arrival) => receive(&served, arrival, &mut body).await,
+        Ok(pending) => receive(&served, pending, &mut body).await,
         Err(refusal) => Err(refusal),
     };
     let Err(refusal) = received else {
@@ -129,10 +128,10 @@ async fn upload(
 }
 
 /// Checks a PUT request against its upload slot, and creates the temporary file.
-async fn admit(served: &Served, id: String, headers: &HeaderMap) -> Result<Arrival, Refusal> {
+async fn admit(served: &Served, id: String, headers: &HeaderMap) -> Result<PendingUpload, Refusal> {
     let upload = served.find(&id).await?;
     if upload.stored_at.is_some() {
-        return Err(TAKEN);
+        return Err(ALREADY_UPLOADED);
     }
     let Backend::Directory(folder) = served.store()?.backend() else {
         let use_put_url = "Upload the file to the PUT URL that you were given.\n";
@@ -149,7 +148,7 @@ async fn admit(served: &Served, id: String, headers: &HeaderMap) -> Result<Arriv
         "The Content-Length header is required.\n",
     ))?;
     match length.cmp(&upload.size) {
-        Ordering::Less => return Err(SHORT),
+        Ordering::Less => return Err(TOO_SHORT),
         Ordering::Equal => {}
         Ordering::Greater => {
             let long = "The file is larger than the size in the upload request.\n";
@@ -165,7 +164,7 @@ async fn admit(served: &Served, id: String, headers: &HeaderMap) -> Result<Arriv
         return Err((StatusCode::UNSUPPORTED_MEDIA_TYPE, other));
     }
     let incoming = folder.begin(&id).await;
-    Ok(Arrival {
+    Ok(PendingUpload {
         id,
         size: upload.size,
         content_type: content_type.map(str::to_owned),
@@ -179,7 +178,7 @@ fn content_type(headers: &HeaderMap) -> Option<&str> {
     store::is_telling(sent).then_some(sent)
 }
 
-/// A type without its parameters.
+/// A media type without its parameters, in lower case.
 fn essence(content_type: &str) -> String {
     let end = content_type.find(';').unwrap_or(content_type.len());
     content_type[..end].trim().to_ascii_lowercase()
@@ -199,45 +198,45 @@ fn write_failed(error: &io::Error) -> Refusal {
 /// Writes the request body to the store. An incomplete upload leaves nothing behind.
 async fn receive(
     served: &Arc<Served>,
-    mut arrival: Arrival,
+    mut pending: PendingUpload,
     body: &mut BodyDataStream,
 ) -> Result<(), Refusal> {
-    let time_limit = Duration::from_secs(arrival.size / BYTES_PER_SECOND) + IDLE_TIMEOUT;
+    let time_limit = Duration::from_secs(pending.size / BYTES_PER_SECOND) + IDLE_TIMEOUT;
     let deadline = Instant::now() + time_limit;
-    let mut missing = arrival.size;
+    let mut missing = pending.size;
     while missing > 0 {
         let idle_deadline = Instant::now() + IDLE_TIMEOUT;
         let next = timeout_at(deadline.min(idle_deadline), body.next()).await;
         let chunk = next.map_err(|_| (StatusCode::REQUEST_TIMEOUT, "The upload timed out.\n"))?;
         let Some(Ok(chunk)) = chunk else {
-            return Err(SHORT);
+            return Err(TOO_SHORT);
         };
-        let written = arrival.incoming.write(&chunk).await;
+        let written = pending.incoming.write(&chunk).await;
         written.map_err(|error| write_failed(&error))?;
         missing = missing.saturating_sub(chunk.len() as u64);
     }
     // Finish even if the client disconnects, or the row could refer to a missing file.
-    to_its_end(keep(served.clone(), arrival)).await
+    to_its_end(commit_upload(served.clone(), pending)).await
 }
 
 /// Records the file in the database before publishing it, so that a second upload to the same URL is refused.
-async fn keep(served: Arc<Served>, mut arrival: Arrival) -> Result<(), Refusal> {
-    let synced = arrival.incoming.sync().await;
+async fn commit_upload(served: Arc<Served>, mut pending: PendingUpload) -> Result<(), Refusal> {
+    let synced = pending.incoming.sync().await;
     synced.map_err(|error| write_failed(&error))?;
-    let (id, content_type) = (arrival.id.as_str(), arrival.content_type.as_deref());
+    let (id, content_type) = (pending.id.as_str(), pending.content_type.as_deref());
     let quota = served.config.borrow().uploads.quota_bytes;
     let storage = &served.storage;
     let stored = storage.upload_store(id, content_type, quota, clock::timestamp());
     match stored.await {
         Ok(true) => {}
-        Ok(false) => return Err(TAKEN),
+        Ok(false) => return Err(ALREADY_UPLOADED),
         Err(error) => {
             tracing::warn!(%error, "cannot record an uploaded file in the database");
             return Err(UNAVAILABLE);
         }
     }
-    let kept = arrival.incoming.keep().await;
-    kept.map_err(|error| write_failed(&error))
+    let renamed = pending.incoming.keep().await;
+    renamed.map_err(|error| write_failed(&error))
 }
 
 /// Reads and discards the body, up to the maximum file size.
@@ -256,13 +255,13 @@ async fn download(
     method: Method,
     headers: HeaderMap,
 ) -> Response {
-    // Another server may have used the same prefix.
+    // Not one of our ids: the server from which files were imported may have used the same path prefix.
     let id = if store::is_id(&id) {
         id
     } else {
         store::imported_id(&format!("{}/{id}/{name}", store::PATH))
     };
-    match found(&served, &id, &method, &headers).await {
+    match serve_file(&served, &id, &method, &headers).await {
         Ok(response) => response,
         Err(refusal) => refusal.into_response(),
     }
@@ -275,12 +274,12 @@ async fn download_imported(
     method: Method,
     headers: HeaderMap,
 ) -> Response {
-    // Such a URL has at least a slot and a name.
+    // Such a URL has at least two segments: the upload's secret id and the file name.
     if ![Method::GET, Method::HEAD].contains(&method) || uri.path().matches('/').count() < 2 {
         return StatusCode::NOT_FOUND.into_response();
     }
     let id = store::imported_id(&percent_decoded(uri.path()));
-    let response = found(&served, &id, &method, &headers).await;
+    let response = serve_file(&served, &id, &method, &headers).await;
     response.unwrap_or_else(IntoResponse::into_response)
 }
 
@@ -297,7 +296,7 @@ fn percent_decoded(path: &str) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-async fn found(
+async fn serve_file(
     served: &Arc<Served>,
     id: &str,
     method: &Method,
@@ -307,19 +306,19 @@ async fn found(
     let store = served.store()?;
     if upload.stored_at.is_none() && matches!(store.backend(), Backend::Bucket(_)) {
         // Finish even if the client disconnects: copying a large file is slow, and the next request will find it.
-        to_its_end(take_up(served.clone(), id.to_owned())).await?;
+        to_its_end(finalise(served.clone(), id.to_owned())).await?;
         upload = served.find(id).await?;
     }
     if upload.stored_at.is_none() {
-        return Err(ABSENT);
+        return Err(NO_SUCH_FILE);
     }
     match store.backend() {
         Backend::Directory(folder) => read(folder, &upload, headers).await,
-        // A signed URL is valid for only one method.
+        // HEAD is answered here, because the signed URL of a redirect is valid only for GET.
         Backend::Bucket(_) if *method == Method::HEAD => {
             let length = [(header::CONTENT_LENGTH, upload.size)];
             let mut response = length.into_response();
-            describe(&upload, None, response.headers_mut());
+            add_download_headers(&upload, None, response.headers_mut());
             Ok(response)
         }
         Backend::Bucket(bucket) => redirect_to_bucket(bucket, &upload).await,
@@ -327,7 +326,7 @@ async fn found(
 }
 
 /// Records a file that its client has uploaded to the bucket.
-async fn take_up(served: Arc<Served>, id: String) -> Result<(), Refusal> {
+async fn finalise(served: Arc<Served>, id: String) -> Result<(), Refusal> {
     let Backend::Bucket(bucket) = served.store()?.backend() else {
         return Ok(());
     };
@@ -348,24 +347,28 @@ async fn redirect_to_bucket(bucket: &Bucket, upload: &Upload) -> Result<Response
         UNAVAILABLE
     })?;
     let cached = lifetime.saturating_sub(REDIRECT_MARGIN).as_secs();
-    let about = [
+    let headers = [
         (header::LOCATION, address),
         (header::CACHE_CONTROL, format!("private, max-age={cached}")),
     ];
-    Ok((StatusCode::FOUND, about).into_response())
+    Ok((StatusCode::FOUND, headers).into_response())
 }
 
 /// Serves a file from the directory, honouring ranges and conditional requests.
 async fn read(folder: &Folder, upload: &Upload, headers: &HeaderMap) -> Result<Response, Refusal> {
     let id = upload.id.as_str();
-    let tag = tag(upload);
-    let named = |name| headers.get(name).and_then(|value| value.to_str().ok());
-    let knows = |tags: &str| tags == "*" || tags.split(',').any(|one| one.trim().ends_with(&tag));
-    let range = named(header::RANGE).filter(|_| named(header::IF_RANGE).is_none_or(knows));
+    let etag = etag(upload);
+    let header_text = |name| headers.get(name).and_then(|value| value.to_str().ok());
+    let matches_etag =
+        |tags: &str| tags == "*" || tags.split(',').any(|one| one.trim().ends_with(&etag));
+    let range = header_text(header::RANGE)
+        .filter(|_| header_text(header::IF_RANGE).is_none_or(matches_etag));
     let wanted = match range {
-        _ if named(header::IF_NONE_MATCH).is_some_and(knows) => Err(StatusCode::NOT_MODIFIED),
+        _ if header_text(header::IF_NONE_MATCH).is_some_and(matches_etag) => {
+            Err(StatusCode::NOT_MODIFIED)
+        }
         None => Ok(None),
-        Some(range) => part(range, upload.size).ok_or(StatusCode::RANGE_NOT_SATISFIABLE),
+        Some(range) => parse_range(range, upload.size).ok_or(StatusCode::RANGE_NOT_SATISFIABLE),
     };
     let mut response = match &wanted {
         Err(status) => status.into_response(),
@@ -376,12 +379,12 @@ async fn read(folder: &Folder, upload: &Upload, headers: &HeaderMap) -> Result<R
                 tracing::error!(%error, id, "cannot read an uploaded file");
                 UNAVAILABLE
             })?;
-            let body = Body::from_stream(content.ok_or(ABSENT)?);
+            let body = Body::from_stream(content.ok_or(NO_SUCH_FILE)?);
             ([(header::CONTENT_LENGTH, length)], body).into_response()
         }
     };
     let size = upload.size;
-    let part = match wanted {
+    let content_range = match wanted {
         Ok(Some(range)) => {
             *response.status_mut() = StatusCode::PARTIAL_CONTENT;
             Some(format!("bytes {}-{}/{size}", range.start, range.end - 1))
@@ -389,13 +392,13 @@ async fn read(folder: &Folder, upload: &Upload, headers: &HeaderMap) -> Result<R
         Err(StatusCode::RANGE_NOT_SATISFIABLE) => Some(format!("bytes */{size}")),
         _ => None,
     };
-    describe(upload, part.as_deref(), response.headers_mut());
+    add_download_headers(upload, content_range.as_deref(), response.headers_mut());
     Ok(response)
 }
 
 /// Parses a `Range` header. `None` if the range is unsatisfiable. `Some(None)` means the whole file, which is a valid answer to
 /// multiple or malformed ranges (RFC 9110 §14.2).
-fn part(range: &str, size: u64) -> Option<Option<Range<u64>>> {
+fn parse_range(range: &str, size: u64) -> Option<Option<Range<u64>>> {
     let parsed = || {
         let (first, last) = range.strip_prefix("bytes=")?.split_once('-')?;
         let number = |text: &str| text.trim().parse::<u64>().ok();
@@ -415,7 +418,7 @@ fn part(range: &str, size: u64) -> Option<Option<Range<u64>>> {
 }
 
 /// The ETag. The id suffices, because a file never changes.
-fn tag(upload: &Upload) -> String {
+fn etag(upload: &Upload) -> String {
     format!("\"{}\"", upload.id)
 }
 
@@ -441,13 +444,13 @@ fn disposition(upload: &Upload) -> String {
 }
 
 /// Adds the content, caching and security headers of a download.
-fn describe(upload: &Upload, part: Option<&str>, headers: &mut HeaderMap) {
+fn add_download_headers(upload: &Upload, content_range: Option<&str>, headers: &mut HeaderMap) {
     let kind = HeaderValue::from_str(file_type(upload));
     let kind = kind.unwrap_or(HeaderValue::from_static(UNKNOWN_TYPE));
     let lines = [
         (header::CONTENT_DISPOSITION, Some(disposition(upload))),
-        (header::ETAG, Some(tag(upload))),
-        (header::CONTENT_RANGE, part.map(str::to_owned)),
+        (header::ETAG, Some(etag(upload))),
+        (header::CONTENT_RANGE, content_range.map(str::to_owned)),
     ];
     for (name, value) in lines {
         let value = value.and_then(|value| HeaderValue::try_from(value).ok());

@@ -1,4 +1,7 @@
 //! Stores the contents of uploaded files. Their owners and expiry times are in the database (`server/storage/src/uploads.rs`).
+//!
+//! A store (a directory or a bucket) contains an empty marker file whose random name is recorded in the database. If it is
+//! missing, for example because a network file system is not mounted, the store is not used.
 
 mod bucket;
 pub mod direct_uploads;
@@ -18,8 +21,8 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 /// The database entry with the name of the store's marker file.
-const STORE: &str = "uploads_store";
-/// The name of the empty file that identifies a store is this, followed by an id.
+const MARKER_KEY: &str = "uploads_store";
+/// The prefix of the marker file's name. A random id follows.
 const MARKER: &str = "mark-";
 
 /// How often the store is checked.
@@ -37,14 +40,12 @@ pub trait BlobStore: Send + Sync {
     /// Creates an empty marker file.
     async fn mark(&self, name: &str) -> io::Result<()>;
 
-    /// Whether there is such a file.
     async fn has(&self, id: &str) -> io::Result<bool>;
 
-    /// Removes a file, if it is there.
     async fn remove(&self, id: &str) -> io::Result<()>;
 
     /// The files whose ids have this prefix, with their modification times. The prefix needs at least two characters.
-    async fn list(&self, beginning: &str) -> io::Result<Vec<(String, SystemTime)>>;
+    async fn list(&self, prefix: &str) -> io::Result<Vec<(String, SystemTime)>>;
 }
 
 /// The kind of a store, which decides how clients transfer files.
@@ -70,10 +71,8 @@ pub enum Error {
         /// The missing marker file.
         mark: String,
     },
-    /// The store cannot be used.
     #[error("{0}: {1}")]
     Store(String, io::Error),
-    /// The database failed.
     #[error(transparent)]
     Storage(#[from] eider_storage::Error),
 }
@@ -84,12 +83,12 @@ pub enum Error {
 /// If it is a different store, or the check fails.
 async fn verify(store: &dyn BlobStore, storage: &dyn Storage) -> Result<(), Error> {
     let unusable = |error| Error::Store(store.place(), error);
-    let mark = match storage.meta_get(STORE).await? {
+    let mark = match storage.meta_get(MARKER_KEY).await? {
         Some(mark) => mark,
         None => {
             let fresh = format!("{MARKER}{}", new_id());
             store.mark(&fresh).await.map_err(unusable)?;
-            let first = storage.meta_init(STORE, fresh.as_bytes()).await?;
+            let first = storage.meta_init(MARKER_KEY, fresh.as_bytes()).await?;
             if first != fresh.as_bytes() {
                 store.remove(&fresh).await.map_err(unusable)?;
             }
@@ -112,7 +111,7 @@ async fn verify(store: &dyn BlobStore, storage: &dyn Storage) -> Result<(), Erro
 pub struct Trouble {
     /// A human-readable reason.
     pub why: String,
-    /// The store does not respond, which may affect all members.
+    /// True if the store is unreachable, which may affect all cluster members. False if, for example, it is the wrong store.
     pub is_away: bool,
 }
 
@@ -144,7 +143,7 @@ impl Files {
         self.trouble.borrow().is_none().then_some(&*self.store)
     }
 
-    /// Why the store cannot be used, if anything.
+    /// Watches the reason why the store cannot be used. The value is `None` while it is usable.
     pub fn trouble(&self) -> watch::Receiver<Option<Trouble>> {
         self.trouble.subscribe()
     }
@@ -187,7 +186,7 @@ impl Files {
 /// The path prefix of file URLs, which stay in message archives for years.
 pub const PATH: &str = "/files";
 
-/// The path of a file; it ends in the file's name, which people read.
+/// The URL path of a file. It ends in the file's name, which is only for people to read.
 pub fn path(id: &str, name: &str) -> String {
     format!("{PATH}/{id}/{}", percent_encoded(name))
 }
@@ -221,7 +220,7 @@ pub fn is_telling(content_type: &str) -> bool {
 }
 
 /// Converts a `NotFound` error to `None`.
-fn if_there<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         result => result.map(Some),
@@ -237,8 +236,8 @@ pub fn new_id() -> String {
     format!("{:032x}", u128::from_be_bytes(random))
 }
 
-/// The id of a file that was imported with this path, which is not percent-encoded. Only its last two segments count, the
-/// secret slot and the name, because the prefix was an option of the old server.
+/// The id of an imported file, derived from its decoded URL path on the old server. Only the last two segments (the secret id
+/// and the file name) are hashed, because the prefix was configurable there.
 pub fn imported_id(path: &str) -> String {
     let own = path
         .strip_prefix(PATH)

@@ -1,4 +1,7 @@
 //! Stores uploads in an S3-compatible bucket. Clients upload and download the files directly, with presigned URLs.
+//!
+//! A client uploads to a temporary key under `arrivals/`. The server later finalises the file: it copies it to its permanent
+//! key and records it in the database (see `direct_uploads.rs`).
 
 use std::error::Error as StdError;
 use std::io;
@@ -26,7 +29,7 @@ use futures_util::{StreamExt as _, stream};
 use tokio::sync::{Mutex, MutexGuard};
 
 use super::directory::Content;
-use super::{Backend, BlobStore, if_there, is_id, percent_encoded};
+use super::{Backend, BlobStore, if_found, is_id, percent_encoded};
 
 /// How long a download URL is valid. Media players reuse it to fetch the next part of a video.
 const DOWNLOAD_URL_LIFETIME: Duration = Duration::from_secs(15 * 60);
@@ -41,7 +44,7 @@ const ARRIVALS: &str = "arrivals/";
 /// The number of locks over which the files being finalised are spread.
 const LOCKS: usize = 64;
 
-/// Files are named as in a [`Folder`](super::Folder), whose content can thus be copied here.
+/// An S3 bucket. Its keys match the paths in a [`Folder`](super::Folder), so a directory of uploads can be copied into it.
 pub struct Bucket {
     client: Client,
     name: String,
@@ -81,14 +84,13 @@ struct Page {
 
 /// A file that a client has uploaded to the bucket, and that is not finalised yet.
 pub struct Arrival {
-    /// The size in bytes.
     pub size: u64,
     /// The content type that the client sent.
     pub content_type: Option<String>,
 }
 
 impl Bucket {
-    /// The bucket of this name.
+    /// Creates a client for the named bucket, with the configured keys or else the machine's own AWS credentials.
     pub fn new(name: &str, settings: &eider_config::Bucket) -> Bucket {
         let key = |key: &Option<Secret>| {
             let key = key.as_ref().map(Secret::reveal);
@@ -160,9 +162,6 @@ impl Bucket {
 
     /// A signed URL for uploading a file of `size` bytes. It requires no extra headers. The content type is not signed, because
     /// some clients send none.
-    ///
-    /// # Errors
-    /// If signing fails.
     pub async fn address_to_put(&self, id: &str, size: u64) -> io::Result<String> {
         let signed = self.sign(Duration::from_secs(UPLOAD_SLOT_SECONDS), |valid| {
             let put = self.client.put_object().bucket(&self.name);
@@ -200,9 +199,6 @@ impl Bucket {
     }
 
     /// A signed download URL whose response has these headers, and the URL's lifetime.
-    ///
-    /// # Errors
-    /// If signing fails.
     pub async fn address_to_get(
         &self,
         id: &str,
@@ -219,12 +215,9 @@ impl Bucket {
     }
 
     /// The bytes of a file, or `None` if there is none.
-    ///
-    /// # Errors
-    /// If the request to the bucket fails.
     pub async fn read(&self, id: &str) -> io::Result<Option<Content>> {
         let get = self.client.get_object().bucket(&self.name);
-        let found = if_there(with_timeout(REQUEST_TIMEOUT, get.key(self.key(id)).send()).await)?;
+        let found = if_found(with_timeout(REQUEST_TIMEOUT, get.key(self.key(id)).send()).await)?;
         let Some(file) = found else {
             return Ok(None);
         };
@@ -239,35 +232,26 @@ impl Bucket {
     }
 
     /// Looks up a file that has been uploaded but not finalised.
-    ///
-    /// # Errors
-    /// If the request to the bucket fails.
     pub async fn arrival(&self, id: &str) -> io::Result<Option<Arrival>> {
         let head = self.client.head_object().bucket(&self.name);
         let head = with_timeout(REQUEST_TIMEOUT, head.key(self.arrival_key(id)).send());
-        let found = if_there(head.await)?;
-        Ok(found.map(|about| Arrival {
-            size: about.content_length.unwrap_or_default().unsigned_abs(),
-            content_type: about.content_type,
+        let found = if_found(head.await)?;
+        Ok(found.map(|metadata| Arrival {
+            size: metadata.content_length.unwrap_or_default().unsigned_abs(),
+            content_type: metadata.content_type,
         }))
     }
 
     /// The ids of up to 1,000 files that have been uploaded but not finalised.
-    ///
-    /// # Errors
-    /// If the request to the bucket fails.
     pub async fn arrivals(&self) -> io::Result<Vec<String>> {
-        let below = format!("{}{ARRIVALS}", self.prefix);
-        let found = self.page(&below, None).await?.objects;
+        let prefix = format!("{}{ARRIVALS}", self.prefix);
+        let found = self.page(&prefix, None).await?.objects;
         let names = found.iter().filter_map(|object| object.key());
-        let ids = names.filter_map(|name| name.strip_prefix(&below));
+        let ids = names.filter_map(|name| name.strip_prefix(&prefix));
         Ok(ids.filter(|id| is_id(id)).map(str::to_owned).collect())
     }
 
     /// Copies an uploaded file to its final key.
-    ///
-    /// # Errors
-    /// If the request to the bucket fails.
     pub async fn keep(&self, id: &str, size: u64) -> io::Result<()> {
         let from = format!("{}/{}", self.name, self.arrival_key(id));
         let from: Vec<_> = from.split('/').map(percent_encoded).collect();
@@ -288,7 +272,7 @@ impl Bucket {
         }
     }
 
-    /// Stores a file of this machine, which has `size` bytes.
+    /// Uploads a local file of `size` bytes.
     ///
     /// # Errors
     /// If disk I/O or the request to the bucket fails.
@@ -302,7 +286,7 @@ impl Bucket {
         with_timeout(timeout, put.body(body).send()).await.map(drop)
     }
 
-    /// Copies an arrival by streaming it down and up again.
+    /// Copies an uploaded file to its final key by downloading and uploading it again.
     async fn relay(&self, id: &str, size: u64) -> io::Result<()> {
         let get = self.client.get_object().bucket(&self.name);
         let file = with_timeout(REQUEST_TIMEOUT, get.key(self.arrival_key(id)).send()).await?;
@@ -344,22 +328,19 @@ impl Bucket {
     }
 
     /// Deletes a file from the key to which the client uploaded it.
-    ///
-    /// # Errors
-    /// If the request to the bucket fails.
-    pub async fn dismiss(&self, id: &str) -> io::Result<()> {
+    pub async fn delete_arrival(&self, id: &str) -> io::Result<()> {
         self.delete(self.arrival_key(id)).await
     }
 
     async fn delete(&self, key: String) -> io::Result<()> {
         let delete = self.client.delete_object().bucket(&self.name).key(key);
-        if_there(with_timeout(REQUEST_TIMEOUT, delete.send()).await).map(drop)
+        if_found(with_timeout(REQUEST_TIMEOUT, delete.send()).await).map(drop)
     }
 
     /// Lists one page of the objects with a prefix. `next` is the continuation token.
-    async fn page(&self, beginning: &str, next: Option<String>) -> io::Result<Page> {
+    async fn page(&self, prefix: &str, next: Option<String>) -> io::Result<Page> {
         let list = self.client.list_objects_v2().bucket(&self.name);
-        let list = list.prefix(beginning).set_continuation_token(next);
+        let list = list.prefix(prefix).set_continuation_token(next);
         let page = with_timeout(REQUEST_TIMEOUT, list.send()).await?;
         let next = page
             .next_continuation_token
@@ -393,15 +374,15 @@ impl BlobStore for Bucket {
         // Unlike a HEAD request, a refused GET reports the reason.
         let get = self.client.get_object().bucket(&self.name);
         let found = with_timeout(REQUEST_TIMEOUT, get.key(self.key(id)).send()).await;
-        if_there(found).map(|file| file.is_some())
+        if_found(found).map(|file| file.is_some())
     }
 
     async fn remove(&self, id: &str) -> io::Result<()> {
         self.delete(self.key(id)).await
     }
 
-    async fn list(&self, beginning: &str) -> io::Result<Vec<(String, SystemTime)>> {
-        let key = self.key(beginning);
+    async fn list(&self, prefix: &str) -> io::Result<Vec<(String, SystemTime)>> {
+        let key = self.key(prefix);
         let (mut files, mut next) = (Vec::new(), None);
         loop {
             let page = self.page(&key, next).await?;
@@ -439,11 +420,11 @@ where
     match tokio::time::timeout(time_limit, request).await {
         Ok(answer) => answer.map_err(io_error),
         Err(_) => {
-            let what = format!(
+            let description = format!(
                 "the bucket did not answer within {} s",
                 time_limit.as_secs()
             );
-            Err(io::Error::new(io::ErrorKind::TimedOut, what))
+            Err(io::Error::new(io::ErrorKind::TimedOut, description))
         }
     }
 }
@@ -464,14 +445,14 @@ where
         _ if matches!(status, Some(405 | 501)) => io::ErrorKind::Unsupported,
         _ => io::ErrorKind::Other,
     };
-    let mut what = match error.message() {
+    let mut description = match error.message() {
         Some(message) => format!("{code}: {message}"),
         None => code,
     };
-    if what.is_empty() {
-        what = causes(&error);
+    if description.is_empty() {
+        description = causes(&error);
     }
-    io::Error::new(kind, what)
+    io::Error::new(kind, description)
 }
 
 #[cfg(test)]

@@ -31,18 +31,19 @@ pub async fn take_up(
             };
             // Not every store enforces the signed length.
             if arrival.size == upload.size {
-                let kept = bucket.keep(id, arrival.size).await;
-                kept.map_err(unusable)?;
+                let copied = bucket.keep(id, arrival.size).await;
+                copied.map_err(unusable)?;
                 let kind = arrival.content_type.filter(|kind| is_telling(kind));
                 let kind = kind.as_deref();
                 if !storage.upload_store(id, kind, bytes_max, now).await? {
-                    // Another member was faster, or the account was deleted. The next call handles either case.
+                    // Another cluster member finalised it first, or the account was deleted. The next call cleans up in either
+                    // case.
                     return Ok(());
                 }
             }
         }
-        // A copy may exist if the row was deleted meanwhile.
+        // The row has expired or was deleted. An earlier call may already have copied the file to its final key.
         _ => bucket.remove(id).await.map_err(unusable)?,
     }
-    bucket.dismiss(id).await.map_err(unusable)
+    bucket.delete_arrival(id).await.map_err(unusable)
 }

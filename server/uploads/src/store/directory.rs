@@ -1,4 +1,4 @@
-//! Stores uploads in a local directory, or in a shared one that all members have mounted.
+//! Stores uploads in a local directory, or in a shared one that all cluster members have mounted.
 
 use std::fs::File;
 use std::io::{self, IoSliceMut, Write as _};
@@ -15,7 +15,7 @@ use futures_util::stream::{self, BoxStream};
 use rustix::io::{ReadWriteFlags, preadv2};
 use tokio::task::{JoinHandle, spawn_blocking};
 
-use super::{Backend, BlobStore, MARKER, if_there, is_id, new_id};
+use super::{Backend, BlobStore, MARKER, if_found, is_id, new_id};
 
 /// A file's bytes, in order.
 pub type Content = BoxStream<'static, io::Result<Bytes>>;
@@ -48,9 +48,6 @@ impl Folder {
     }
 
     /// Creates the temporary file for an upload.
-    ///
-    /// # Errors
-    /// If disk I/O fails.
     pub async fn begin(&self, id: &str) -> io::Result<Part> {
         let target = self.file(id);
         // Concurrent uploads of the same file get separate temporary files.
@@ -70,12 +67,9 @@ impl Folder {
     }
 
     /// A range of a file's bytes, or `None` if the file does not exist.
-    ///
-    /// # Errors
-    /// If disk I/O fails.
     pub async fn read(&self, id: &str, range: Range<u64>) -> io::Result<Option<Content>> {
         let path = self.file(id);
-        let Some(file) = if_there(blocking(move || File::open(path)).await)? else {
+        let Some(file) = if_found(blocking(move || File::open(path)).await)? else {
             return Ok(None);
         };
         let file = Arc::new(file);
@@ -107,7 +101,7 @@ impl Folder {
         is_id(name.strip_prefix(MARKER).unwrap_or(name))
     }
 
-    /// Whether a server has marked the directory as the one of its database.
+    /// Whether the directory has a marker file, which ties it to a database (see `store.rs`).
     pub fn has_marker(&self) -> bool {
         let markers = std::fs::read_dir(self.path.join(&MARKER[..2]));
         markers.is_ok_and(|mut markers| markers.next().is_some())
@@ -118,16 +112,16 @@ impl Folder {
     /// # Errors
     /// If disk I/O or `visit` fails.
     pub fn for_each(&self, mut visit: impl FnMut(&str, File) -> io::Result<()>) -> io::Result<()> {
-        let lots = (0..=u8::MAX).map(|lot| format!("{lot:02x}"));
-        for lot in lots.chain([MARKER[..2].to_owned()]) {
-            let entries = if_there(std::fs::read_dir(self.path.join(lot)))?;
+        let subdirectories = (0..=u8::MAX).map(|subdirectory| format!("{subdirectory:02x}"));
+        for subdirectory in subdirectories.chain([MARKER[..2].to_owned()]) {
+            let entries = if_found(std::fs::read_dir(self.path.join(subdirectory)))?;
             for entry in entries.into_iter().flatten() {
                 let entry = entry?;
                 if let Some(name) = entry
                     .file_name()
                     .to_str()
                     .filter(|name| Folder::is_name(name))
-                    && let Some(file) = if_there(File::open(entry.path()))?
+                    && let Some(file) = if_found(File::open(entry.path()))?
                 {
                     visit(name, file)?;
                 }
@@ -149,16 +143,13 @@ impl Folder {
         let part = target.with_extension(format!("{}.{PART}", new_id()));
         std::fs::create_dir_all(self.path.join(&name[..2]))?;
         let filled = fill(&mut File::create_new(&part)?);
-        let kept = filled.and_then(|()| std::fs::rename(&part, target));
-        kept.inspect_err(|_| drop(std::fs::remove_file(&part)))
+        let renamed = filled.and_then(|()| std::fs::rename(&part, target));
+        renamed.inspect_err(|_| drop(std::fs::remove_file(&part)))
     }
 
     /// Makes all files durable.
-    ///
-    /// # Errors
-    /// If disk I/O fails.
     pub fn sync(&self) -> io::Result<()> {
-        match if_there(File::open(&self.path))? {
+        match if_found(File::open(&self.path))? {
             Some(directory) => Ok(rustix::fs::syncfs(directory)?),
             None => Ok(()),
         }
@@ -207,26 +198,26 @@ impl BlobStore for Folder {
         let path = self.file(id);
         // Open it, because an unreadable file is as unusable as a missing one.
         let opened = blocking(move || File::open(path)).await;
-        if_there(opened).map(|file| file.is_some())
+        if_found(opened).map(|file| file.is_some())
     }
 
     async fn remove(&self, id: &str) -> io::Result<()> {
         let path = self.file(id);
-        if_there(blocking(move || std::fs::remove_file(path)).await).map(drop)
+        if_found(blocking(move || std::fs::remove_file(path)).await).map(drop)
     }
 
-    async fn list(&self, beginning: &str) -> io::Result<Vec<(String, SystemTime)>> {
-        let (folder, beginning) = (self.path.join(&beginning[..2]), beginning.to_owned());
+    async fn list(&self, prefix: &str) -> io::Result<Vec<(String, SystemTime)>> {
+        let (folder, prefix) = (self.path.join(&prefix[..2]), prefix.to_owned());
         blocking(move || {
             let mut files = Vec::new();
-            for entry in if_there(std::fs::read_dir(folder))?.into_iter().flatten() {
+            for entry in if_found(std::fs::read_dir(folder))?.into_iter().flatten() {
                 let entry = entry?;
                 let name = entry.file_name().to_string_lossy().into_owned();
                 // Skip a file that was deleted meanwhile.
-                if name.starts_with(&beginning)
-                    && let Some(about) = if_there(entry.metadata())?
+                if name.starts_with(&prefix)
+                    && let Some(metadata) = if_found(entry.metadata())?
                 {
-                    files.push((name, about.modified()?));
+                    files.push((name, metadata.modified()?));
                 }
             }
             Ok(files)
@@ -248,9 +239,6 @@ pub struct Part {
 
 impl Part {
     /// Appends bytes to the file.
-    ///
-    /// # Errors
-    /// If disk I/O fails.
     pub async fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.buffer.extend_from_slice(bytes);
         let is_written = self.writing.as_ref().is_none_or(JoinHandle::is_finished);
@@ -280,9 +268,6 @@ impl Part {
     }
 
     /// Makes the content durable, still under the temporary name.
-    ///
-    /// # Errors
-    /// If disk I/O fails.
     pub async fn sync(&mut self) -> io::Result<()> {
         self.start_write().await?;
         self.written().await?;
@@ -291,9 +276,6 @@ impl Part {
     }
 
     /// Renames the file to its final name. Durable on return.
-    ///
-    /// # Errors
-    /// If disk I/O fails.
     pub async fn keep(mut self) -> io::Result<()> {
         let Some(part) = self.path.clone() else {
             return Ok(());
@@ -340,7 +322,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_file_is_there_whole_or_not_at_all() {
+    async fn a_partly_written_file_is_never_visible() {
         let path = std::env::temp_dir().join(format!("eider-blobs-{}", new_id()));
         let folder = Folder::new(path.clone());
         assert_eq!(read(&folder, 0..1).await, None);

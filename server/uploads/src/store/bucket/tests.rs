@@ -1,4 +1,4 @@
-//! Signed URLs, and S3-compatible stores that differ from AWS, played by a local mock.
+//! Tests signed URLs, and uses a local mock to test S3-compatible stores that differ from AWS.
 
 use axum::Router;
 use axum::http::{HeaderMap, Method, StatusCode, Uri};
@@ -8,7 +8,7 @@ use super::*;
 use crate::store::new_id;
 
 #[tokio::test]
-async fn clients_need_no_header_that_they_do_not_send() {
+async fn an_upload_url_signs_only_length_and_host() {
     let key = Some(Secret::new("key"));
     let settings = eider_config::Bucket {
         endpoint: Some("https://s3.example.org".to_owned()),
@@ -19,8 +19,8 @@ async fn clients_need_no_header_that_they_do_not_send() {
     };
     let (bucket, id) = (Bucket::new("files", &settings), new_id());
     let address = bucket.address_to_put(&id, 3).await.unwrap();
-    let beginning = format!("https://s3.example.org/files/eider/arrivals/{id}?");
-    assert!(address.starts_with(&beginning), "{address}");
+    let prefix = format!("https://s3.example.org/files/eider/arrivals/{id}?");
+    assert!(address.starts_with(&prefix), "{address}");
     for part in ["SignedHeaders=content-length%3Bhost&", "Expires=300&"] {
         assert!(address.contains(part), "{address}");
     }
