@@ -14,19 +14,19 @@ const FORMAT: u8 = 1;
 /// A member's version, configuration digests, certificates, clock offset and health, as it reports them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct About {
-    /// The version of its program.
+    /// The version of its binary.
     #[schema(required = false)]
     pub version: String,
-    /// A digest of each section of its configuration, without what each machine has for itself.
+    /// A digest of each section of its configuration, without the options that are specific to one machine.
     #[serde(default)]
     pub configuration: BTreeMap<String, String>,
-    /// What clients of each host are shown; without hosts whose certificate the cluster's own authority has made.
+    /// The certificate that it presents for each host, except those from the cluster's local CA.
     #[serde(default)]
     pub certificates: BTreeMap<String, Certificate>,
-    /// How its clock goes; `None` until the database has told.
+    /// Its clock offset; null until it has been measured.
     #[serde(default)]
     pub clock: Option<Clock>,
-    /// Members that are up, and that it has no way to.
+    /// The members that are up, but that it cannot reach.
     #[serde(default)]
     pub unheard: BTreeSet<String>,
     /// Why it is not ready, for example because it cannot store messages.
@@ -35,15 +35,15 @@ pub struct About {
     /// Its built-in STUN and TURN server, unless it is stopping.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub turn: Option<Endpoint>,
-    /// Its part in the work; `None`: it is of a version that knows no slots.
+    /// Its settings and capabilities for sharing the load; absent for versions without slots.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub part: Option<Part>,
 }
 
-/// What a member wants of slots.
+/// A member's settings and capabilities for serving slots, the units in which accounts and rooms are distributed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Part {
-    /// Whether they are to be spread.
+    /// Whether it is configured to spread slots over all members.
     pub spreads: bool,
     /// Whether it has been ready for long enough to take its share.
     pub takes: bool,
@@ -67,23 +67,23 @@ pub struct Part {
     pub client_address: Option<String>,
 }
 
-/// A certificate, as far as others can tell it from theirs.
+/// Identifies a certificate, so that members can compare theirs.
 #[derive(
     Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, utoipa::ToSchema,
 )]
 pub struct Certificate {
-    /// The beginning of its digest; empty where its kind of signature defines none.
+    /// The start of its digest; empty if its signature algorithm defines none.
     pub digest: String,
     /// Until when it is valid: `2026-03-01T12:00:00Z`.
     pub until: String,
 }
 
-/// A clock beside that of the database, which all members can look at.
+/// The offset of a member's clock from the database's clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Clock {
     /// Milliseconds that it is ahead; below 0 it is behind.
     pub ahead_ms: i64,
-    /// It may be so many milliseconds more or less.
+    /// The margin of error, in milliseconds.
     pub within_ms: u64,
 }
 

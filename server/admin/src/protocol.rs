@@ -60,7 +60,7 @@ impl Reply {
 pub enum FailureKind {
     /// Anything without a kind of its own.
     Failed,
-    /// The arguments make no sense.
+    /// The arguments are invalid.
     Usage,
     /// There is no such account, session, file.
     NotFound,
@@ -192,7 +192,7 @@ impl fmt::Debug for Password {
     }
 }
 
-/// How the server is.
+/// The status of a running server.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Status {
     /// Its id in the cluster; `None` on a single server, and from older versions.
@@ -200,7 +200,7 @@ pub struct Status {
     pub member: Option<String>,
     /// `starting`, `ready`, `degraded`, `draining`, `stopped`.
     pub state: String,
-    /// What is missing where the state is `degraded`.
+    /// The cause, if the state is `degraded`.
     pub reason: Option<String>,
     /// The server's version.
     pub version: String,
@@ -221,7 +221,7 @@ pub struct Status {
     pub sessions: u64,
     /// Memory in RAM.
     pub resident_bytes: u64,
-    /// Files and sockets it may have open at once; `None` without a limit, and from servers that do not say.
+    /// Its open file limit; null if there is none, or its version does not report it.
     #[serde(default)]
     pub files_max: Option<u64>,
     /// Levels of its log.
@@ -239,7 +239,7 @@ pub struct Status {
 pub struct WrongPasswords {
     /// The bare JID that was tried.
     pub account: String,
-    /// The address; of IPv6 the network of 64 bits.
+    /// The IP address, or the /64 network for IPv6.
     pub address: String,
     /// Tries within an hour.
     pub tries: u32,
@@ -254,7 +254,7 @@ pub struct AccountInfo {
     pub enabled: bool,
     /// When it was made: `2026-03-01T12:00:00Z`.
     pub created: String,
-    /// When its last session ended; `None` where none did.
+    /// When its last session ended; null if none has.
     pub last_seen: Option<String>,
     /// When it last logged in, to within an hour; `None` if no login is recorded.
     pub last_login: Option<String>,
@@ -275,10 +275,10 @@ pub struct AccountInfo {
     pub sessions: Vec<SessionInfo>,
 }
 
-/// How many.
+/// A result that is a number.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Count {
-    /// So many.
+    /// The number of things that the operation counted or affected.
     pub count: u64,
 }
 
@@ -311,11 +311,11 @@ pub struct Levels {
 /// What a reload changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Reloaded {
-    /// Keys valid at once.
+    /// The changed options that took effect at once.
     pub applied: Vec<String>,
-    /// Keys that wait for a restart.
+    /// The changed options that need a restart.
     pub restart: Vec<String>,
-    /// What is wrong though the configuration is valid, as a certificate that cannot be read.
+    /// Warnings that do not invalidate the configuration, such as an unreadable certificate.
     #[serde(default)]
     pub findings: Vec<String>,
     /// The configuration file that the server read, if it has one.
@@ -330,14 +330,14 @@ pub struct Table {
     pub table: String,
     /// Its rows.
     pub rows: u64,
-    /// A sum over them, the same on both engines.
+    /// A checksum of its rows, which is the same for SQLite and PostgreSQL.
     pub checksum: u64,
     /// What a copy left out because its target cannot take it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<String>,
 }
 
-/// What a backup, a restore or a copy holds, read back from it.
+/// The tables of a backup, a restore or a copy, as read back from the result.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Tables {
     /// All tables.
@@ -362,7 +362,7 @@ impl From<Vec<eider_storage::TableCount>> for Tables {
     }
 }
 
-/// The database, as checks want to know it.
+/// The database's state and settings, for `eider check`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct DatabaseInfo {
     /// `sqlite` or `postgres`.
@@ -380,7 +380,7 @@ pub struct DatabaseInfo {
     pub durability: Vec<(String, String)>,
     /// Whether what is acknowledged survives a crash of the machine.
     pub durable: bool,
-    /// Whether the loss of the primary is covered.
+    /// Whether commits survive the loss of the primary.
     pub survives_primary: bool,
     /// Whether it takes no writes.
     pub read_only: bool,
@@ -391,12 +391,12 @@ pub struct DatabaseInfo {
     pub connections_others: u32,
     /// Connections all pools may open.
     pub connections_wanted: u32,
-    /// The database's role that the server is.
+    /// The database role as which the server connects.
     #[serde(default)]
     pub role: String,
     /// Bytes on disk.
     pub size_bytes: u64,
-    /// One round trip.
+    /// The time of one round trip, in microseconds.
     pub latency_us: u64,
     /// Why the configured read replica is not used.
     #[serde(default)]

@@ -69,7 +69,7 @@ impl Operation for CertificateRenew {
     }
 }
 
-/// What a client is shown for a name.
+/// The certificate that is presented for a name.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct CertificateInfo {
     /// The name, in ASCII form.
@@ -84,9 +84,9 @@ pub struct CertificateInfo {
     pub ends: Option<String>,
     /// When the server renews it.
     pub renewed: Option<String>,
-    /// Why there is no better one from the public authority yet.
+    /// Why no new certificate has been obtained from the public CA.
     pub problem: Option<String>,
-    /// When that is tried again.
+    /// When the order is retried.
     pub next_try: Option<String>,
 }
 

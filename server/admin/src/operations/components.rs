@@ -118,7 +118,7 @@ async fn notify_members(context: &Context) -> Result<(), Failure> {
 pub struct Added {
     /// Its domain.
     pub name: String,
-    /// What it has to know.
+    /// The secret with which it authenticates.
     pub secret: Password,
     /// Additional domains that it serves.
     pub further_names: Vec<String>,

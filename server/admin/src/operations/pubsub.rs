@@ -170,11 +170,11 @@ pub struct NodeInfo {
     pub service: String,
     /// Its name.
     pub node: String,
-    /// What its owners call it.
+    /// Its title.
     pub title: String,
     /// When it was made: `2026-03-01T12:00:00Z`.
     pub created: String,
-    /// How many there are.
+    /// The number of subscriptions.
     pub subscriptions: u64,
     /// Bare JIDs.
     pub owners: Vec<String>,

@@ -169,9 +169,9 @@ pub struct ReportInfo {
     pub reported: String,
     /// `spam`, `abuse`, or another reason's whole name.
     pub reason: String,
-    /// In the words of who has reported it.
+    /// The reporter's comment.
     pub text: String,
-    /// Ids of the messages, in the archive of who has reported them.
+    /// The ids of the reported messages in the reporter's archive.
     pub messages: Vec<String>,
     /// Whether the reporter allows forwarding it to the reported account's server.
     #[serde(default)]

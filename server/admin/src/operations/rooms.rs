@@ -204,7 +204,7 @@ impl Operation for RoomDestroy {
 pub struct RoomInfo {
     /// Its address.
     pub room: String,
-    /// What its owners call it.
+    /// Its display name.
     pub name: String,
     /// Whether it is listed for everybody.
     pub public: bool,

@@ -164,12 +164,12 @@ impl From<Upload> for UploadInfo {
     }
 }
 
-/// Where a file is put, and where it is found.
+/// The URLs of an upload slot.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Slot {
-    /// Takes it.
+    /// The upload URL.
     pub put: String,
-    /// Has it then.
+    /// The download URL.
     pub get: String,
 }
 

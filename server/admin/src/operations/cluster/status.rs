@@ -9,15 +9,15 @@ use crate::about::About;
 pub struct ClusterStatus {
     /// Its UUID.
     pub cluster: String,
-    /// The member that is asked.
+    /// The member that answered the request.
     pub member: String,
-    /// The keeper: it serves components and all slots that are not spread. `None`: nobody now.
+    /// The keeper, which serves components and all slots that are not spread; null if there is none.
     pub home: Option<String>,
-    /// Who leads; `None`: nobody that is known.
+    /// The Raft leader; null if it is unknown.
     pub leader: Option<String>,
     /// How many more voters can fail at once without stopping the cluster.
     pub deaths_borne: u32,
-    /// What the leader does next with the membership, and why; `None` where it cannot be asked.
+    /// The leader's next membership change and its reason; null if the leader cannot be queried.
     pub next: Option<String>,
     /// All members.
     pub members: Vec<ClusterMember>,
@@ -51,11 +51,11 @@ pub struct NameHome {
     pub name: String,
     /// Its slot.
     pub slot: u32,
-    /// The id of its home; `None`: nobody now.
+    /// The id of the member that serves it; null if there is none.
     pub member: Option<String>,
 }
 
-/// A name that makes much traffic between homes.
+/// An address that causes much traffic between members.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, utoipa::ToSchema)]
 pub struct Talker {
     /// Where it is served.
@@ -85,26 +85,26 @@ pub struct HostTraffic {
 pub struct ClusterMember {
     /// Its id.
     pub member: String,
-    /// Of how many slots of accounts and rooms it is the home.
+    /// The number of slots of accounts and rooms that it serves.
     #[serde(default)]
     pub slots: u32,
-    /// The same for slots of other servers.
+    /// The number of slots of remote domains that it serves.
     #[serde(default)]
     pub domain_slots: u32,
-    /// Names whose home it is to be.
+    /// The names that are pinned to it.
     #[serde(default)]
     pub pinned: Vec<String>,
     /// Where others reach it.
     pub address: String,
-    /// Where its machine stands.
+    /// Its availability zone.
     pub zone: String,
     /// `leader`, `voter`, `learner`, `joining`, `dead` or `removed`.
     pub role: String,
-    /// Whether its run is up.
+    /// Whether its process is up.
     pub up: bool,
-    /// Entries that it has not written yet; `None` where the leader does not know, or cannot be asked.
+    /// The number of Raft log entries that it lacks; null if the leader does not know or cannot be queried.
     pub behind: Option<u64>,
-    /// What it says of itself, its version first; `None` where it is down, or too old to say anything.
+    /// Its version and other details that it reports; absent if it is down or its version reports none.
     #[serde(flatten)]
     pub about: Option<About>,
 }
