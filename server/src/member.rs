@@ -162,7 +162,7 @@ pub(crate) async fn run(setup: Setup) -> Result<(), Error> {
     ));
     server::announce(&config, &member.listeners, &setup.program, member.core()).await;
     let writing = member.clone();
-    lifecycle::tell_systemd_ready(&setup.lifecycle, "serving", move || writing.beats());
+    lifecycle::notify_systemd_ready(&setup.lifecycle, "serving", move || writing.beats());
     let ready_ms = setup.started.elapsed().as_millis() as u64;
     tracing::info!(ready_ms, "ready");
 

@@ -224,7 +224,7 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
     announce(&config, &listeners, &setup.program, Some(core.clone())).await;
     let writer = core.parts.writer.pulse();
     let beats = move || writer.beats(tokio::time::Instant::now());
-    lifecycle::tell_systemd_ready(lifecycle, "serving", beats);
+    lifecycle::notify_systemd_ready(lifecycle, "serving", beats);
     tracing::info!(
         ready_ms = setup.started.elapsed().as_millis() as u64,
         "ready"

@@ -272,7 +272,7 @@ impl Commands {
     pub(crate) fn accounts(&self) -> AccountChanges {
         match &self.live {
             Some(live) => live.accounts.clone(),
-            None => AccountChanges::of_no_server(self.storage.clone(), self.config.get()),
+            None => AccountChanges::without_running_server(self.storage.clone(), self.config.get()),
         }
     }
 }

@@ -126,9 +126,9 @@ impl Service {
 
 /// This machine's AWS credentials, from the environment or else from the instance's or pod's role.
 #[derive(Debug)]
-pub struct OwnKeys;
+pub struct MachineCredentials;
 
-impl ProvideCredentials for OwnKeys {
+impl ProvideCredentials for MachineCredentials {
     fn provide_credentials<'a>(&'a self) -> future::ProvideCredentials<'a>
     where
         Self: 'a,
@@ -141,6 +141,6 @@ impl ProvideCredentials for OwnKeys {
 }
 
 async fn credentials() -> Result<Credentials, String> {
-    let credentials = OwnKeys.provide_credentials().await;
+    let credentials = MachineCredentials.provide_credentials().await;
     credentials.map_err(|error| format!("no AWS credentials found: {}", causes(&error)))
 }

@@ -277,7 +277,7 @@ const RECHECK_DELAY: Duration = Duration::from_secs(1);
 const EXIT_UNFINISHED: i32 = 1;
 
 /// Reports readiness to systemd. Until the hard stop, notifies its watchdog whenever `is_healthy` returns true.
-pub fn tell_systemd_ready(
+pub fn notify_systemd_ready(
     lifecycle: &Lifecycle,
     status: &str,
     is_healthy: impl Fn() -> bool + Send + Sync + 'static,

@@ -51,7 +51,7 @@ impl BackgroundTask {
 
 /// Runs work to completion even if the returned future is dropped. An ending session drops its futures, and a change must not be
 /// left half done.
-pub fn to_its_end<T: Send + 'static>(
+pub fn run_to_completion<T: Send + 'static>(
     work: impl Future<Output = T> + Send + 'static,
 ) -> impl Future<Output = T> + Send {
     let task = spawn(work);

@@ -11,7 +11,7 @@ use eider_config::{Config, ResourceConflict};
 use eider_core::sessions::control::{Control, Resume};
 use eider_core::sessions::ledger::Acknowledged;
 use eider_core::sessions::resumable::Lineage;
-use eider_core::sessions::{NoPlace, SessionHandle, Sessions};
+use eider_core::sessions::{InsertSessionError, SessionHandle, Sessions};
 use eider_net::stream::wire::{Read, Wire};
 use eider_net::stream::{Authenticated, GoesOn, Identity, Inline, Kick, LoginBasis};
 use eider_xmpp::element::Element;
@@ -547,9 +547,9 @@ async fn insert_session(
     while Instant::now() < deadline {
         let (holder, command) = match sessions.insert(handle, stored.clone(), max) {
             Ok(()) => return Ok(()),
-            Err(NoPlace::Taken(holder)) => (holder, Control::Replaced),
-            Err(NoPlace::Full(Some(disconnected))) => (disconnected, Control::GiveWay),
-            Err(NoPlace::Full(None)) => {
+            Err(InsertSessionError::Taken(holder)) => (holder, Control::Replaced),
+            Err(InsertSessionError::Full(Some(disconnected))) => (disconnected, Control::GiveWay),
+            Err(InsertSessionError::Full(None)) => {
                 return Err(StanzaError::over("sessions_per_account").kind(ErrorType::Wait));
             }
         };

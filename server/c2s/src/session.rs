@@ -392,7 +392,7 @@ impl Session {
         metrics.refused_times("session_queue_bytes", mail.refused);
         self.request_acknowledgement();
         if mail.missed.any() {
-            self.parts.presence.make_good(&self.handle, mail.missed);
+            self.parts.presence.resend_missed(&self.handle, mail.missed);
             self.handle.changed();
         }
         self.handle_controls(controls)

@@ -106,7 +106,7 @@ scenarios! {
 }
 
 fn seeds(name: &str, count: u64, plan: Plan, spreads: bool) {
-    let command = "cargo test -p eider --lib simulation";
+    let command = "cargo test -p eider-cluster --lib simulation";
     let reports = simulation::seeds(name, command, count, move |seed| {
         run_seed(seed, plan, spreads)
     });

@@ -47,7 +47,7 @@ section! {
 
 impl FileProxy {
     /// Returns these settings, with the options that need a restart taken from `running`.
-    pub(crate) fn followed_by(self, running: &FileProxy) -> FileProxy {
+    pub(crate) fn with_startup_options(self, running: &FileProxy) -> FileProxy {
         FileProxy {
             enabled: running.enabled,
             address: running.address.clone(),

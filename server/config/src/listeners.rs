@@ -213,7 +213,7 @@ impl Listeners {
     }
 
     /// Whether this is a default web, s2s or component listener. It is skipped if something else uses its port.
-    pub fn is_unnamed(&self, listener: Listener) -> bool {
+    pub fn is_default_listener(&self, listener: Listener) -> bool {
         match listener {
             Listener::C2s(_) => false,
             Listener::Web(_) => self.web == Self::default().web,
@@ -223,13 +223,13 @@ impl Listeners {
     }
 
     /// Whether a listener must accept only IPv6. `::` normally includes IPv4, unless another listener has the port on IPv4.
-    pub fn is_ipv6_alone(&self, listener: Listener) -> bool {
+    pub fn is_ipv6_only(&self, listener: Listener) -> bool {
         let all = self.all();
         let own = all.iter().find(|(place, _)| *place == listener);
         own.is_some_and(|(_, own)| {
             let takes_ipv4 = |(place, other): &(Listener, Accepting)| {
                 *place != listener
-                    && !self.is_unnamed(*place)
+                    && !self.is_default_listener(*place)
                     && other.port == own.port
                     && other.has_ipv4()
             };

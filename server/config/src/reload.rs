@@ -52,7 +52,7 @@ const RELOADABLE_LISTENER_KEYS: &[&str] = &[
 
 impl Config {
     /// This configuration, with the options that need a restart taken from `running`.
-    pub fn followed_by(self, running: &Config) -> Config {
+    pub fn with_startup_options(self, running: &Config) -> Config {
         Config {
             data_directory: running.data_directory.clone(),
             worker_threads: running.worker_threads,
@@ -115,7 +115,7 @@ impl Config {
                 tls_port: running.calls.tls_port,
                 ..self.calls
             },
-            file_proxy: self.file_proxy.followed_by(&running.file_proxy),
+            file_proxy: self.file_proxy.with_startup_options(&running.file_proxy),
             ..self
         }
     }
@@ -323,7 +323,7 @@ mod tests {
         assert_eq!(changes.applied, ["listeners.c2s.*:5222.max_connections"]);
         let restart = ["listeners.c2s.*:5223.tls", "listeners.c2s.*:5269"];
         assert_eq!(changes.restart, restart);
-        let followed = new.clone().followed_by(&old);
+        let followed = new.clone().with_startup_options(&old);
         assert_eq!(Changes::between(&followed, &new).restart, restart);
         assert_eq!(Changes::between(&old, &followed).applied, changes.applied);
         assert!(Changes::between(&old, &followed).restart.is_empty());
@@ -363,7 +363,7 @@ mod tests {
         let (mut applied, mut waiting) = (0, 0);
         for new in changed {
             let reported = Changes::between(&old, &new);
-            let done = Changes::between(&old, &new.followed_by(&old));
+            let done = Changes::between(&old, &new.with_startup_options(&old));
             assert_eq!(done.applied, reported.applied);
             assert!(done.restart.is_empty(), "{:?}", reported.restart);
             applied += reported.applied.len();

@@ -130,7 +130,7 @@ fn listeners<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
         let other = all[..i]
             .iter()
             .find(|(_, other)| other.conflicts_with(listener));
-        if let Some((_, other)) = other.filter(|_| !config.listeners.is_unnamed(*key)) {
+        if let Some((_, other)) = other.filter(|_| !config.listeners.is_default_listener(*key)) {
             let what = format!(
                 "is already used by another listener, on {:?}: choose another port",
                 other.address

@@ -61,7 +61,7 @@ pub use repeats::Repeats;
 use reply::Reply;
 pub use reply::{ReplyKind, Verdict};
 use slot_queues::{GateOutput, Gates, Waiter, Waiting};
-pub use successors::{Haste, Heir};
+pub use successors::{Heir, MirrorUrgency};
 use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
@@ -342,7 +342,7 @@ impl Peers {
 
     /// Waits for this sender's earlier stanzas that other members forwarded as [`messages::Arrived`], and blocks later ones until
     /// the result is dropped. This keeps a stanza from a local s2s stream in order with them.
-    pub async fn lane_of_arrivals(&self, from: &Jid) -> Option<Held> {
+    pub async fn hold_inbound_lane(&self, from: &Jid) -> Option<Held> {
         self.0.as_ref()?.lanes.hold(from.bare_str()).await
     }
 
@@ -491,7 +491,7 @@ impl Peers {
     }
 
     /// Sends a message to all runs, including this one. Returns whether all acknowledged it promptly.
-    pub async fn give_all(&self, message: &dyn PeerMessage<Reply = ()>) -> bool {
+    pub async fn send_to_all_confirmed(&self, message: &dyn PeerMessage<Reply = ()>) -> bool {
         let mut runs = self.other_runs();
         runs.extend(self.0.as_ref().map(|shared| shared.own));
         let replies = self.ask_each(runs, message, SHORT_TIMEOUT).await;

@@ -560,7 +560,7 @@ fn show(to: &SessionHandle, stanza: Stanza) {
     let _ = to.mailbox.push(Delivery::answer(stanza));
 }
 
-/// Sends a presence, or drops it if the mailbox is full. [`Presence::make_good`] then sends the current state later.
+/// Sends a presence, or drops it if the mailbox is full. [`Presence::resend_missed`] then sends the current state later.
 fn push(to: &SessionHandle, stanza: Stanza) {
     let _ = to.mailbox.push(Delivery::copy(stanza));
 }

@@ -110,7 +110,7 @@ fn is_connected(sessions: &[Arc<SessionHandle>], key: u64) -> bool {
 }
 
 /// Why a session cannot be added to its account.
-pub enum NoPlace {
+pub enum InsertSessionError {
     /// This session must end first. It has the same full JID, or belongs to a removed account with the same name.
     Taken(Arc<SessionHandle>),
     /// The account has reached its session limit. The session that has been disconnected longest, if any, can be closed.
@@ -200,7 +200,7 @@ impl Sessions {
         handle: &Arc<SessionHandle>,
         stored: Acknowledged,
         max: usize,
-    ) -> Result<(), NoPlace> {
+    ) -> Result<(), InsertSessionError> {
         let mut shard = self.shard(handle.bare.as_str()).lock();
         let ShardState { entries, retained } = &mut *shard;
         let entry = entries.entry(handle.bare.clone()).or_insert_with(|| {
@@ -222,10 +222,10 @@ impl Sessions {
             other.full.resource() == handle.full.resource() || other.account != handle.account
         });
         if let Some(holder) = holder {
-            return Err(NoPlace::Taken(holder.clone()));
+            return Err(InsertSessionError::Taken(holder.clone()));
         }
         if entry.sessions.len() >= max {
-            return Err(NoPlace::Full(entry.longest_disconnected()));
+            return Err(InsertSessionError::Full(entry.longest_disconnected()));
         }
         entry.sessions.push(handle.clone());
         Ok(())
@@ -276,7 +276,7 @@ impl Sessions {
     }
 
     /// Drops the retained ledgers of accounts that have moved to another home.
-    pub fn forget_left(&self, is_gone: impl Fn(&str) -> bool) {
+    pub fn forget_retained_ledgers(&self, is_gone: impl Fn(&str) -> bool) {
         for shard in &self.shards {
             shard
                 .lock()

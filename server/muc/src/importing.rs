@@ -152,7 +152,7 @@ pub fn retracted(
     at: Timestamp,
 ) -> Option<Stanza> {
     let is_retraction_element =
-        |child: Child<'_>| child.is("retract", ns::RETRACTION) || retraction::is_the_rooms(&child);
+        |child: Child<'_>| child.is("retract", ns::RETRACTION) || retraction::is_room_only(&child);
     if stanza.children().any(is_retraction_element) {
         return None;
     }

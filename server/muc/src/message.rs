@@ -90,7 +90,7 @@ impl Room {
         let is_forged = |child: &Child<'_>| {
             is_reserved_element(child)
                 || stanza_id::is_by(child, room)
-                || retraction::is_the_rooms(child)
+                || retraction::is_room_only(child)
                 || (child.is("delay", ns::DELAY) && !is_owner)
         };
         let message = stanza.rewrite().from(speaker.jid.clone()).no_to();

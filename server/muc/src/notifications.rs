@@ -116,7 +116,7 @@ async fn post(shared: &Shared, notification: Notification) {
             .own
             .filter(|own| !own.rows.is_empty() || own.carbons.sent);
         if let Some(own) = sender_copy {
-            shared.post.keep_own(*own).await;
+            shared.post.store_sender_side(*own).await;
         }
         return;
     };

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use eider_storage::{PubsubEvent, PubsubRelation, PubsubUntold, Timestamp};
+use eider_storage::{PubsubEvent, PubsubPendingNode, PubsubRelation, Timestamp};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::Stanza;
@@ -114,8 +114,8 @@ impl Engine {
         &self,
         after: i64,
         max_count: u32,
-    ) -> Result<Vec<PubsubUntold>, eider_storage::Error> {
-        self.storage.pubsub_untold(after, max_count).await
+    ) -> Result<Vec<PubsubPendingNode>, eider_storage::Error> {
+        self.storage.pubsub_pending_nodes(after, max_count).await
     }
 
     /// Notifies the next page of a node's subscribers. Returns false if no event is pending, or if the page was interrupted.
@@ -131,7 +131,10 @@ impl Engine {
         };
         let message = Stanza::parse_stored(event.message.clone()).ok();
         let Some(mut subject) = self.subject(&event, message.as_ref()).await? else {
-            store_progress(carrier, || self.storage.pubsub_told(node, event.seq, None)).await;
+            store_progress(carrier, || {
+                self.storage.pubsub_event_progress(node, event.seq, None)
+            })
+            .await;
             return Ok(true);
         };
         let progress = Progress::parse(&event.told);
@@ -167,7 +170,7 @@ impl Engine {
         let is_done = is_last && remaining.is_empty();
         if is_done || new_progress != event.told {
             let up_to = (!is_done).then_some(new_progress.as_str());
-            let store = || self.storage.pubsub_told(node, event.seq, up_to);
+            let store = || self.storage.pubsub_event_progress(node, event.seq, up_to);
             store_progress(carrier, store).await;
         }
         Ok(remaining.is_empty())
@@ -214,7 +217,7 @@ impl Engine {
         let unchanged = Some(event.told.as_str());
         let same = self
             .storage
-            .pubsub_told(event.node.id, event.seq, unchanged);
+            .pubsub_event_progress(event.node.id, event.seq, unchanged);
         same.await.is_ok()
     }
 

@@ -205,7 +205,7 @@ impl Engine {
         let keep = retention(call, config);
         let Some(item) = item.filter(|_| keep.items > 0) else {
             if let Some(news) = news {
-                let is_queued = self.storage.pubsub_tell(service, node.id, &news).await?;
+                let is_queued = self.storage.pubsub_notify(service, node.id, &news).await?;
                 return is_queued.then(Vec::new).ok_or(Problem::NotFound);
             }
             return Ok(Vec::new());

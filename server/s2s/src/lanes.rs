@@ -7,7 +7,7 @@
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
-use eider_base::tasks::to_its_end;
+use eider_base::tasks::run_to_completion;
 use eider_core::sessions::mailbox::STANZA_OVERHEAD_BYTES;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::privilege;
@@ -108,7 +108,7 @@ impl Lanes {
     /// A stanza that has to wait gets a task of its own. It may hold something that others need, such as a roster, and must not
     /// keep that while the stream waits for its socket.
     fn spawn(&mut self, work: BoxFuture<'static, ()>, handled: Handled) {
-        let task = to_its_end(work).map(move |()| handled);
+        let task = run_to_completion(work).map(move |()| handled);
         self.in_progress.push(Box::pin(task));
     }
 

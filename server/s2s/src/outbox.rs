@@ -5,7 +5,7 @@ use std::time::Duration;
 use eider_base::fault::Point;
 use eider_base::{clock, fault};
 use eider_core::sessions::federation::{InboundRoute, Outbound};
-use eider_storage::{OutboxKept, Storage};
+use eider_storage::{OutboxMessage, Storage};
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::stanza::Stanza;
 use futures_util::StreamExt as _;
@@ -137,7 +137,7 @@ impl PendingDeletes {
 }
 
 /// Converts an outbox row to a queue entry, whose age counts from when the row was stored.
-fn waiting(kept: OutboxKept) -> Option<QueuedStanza> {
+fn waiting(kept: OutboxMessage) -> Option<QueuedStanza> {
     let stanza = Stanza::parse_stored(kept.bytes).ok()?;
     let age = u64::try_from(clock::timestamp().0 - kept.at.0).unwrap_or_default();
     let since = Instant::now().checked_sub(Duration::from_micros(age));

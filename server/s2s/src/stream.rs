@@ -12,7 +12,7 @@ use eider_base::fault;
 use eider_base::fault::Point;
 use eider_base::metrics::Counted;
 use eider_config::{Config, Direction};
-use eider_core::sessions::federation::{Outbound, StreamNews};
+use eider_core::sessions::federation::{InboundStreamEvent, Outbound};
 use eider_net::stream::limits_after_login;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError, StreamCondition, StreamError};
@@ -142,7 +142,9 @@ impl Stream {
             self.shared.enter(&self.handle);
         }
         self.handle.proven.lock().push(proof.clone());
-        self.shared.arrivals.stream(theirs, ours, StreamNews::Began);
+        self.shared
+            .arrivals
+            .stream(theirs, ours, InboundStreamEvent::Began);
         if self.login.is_none() {
             return;
         }
@@ -522,9 +524,9 @@ impl Stream {
             }
         };
         let news = if is_clean && was_settled && acknowledged == self.intake.lanes.last() {
-            StreamNews::Closed
+            InboundStreamEvent::Closed
         } else {
-            StreamNews::Broke
+            InboundStreamEvent::Broke
         };
         // With XEP-0198, the remote server knows which stanzas were not handled.
         if self.counted_from.is_none() {
@@ -581,7 +583,7 @@ impl Drop for Stream {
         for proof in std::mem::take(&mut *self.handle.proven.lock()) {
             self.shared
                 .arrivals
-                .stream(&proof.theirs, &proof.ours, StreamNews::Broke);
+                .stream(&proof.theirs, &proof.ours, InboundStreamEvent::Broke);
         }
         self.handle.set_over();
     }

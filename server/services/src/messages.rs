@@ -149,7 +149,7 @@ impl Post {
     }
 
     /// Stores a private message that a room has forwarded, in its sender's own archive.
-    pub async fn keep_own(&self, own: Message) {
+    pub async fn store_sender_side(&self, own: Message) {
         match self.peers.enter(&own.from) {
             Ok(_slot_guard) => drop(self.commit(own).await),
             Err(slot) => {

@@ -118,7 +118,7 @@ impl Taker for Dispatcher {
         self.seats(|room, own| homes.contains(&room) || homes.contains(&own))
     }
 
-    fn have_heirs(&self, slots: &Slots) {
+    fn successors_changed(&self, slots: &Slots) {
         let sessions = &self.parts.sessions;
         for session in sessions.all() {
             if slots.contains(&sessions.peers.slot(session.bare.as_str())) {

@@ -232,7 +232,9 @@ impl Member {
         } else {
             self.note_takeover()
         };
-        let notifying = parts.presence.look_for_left(slots, is_handover, takeover);
+        let notifying = parts
+            .presence
+            .recover_lost_sessions(slots, is_handover, takeover);
         tasks::spawn(parts.draining.clone().run_until_cancelled_owned(notifying));
         Some(())
     }

@@ -198,7 +198,7 @@ impl Core {
         let mut taken = Vec::new();
         session_transfer::take(&self.parts, |_| true, &mut Vec::new(), &mut taken).await?;
         let waiting = session_transfer::restore(&self.parts, taken);
-        self.announce_lost_sessions(self.parts.presence.left_records(|_| true).await?);
+        self.announce_lost_sessions(self.parts.presence.leftover_records(|_| true).await?);
         self.parts.presence.gap_in([Slot::KEEPER]);
         self.parts.presence.push.recover([Slot::KEEPER].into());
         self.start_background_tasks().await;
@@ -210,7 +210,7 @@ impl Core {
     fn announce_lost_sessions(&self, left: Vec<SessionRecord>) {
         let (presence, draining) = (self.parts.presence.clone(), self.parts.draining.clone());
         let deadline = tokio::time::Instant::now() + presence.return_time();
-        let sending = async move { presence.tell_of_left(left, deadline).await };
+        let sending = async move { presence.announce_lost_sessions(left, deadline).await };
         tasks::spawn(draining.run_until_cancelled_owned(sending));
     }
 

@@ -40,7 +40,7 @@ pub(crate) fn bind(config: &Config) -> Result<(Vec<listener::Bound>, Vec<String>
         }
         let what = format!("{listener}, {}:{}", settings.address, settings.port);
         let bound = match listener::bind(&config.listeners, listener) {
-            Err(error) if config.listeners.is_unnamed(listener) => {
+            Err(error) if config.listeners.is_default_listener(listener) => {
                 let consequence = match listener {
                     Listener::S2s(_) => "remote servers cannot connect",
                     Listener::Component(_) => "components cannot connect",

@@ -123,7 +123,7 @@ fn enter(parts: &SessionParts, id: &str, restored: &Restored, paid: &Acknowledge
         if let Some(entry) = entry {
             let debts = restored.debts.iter();
             debts.for_each(|position| entry.ledger.add(*position, smallvec![handle.key]));
-            entry.ledger.leave_again(&restored.left, handle.key);
+            entry.ledger.restore_left_debts(&restored.left, handle.key);
         }
     });
     if let Some(account) = handle.account.filter(|_| restored.mirrored.is_some()) {
@@ -217,7 +217,7 @@ async fn save_closed_slots(parts: &SessionParts, slots: &Slots) {
     drain_sessions(&waiting).await;
     parts
         .sessions
-        .forget_left(|name| slots.contains(&peers.slot(name)));
+        .forget_retained_ledgers(|name| slots.contains(&peers.slot(name)));
     // Nothing may be written for these slots once they have another home.
     while !parts.writer.settled().await {}
     if !peers.flush_slots(slots, STEP_TIMEOUT).await.is_empty() {

@@ -12,7 +12,7 @@ use eider_c2s::stream_management::StreamManagement;
 use eider_core::sessions::control::{Control, Resume};
 use eider_core::sessions::ledger::Acknowledged;
 use eider_core::sessions::mailbox::Queued;
-use eider_core::sessions::{NoPlace, SessionHandle};
+use eider_core::sessions::{InsertSessionError, SessionHandle};
 use eider_net::stream::{Authenticated, Kick};
 use eider_storage::{AccountId, SavedSession, Timestamp};
 use eider_xmpp::element::Element;
@@ -152,7 +152,9 @@ async fn an_expired_session_goes_offline_before_its_resource_is_reused() {
     let restored = core.restore_sessions().await;
     assert_eq!(restored.expect("read"), 1);
     let again = available("juliet@localhost/late", server.account);
-    while let Err(NoPlace::Taken(before)) = sessions.insert(&again, Acknowledged::default(), 9) {
+    while let Err(InsertSessionError::Taken(before)) =
+        sessions.insert(&again, Acknowledged::default(), 9)
+    {
         before.ended().cancelled().await;
     }
     let shown = viewer.mailbox.take_stanzas().into_iter();

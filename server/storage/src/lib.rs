@@ -94,7 +94,7 @@ pub use maintenance::{
 pub use meter::PERMILLE;
 pub use metric_history::{MetricRow, MetricRows};
 pub use missing_keys::{KeyGap, MissingKeys};
-pub use outbox::{Outbox, OutboxCleared, OutboxKept, OutboxRow};
+pub use outbox::{Outbox, OutboxCleared, OutboxMessage, OutboxRow};
 pub use packing::stanza_of;
 pub use password::Password;
 pub use postgres::members::{Founded, Members};
@@ -106,7 +106,7 @@ pub use pubsub::{
 pub use pubsub_collections::{
     COLLECTION_NODES_MAX, COLLECTIONS_ABOVE_MAX, PubsubCollections, PubsubMove,
 };
-pub use pubsub_events::{PubsubEvent, PubsubEvents, PubsubUntold};
+pub use pubsub_events::{PubsubEvent, PubsubEvents, PubsubPendingNode};
 pub use push::{Push, PushDue, PushRegistration};
 pub use reports::{Report, ReportMark, Reports};
 pub use rooms::{

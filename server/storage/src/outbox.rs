@@ -36,7 +36,7 @@ pub struct OutboxCleared {
 
 /// A queued message, as read from the outbox.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OutboxKept {
+pub struct OutboxMessage {
     pub seq: i64,
     pub at: Timestamp,
     /// The self-contained stanza.
@@ -58,7 +58,7 @@ pub trait Outbox: Archive + Sync {
         after: i64,
         limit: u32,
         bytes_max: u64,
-    ) -> Result<Vec<OutboxKept>, Error>;
+    ) -> Result<Vec<OutboxMessage>, Error>;
 
     /// Clears ranges and removes single rows outside a message commit (see
     /// [`Commit::outbox_cleared`](crate::Commit::outbox_cleared)). After an error the outcome is unknown, so retry.

@@ -194,7 +194,7 @@ pub trait Pubsub {
     ) -> Result<Option<PublishOutcome>, Error>;
 
     /// Queues a notification without changing the node. Returns false if the node does not exist.
-    async fn pubsub_tell(&self, service: &str, node: i64, news: &[u8]) -> Result<bool, Error>;
+    async fn pubsub_notify(&self, service: &str, node: i64, news: &[u8]) -> Result<bool, Error>;
 
     /// Bytes of all items of a service.
     async fn pubsub_bytes(&self, service: &str) -> Result<u64, Error>;

@@ -30,7 +30,7 @@ pub struct PubsubEvent {
     pub seq: i64,
     /// The notification without `to`. If it is empty, nothing is sent, but each subscription is rechecked.
     pub message: Bytes,
-    /// The progress that was stored with [`PubsubEvents::pubsub_told`]. Empty at first.
+    /// The progress that was stored with [`PubsubEvents::pubsub_event_progress`]. Empty at first.
     pub told: String,
     /// The node's service. For a deleted node, a slash and the node's id are appended, so that no request finds it.
     pub service: String,
@@ -41,7 +41,7 @@ pub struct PubsubEvent {
 
 /// A node with pending notifications.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PubsubUntold {
+pub struct PubsubPendingNode {
     /// The node's id.
     pub id: i64,
     /// The domain of its service, also if the node was deleted.
@@ -55,7 +55,11 @@ pub struct PubsubUntold {
 pub trait PubsubEvents {
     /// Up to `limit` nodes with pending events, in id order after `after`. A node that reuses a deleted node's name waits until
     /// that node's notifications are sent.
-    async fn pubsub_untold(&self, after: i64, limit: u32) -> Result<Vec<PubsubUntold>, Error>;
+    async fn pubsub_pending_nodes(
+        &self,
+        after: i64,
+        limit: u32,
+    ) -> Result<Vec<PubsubPendingNode>, Error>;
 
     /// The oldest event of a node.
     async fn pubsub_event(&self, node: i64) -> Result<Option<PubsubEvent>, Error>;
@@ -71,5 +75,10 @@ pub trait PubsubEvents {
 
     /// Stores an event's progress, in the pubsub engine's format. `None` completes the event, and a deleted node is removed after
     /// its last event. The call may be repeated.
-    async fn pubsub_told(&self, node: i64, seq: i64, up_to: Option<&str>) -> Result<(), Error>;
+    async fn pubsub_event_progress(
+        &self,
+        node: i64,
+        seq: i64,
+        up_to: Option<&str>,
+    ) -> Result<(), Error>;
 }

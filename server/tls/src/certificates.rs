@@ -10,7 +10,7 @@ use eider_config::Config;
 use crate::certificate::covers;
 use crate::choice::{Choice, Origin};
 use crate::config::ConfigFactory;
-use crate::directory::{Directory, PassedOver};
+use crate::directory::{Directory, IgnoredFile};
 use crate::listing::Listed;
 use crate::{Error, HostCertificate, acme, directory, listing, local};
 
@@ -27,7 +27,7 @@ pub struct CertificateSet {
     /// The directory listing from just before the files were read, for detecting changes.
     last_listing: Vec<Listed>,
     /// Files in the directory that are ignored and that no host needs.
-    pub(crate) ignored_files: Vec<PassedOver>,
+    pub(crate) ignored_files: Vec<IgnoredFile>,
 }
 
 /// The form of a domain in certificates and server names: A-labels, lower case.
@@ -133,7 +133,7 @@ impl CertificateSet {
         &mut self,
         old: impl Iterator<Item = &'a Arc<HostCertificate>>,
         hosts: &[String],
-        faults: &[PassedOver],
+        faults: &[IgnoredFile],
         now: SystemTime,
         findings: &mut Vec<Error>,
     ) {

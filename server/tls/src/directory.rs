@@ -42,7 +42,7 @@ pub struct Directory {
     /// The certificates that are the best choice for at least one name.
     pub usable: Vec<Usable>,
     /// The files that are ignored.
-    pub passed_over: Vec<PassedOver>,
+    pub passed_over: Vec<IgnoredFile>,
     /// The files as they were before they were read.
     pub(crate) listed: Vec<Listed>,
     /// Maps names to indices in `usable`.
@@ -66,7 +66,7 @@ pub struct Usable {
 
 /// A file that is not used.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PassedOver {
+pub struct IgnoredFile {
     /// The file or directory.
     pub path: PathBuf,
     /// Why it is ignored, and how to fix that.
@@ -426,7 +426,7 @@ impl Pool {
     }
 
     /// Lists the ignored files. `used` contains the certificates that are presented.
-    fn passed_over(&self, in_use: &InUse<'_>, used: &HashSet<usize>) -> Vec<PassedOver> {
+    fn passed_over(&self, in_use: &InUse<'_>, used: &HashSet<usize>) -> Vec<IgnoredFile> {
         let has_unserved_host = in_use.has_unserved_host();
         let shown_keys: HashSet<&Vec<u8>> = used
             .iter()
@@ -447,7 +447,7 @@ impl Pool {
                     None => self.unused(file, in_use, has_unserved_host),
                 },
             };
-            Some(PassedOver {
+            Some(IgnoredFile {
                 path: file.path.clone(),
                 reason,
                 is_fault,

@@ -32,7 +32,7 @@ pub use choice::Origin;
 pub use client_identity::xmpp_addresses;
 pub use config::ALPN_HTTP;
 use config::ConfigFactory;
-pub use directory::{Directory, PassedOver, Usable};
+pub use directory::{Directory, IgnoredFile, Usable};
 use eider_config::Config;
 pub use handshake::{HandshakeError, TlsInfo, TlsKind, accept};
 pub use local::{Authority, authority_file};
@@ -104,8 +104,8 @@ pub enum Error {
     },
 }
 
-impl From<PassedOver> for Error {
-    fn from(PassedOver { path, reason, .. }: PassedOver) -> Self {
+impl From<IgnoredFile> for Error {
+    fn from(IgnoredFile { path, reason, .. }: IgnoredFile) -> Self {
         Error::BadFile { path, reason }
     }
 }

@@ -15,7 +15,7 @@ use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use eider_base::clock;
-use eider_base::tasks::to_its_end;
+use eider_base::tasks::run_to_completion;
 use eider_config::ConfigWatch;
 use eider_storage::{Storage, UPLOAD_SLOT_SECONDS, Upload};
 use futures_util::StreamExt as _;
@@ -175,7 +175,7 @@ async fn admit(served: &Served, id: String, headers: &HeaderMap) -> Result<Pendi
 /// The content type that the client sent, unless it is the generic `octet-stream`.
 fn content_type(headers: &HeaderMap) -> Option<&str> {
     let sent = headers.get(header::CONTENT_TYPE)?.to_str().ok()?;
-    store::is_telling(sent).then_some(sent)
+    store::is_specific_type(sent).then_some(sent)
 }
 
 /// A media type without its parameters, in lower case.
@@ -216,7 +216,7 @@ async fn receive(
         missing = missing.saturating_sub(chunk.len() as u64);
     }
     // Finish even if the client disconnects, or the row could refer to a missing file.
-    to_its_end(commit_upload(served.clone(), pending)).await
+    run_to_completion(commit_upload(served.clone(), pending)).await
 }
 
 /// Records the file in the database before publishing it, so that a second upload to the same URL is refused.
@@ -306,7 +306,7 @@ async fn serve_file(
     let store = served.store()?;
     if upload.stored_at.is_none() && matches!(store.backend(), Backend::Bucket(_)) {
         // Finish even if the client disconnects: copying a large file is slow, and the next request will find it.
-        to_its_end(finalise(served.clone(), id.to_owned())).await?;
+        run_to_completion(finalise(served.clone(), id.to_owned())).await?;
         upload = served.find(id).await?;
     }
     if upload.stored_at.is_none() {

@@ -215,7 +215,7 @@ pub fn percent_encoded(text: &str) -> String {
 }
 
 /// Whether a content type is specific. Clients and stores use variants of `octet-stream` for an unknown type.
-pub fn is_telling(content_type: &str) -> bool {
+pub fn is_specific_type(content_type: &str) -> bool {
     !content_type.to_ascii_lowercase().contains("/octet-stream")
 }
 

@@ -46,7 +46,7 @@ use std::sync::Arc;
 
 use eider_base::errors::storage_error;
 use eider_base::tasks;
-use eider_base::tasks::to_its_end;
+use eider_base::tasks::run_to_completion;
 use eider_config::{Config, Feature, Host};
 use eider_core::messages::stanza_ids;
 use eider_core::sessions::SessionHandle;
@@ -208,7 +208,7 @@ impl Afterwards {
     pub async fn run(&self) {
         let work = self.0.0.lock().take();
         if let Some(work) = work {
-            to_its_end(work).await;
+            run_to_completion(work).await;
         }
     }
 }
@@ -360,7 +360,7 @@ impl Routes {
         let set = request.set;
         let answer = handler(request);
         if set {
-            return Box::pin(async move { to_its_end(answer).await });
+            return Box::pin(async move { run_to_completion(answer).await });
         }
         answer
     }

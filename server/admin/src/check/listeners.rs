@@ -181,7 +181,7 @@ pub async fn check(config: &Config, running: bool, now: i64) -> Vec<Finding> {
             continue;
         }
         let addresses = accepting.socket_addresses().unwrap_or_default();
-        let ipv6_alone = config.listeners.is_ipv6_alone(listener);
+        let ipv6_alone = config.listeners.is_ipv6_only(listener);
         let first = addresses
             .first()
             .map(|address| probe_address(*address, ipv6_alone));
@@ -193,7 +193,7 @@ pub async fn check(config: &Config, running: bool, now: i64) -> Vec<Finding> {
         // The server starts even if it cannot open a default listener.
         let is_unavailable =
             |one: &Finding| [REFUSED.id, UNRESPONSIVE.id, TAKEN.id].contains(&one.id);
-        if config.listeners.is_unnamed(listener) && found.iter().any(is_unavailable) {
+        if config.listeners.is_default_listener(listener) && found.iter().any(is_unavailable) {
             findings.extend(
                 missing_listener_kind(config, listener)
                     .map(|kind| kind.found(&[("port", &accepting.port)])),

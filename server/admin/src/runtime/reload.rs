@@ -107,7 +107,7 @@ impl Reloader {
         if new.federation.enabled && !self.opened_s2s {
             changes.restart.push("listeners.s2s".to_owned());
         }
-        let new = new.followed_by(&running);
+        let new = new.with_startup_options(&running);
         self.log.configure(&new.logging);
         let findings = self.install(new);
         tracing::info!(

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use aws_lc_rs::rand::SystemRandom;
 use eider_base::random;
-use eider_base::tasks::to_its_end;
+use eider_base::tasks::run_to_completion;
 use eider_config::{Config, Feature, Host};
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::control::{Control, Resume};
@@ -163,7 +163,7 @@ impl Binding {
             }
         }
         let (push, new) = (self.parts.presence.push.clone(), handle.clone());
-        let moved = to_its_end(async move { push.change_resource(&new, &old).await });
+        let moved = run_to_completion(async move { push.change_resource(&new, &old).await });
         if let Err(error) = moved.await {
             tracing::warn!(jid = %handle.full, %error, "cannot move a client's push registration to its new resource");
         }

@@ -8,7 +8,7 @@ use eider_base::errors::unconfirmed;
 use eider_base::slots::{Run, Slot};
 use eider_base::tasks;
 use eider_core::destination::Destination;
-use eider_core::messages::cross_member::{keep_own, kept, own_side};
+use eider_core::messages::cross_member::{kept, own_side, store_sender_side};
 use eider_core::messages::message::{Message, Outward};
 use eider_core::messages::pipeline::{Next, Sides};
 use eider_core::peers::messages::{Doubt, SenderCopy};
@@ -100,7 +100,9 @@ impl Router {
         let (done, handled) = oneshot::channel();
         let (writer, from) = (self.writer.weak(), from.clone());
         let on_reply = move |reply| match (reply, writer.upgrade()) {
-            (Some(Verdict::Accepted), Some(writer)) => keep_own(&writer, own, from.weight(), done),
+            (Some(Verdict::Accepted), Some(writer)) => {
+                store_sender_side(&writer, own, from.weight(), done)
+            }
             (Some(Verdict::Refused(reply)), _) => {
                 answer(&from, reply);
                 let _ = done.send(Ok(0));

@@ -12,7 +12,7 @@ use eider_core::messages::writer::SERVICE_WEIGHT;
 use eider_core::peers::messages::Doubt;
 use eider_core::peers::{Encode as _, handled, messages};
 use eider_core::sessions::SessionHandle;
-use eider_core::sessions::federation::{InboundRoute, Outbound, StreamNews};
+use eider_core::sessions::federation::{InboundRoute, InboundStreamEvent, Outbound};
 use eider_xep::received_reports::is_report;
 use eider_xep::request_kind;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
@@ -64,7 +64,7 @@ impl InboundRoute for Router {
                         let (from, to) = (from.clone(), to.clone());
                         peers.send(slot, &messages::NotTold { from, to }, drop);
                     }
-                    None => self.presence.not_told(from, to),
+                    None => self.presence.note_undelivered_presence(from, to),
                 }
             }
             let Some(reply) = error_reply(stanza, &error) else {
@@ -82,11 +82,11 @@ impl InboundRoute for Router {
         })
     }
 
-    fn stream(&self, remote_domain: &str, local_domain: &str, news: StreamNews) {
+    fn stream(&self, remote_domain: &str, local_domain: &str, news: InboundStreamEvent) {
         self.resends
             .federation
             .stream(remote_domain, local_domain, news);
-        if news == StreamNews::Began {
+        if news == InboundStreamEvent::Began {
             self.presence.met(remote_domain);
             let domain = remote_domain.to_owned();
             (self.sessions.peers).tell_all(|| Some(messages::Met { domain }));
@@ -132,8 +132,8 @@ impl Router {
             // Keep the addressee on this member, and handle one message of this sender at a time, because a stream on another
             // member may carry the same message.
             Ok(_stay) if may_be_stored(&stanza) => {
-                let _lane = peers.lane_of_arrivals(from).await;
-                self.resends.federation.untell(from);
+                let _lane = peers.hold_inbound_lane(from).await;
+                self.resends.federation.forget_reported_doubt(from);
                 self.arrive_locally(stanza, Turn::Admitted).await;
             }
             Ok(stay) => {
@@ -141,7 +141,7 @@ impl Router {
                 self.arrive_locally(stanza, Turn::Now).await;
             }
             Err(slot) => {
-                let doubt = self.resends.federation.to_tell(from, to);
+                let doubt = self.resends.federation.doubt_to_report(from, to);
                 let arrived = messages::Arrived {
                     stanza: stanza.clone(),
                     doubt,
@@ -166,7 +166,7 @@ impl Router {
         };
         let doubts = &self.resends.federation;
         if self.sessions.peers.is_own(run) && !doubt.as_ref().is_some_and(Doubt::is_repeated) {
-            doubts.untell(from);
+            doubts.forget_reported_doubt(from);
             return self.arrive_locally(stanza, Turn::Admitted).await;
         }
         doubts.tell(from, run, doubt.as_ref());

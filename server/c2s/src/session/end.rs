@@ -236,7 +236,7 @@ impl Session {
                 state,
             };
             return peers
-                .give_all(&messages::Anonymous { session: moving })
+                .send_to_all_confirmed(&messages::Anonymous { session: moving })
                 .await;
         };
         let (moves, until) = (self.parting.is_some(), Instant::now() + SAVE_TIMEOUT);

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use eider_base::slots::{NOBODY, Run, Slot};
 use eider_core::peers::messages::MirrorNews;
-use eider_core::peers::{Haste, Heir, messages};
+use eider_core::peers::{Heir, MirrorUrgency, messages};
 use eider_core::sessions::mailbox::{Gap, Missed};
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
@@ -92,7 +92,7 @@ impl Session {
         let (presence, events) = (orphaned.has_missed, false);
         parts
             .presence
-            .make_good(&self.handle, Missed { presence, events });
+            .resend_missed(&self.handle, Missed { presence, events });
     }
 
     /// The failover state that the next home needs. It also applies after the client has resumed, because the client may not have
@@ -170,9 +170,9 @@ impl Session {
             return false;
         };
         let haste = if must_wait {
-            Haste::Awaited
+            MirrorUrgency::Awaited
         } else {
-            Haste::Now
+            MirrorUrgency::Now
         };
         let awaited = self.parts.sessions.peers.update_mirror(heir, news, haste);
         if let Some(mirrored) = self.mirrored.as_mut() {
@@ -191,7 +191,7 @@ impl Session {
         let mirrored = self.mirrored.as_mut()?;
         mirrored.is_confirmed = was_confirmed && is_counted && mirrored.version == version;
         let peers = &self.parts.sessions.peers;
-        peers.update_mirror(heir, news, Haste::Soon);
+        peers.update_mirror(heir, news, MirrorUrgency::Soon);
         Some(())
     }
 

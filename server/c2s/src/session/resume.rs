@@ -138,7 +138,7 @@ impl Session {
         self.recover_after_failover(id);
         self.handle.set_peer(Some(wire.peer.ip()));
         if let Some(earlier) = self.meter.take() {
-            wire.meter().go_on_from(&earlier);
+            wire.meter().continue_from(&earlier);
         }
         self.handle.set_weight(wire.weight());
         self.attach(wire);

@@ -277,13 +277,10 @@ networks = ["192.0.2.7", "10.0.0.0/255.0.0.0", "::ffff:198.51.100.0/120"]
     let c2s = &config.listeners.c2s;
     assert_eq!(c2s[0].proxy_networks.len(), 2);
     assert_eq!(
-        (
-            c2s[0].port,
-            config.listeners.is_ipv6_alone(Listener::C2s(0))
-        ),
+        (c2s[0].port, config.listeners.is_ipv6_only(Listener::C2s(0))),
         (5222, true)
     );
-    assert!(!config.listeners.http.enabled && !config.listeners.is_ipv6_alone(Listener::C2s(1)));
+    assert!(!config.listeners.http.enabled && !config.listeners.is_ipv6_only(Listener::C2s(1)));
     assert_eq!(config.login.mechanisms, [crate::Mechanism::ScramSha256]);
     assert_eq!(config.login.attempts_window_seconds, 600);
     assert_eq!(config.limits.stanza_bytes, 128 * 1024);

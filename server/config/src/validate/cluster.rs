@@ -52,7 +52,7 @@ pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
         .collect();
     let http = &config.listeners.http;
     let named = config.listeners.all().into_iter();
-    let named = named.filter(|(listener, _)| !config.listeners.is_unnamed(*listener));
+    let named = named.filter(|(listener, _)| !config.listeners.is_default_listener(*listener));
     let others = named
         .map(|(_, listener)| listener.socket_addresses())
         .chain(http.enabled.then(|| http.socket_addresses()));

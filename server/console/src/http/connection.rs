@@ -14,7 +14,7 @@ use eider_base::tasks;
 use eider_net::access::counted_address;
 use eider_net::stream;
 use eider_net::stream::Bytes;
-use eider_net::web::connection::{HEADER_TIME, close, http1_server};
+use eider_net::web::connection::{HEADER_TIMEOUT, close, http1_server};
 use eider_tls::TlsKind;
 use futures_util::FutureExt as _;
 use hyper::body::Incoming;
@@ -118,7 +118,7 @@ impl Service {
         let mut first = [0];
         let _ = socket.set_nodelay(true);
         if !matches!(
-            timeout(HEADER_TIME, socket.peek(&mut first)).await,
+            timeout(HEADER_TIMEOUT, socket.peek(&mut first)).await,
             Ok(Ok(1))
         ) {
             return;
@@ -132,7 +132,7 @@ impl Service {
             return;
         };
         let handshake = stream::handshake(&parts, socket, address, TlsKind::Web);
-        let done = timeout(HEADER_TIME, handshake).await;
+        let done = timeout(HEADER_TIMEOUT, handshake).await;
         drop(parts);
         if let Ok(Some((socket, ..))) = done {
             self.speak_http(socket, peer).await;

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use aws_lc_rs::rand;
 use eider_base::metrics::Metrics;
 use eider_base::tasks;
-use eider_base::tasks::to_its_end;
+use eider_base::tasks::run_to_completion;
 use eider_config::Config;
 use eider_net::stream::Kick;
 use eider_storage::{AccountId, Credentials, HookEvent, ScramKeys, StatusUpdate, Storage};
@@ -210,7 +210,10 @@ impl AccountChanges {
     }
 
     /// For commands that run without a server, and therefore without sessions.
-    pub fn of_no_server(storage: Arc<dyn Storage>, config: Arc<Config>) -> AccountChanges {
+    pub fn without_running_server(
+        storage: Arc<dyn Storage>,
+        config: Arc<Config>,
+    ) -> AccountChanges {
         let accounts_max = config.limits.facts_cache_entries as usize;
         let (_, config) = watch::channel(config);
         let sessions = Arc::new(Sessions::default());
@@ -326,7 +329,7 @@ impl AccountChanges {
         requester: Option<Arc<SessionHandle>>,
     ) -> Result<usize, Error> {
         let this = self.clone();
-        to_its_end(async move {
+        run_to_completion(async move {
             let ended = this.apply_change(&config, &account, &change, requester.as_deref(), None);
             let ended = ended.await?;
             if matches!(change, Change::Remove) {

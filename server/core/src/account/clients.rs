@@ -5,7 +5,7 @@ mod device_passwords;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use eider_base::tasks::to_its_end;
+use eider_base::tasks::run_to_completion;
 use eider_net::stream::{Kick, has_token};
 use eider_storage::{ClientRecord, Error, LoginRecord, Timestamp};
 use eider_xmpp::jid::BareJid;
@@ -82,7 +82,7 @@ impl Clients {
         if let Some(client) = clients.first().cloned() {
             let this = self.clone();
             // This must run to completion, because the revoked client may be the one that made the request.
-            to_its_end(async move { this.end(&account, &login, client).await }).await?;
+            run_to_completion(async move { this.end(&account, &login, client).await }).await?;
         }
         Ok(clients)
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::fault::Point;
-use eider_base::tasks::to_its_end;
+use eider_base::tasks::run_to_completion;
 use eider_base::{clock, fault};
 use eider_config::{Config, ConfigWatch, Inviters};
 use eider_net::access::{Policy, Subject};
@@ -302,7 +302,7 @@ impl Invitations {
             }
         };
         let (this, invitation) = (self.clone(), invitation.clone());
-        to_its_end(async move { this.apply(config, invitation, jid, change).await }).await
+        run_to_completion(async move { this.apply(config, invitation, jid, change).await }).await
     }
 
     async fn apply(

@@ -14,7 +14,12 @@ use crate::peers::messages::SenderCopy;
 
 /// Stores the sender's side of a message that its recipient already has, and sends carbons to the sender's other clients. This
 /// is never refused, because the sender would then send the message again.
-pub fn keep_own(writer: &Writer, own: Message, weight: u32, done: oneshot::Sender<Stored>) {
+pub fn store_sender_side(
+    writer: &Writer,
+    own: Message,
+    weight: u32,
+    done: oneshot::Sender<Stored>,
+) {
     if own.rows.is_empty() && own.resend_key.is_none() && !own.carbons.sent {
         let _ = done.send(Ok(0));
         return;

@@ -42,7 +42,7 @@ pub trait Taker: Send + Sync {
     fn moved(&self, homes: &Slots, dead: &[Run]) -> Vec<(Slot, messages::Back)>;
 
     /// Reports the slots that have a new successor. Must not block.
-    fn have_heirs(&self, slots: &Slots);
+    fn successors_changed(&self, slots: &Slots);
 }
 
 /// A stanza that another run has pushed to a session's mailbox.

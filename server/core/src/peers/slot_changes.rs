@@ -73,7 +73,7 @@ impl Peers {
             waiter(Reply::Failed);
         }
         if let Some(taker) = shared.taker().filter(|_| !successors.is_empty()) {
-            taker.have_heirs(&successors);
+            taker.successors_changed(&successors);
         }
         // These slots closed and reopened here, which other members cannot see from the view.
         let stayed = opened

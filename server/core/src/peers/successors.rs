@@ -27,7 +27,7 @@ pub enum Heir {
 
 /// How urgent an update of a mirror is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Haste {
+pub enum MirrorUrgency {
     /// The link may hold it back briefly.
     Soon,
     /// It is sent at once.
@@ -53,24 +53,24 @@ impl Peers {
         }
     }
 
-    /// Sends an update to the run that has a session's mirror. For [`Haste::Awaited`], the result waits briefly for the reply: it
+    /// Sends an update to the run that has a session's mirror. For [`MirrorUrgency::Awaited`], the result waits briefly for the reply: it
     /// is false if the update failed, and true if it was confirmed or timed out. After a timeout, the run counts as slow until it
     /// answers anything.
     pub fn update_mirror(
         &self,
         run: Run,
         news: MirrorNews,
-        haste: Haste,
+        haste: MirrorUrgency,
     ) -> Option<BoxFuture<'static, bool>> {
         let shared = self.0.as_ref()?;
-        let is_awaited = haste == Haste::Awaited;
+        let is_awaited = haste == MirrorUrgency::Awaited;
         let Some(peer) = shared.peers.read().get(&run).cloned().flatten() else {
             return is_awaited.then(|| Box::pin(async { false }) as _);
         };
         let (waiter, answer) = is_awaited.then(reply_channel).unzip();
         let number = waiter.map_or(0, |waiter| shared.gates.lock().expect(run, waiter));
         let send = |message: &dyn Encode| match haste {
-            Haste::Soon => (peer.channel).send_soon(&Frame::Tell(number, message.encode())),
+            MirrorUrgency::Soon => (peer.channel).send_soon(&Frame::Tell(number, message.encode())),
             _ => peer.channel.send(&Frame::Tell(number, message.encode())),
         };
         let may_repeat = !news.is_whole && news.sent.iter().any(|(_, debt, _)| debt.is_none());

@@ -247,7 +247,7 @@ impl Taker for Home {
         Vec::new()
     }
 
-    fn have_heirs(&self, _: &Slots) {}
+    fn successors_changed(&self, _: &Slots) {}
 }
 
 /// Runs one seed, and returns how many messages were handled twice.

@@ -282,7 +282,7 @@ impl Presence {
     }
 
     /// Sends the current state to a resource whose full mailbox has dropped presence or notifications.
-    pub fn make_good(self: &Arc<Self>, viewer: &Arc<SessionHandle>, missed: Missed) {
+    pub fn resend_missed(self: &Arc<Self>, viewer: &Arc<SessionHandle>, missed: Missed) {
         if missed.presence {
             self.show_again(viewer);
         }

@@ -116,7 +116,7 @@ impl Presence {
     /// Called when slots move here, by a handover or a failover. The returned future sends unavailable presence for their lost
     /// sessions; clients need not wait for it. `takeover` is when any member last took over the slots of a failed one. The time
     /// for clients to return counts from then, so a move does not restart it.
-    pub fn look_for_left(
+    pub fn recover_lost_sessions(
         self: &Arc<Self>,
         slots: &Slots,
         is_handover: bool,
@@ -146,7 +146,7 @@ impl Presence {
                 (Vec::new(), slots.clone(), eider_base::clock::timestamp());
             while !slots.is_empty() {
                 let is_wanted = |name: &str| slots.contains(&this.sessions.peers.slot(name));
-                match this.left_records(is_wanted).await {
+                match this.leftover_records(is_wanted).await {
                     Ok(read) => (leftover, slots) = (read, Slots::new()),
                     Err(_) => sleep(RETRY_DELAY).await,
                 }
@@ -155,7 +155,7 @@ impl Presence {
                 this.records.readers.send_modify(|readers| *readers -= 1);
             }
             let gone: Vec<String> = leftover.iter().map(|record| record.bare.clone()).collect();
-            this.tell_of_left(leftover, deadline).await;
+            this.announce_lost_sessions(leftover, deadline).await;
             if !is_handover {
                 this.repeat_requests(&taken, &gone, taken_at).await;
             }
@@ -166,7 +166,7 @@ impl Presence {
     ///
     /// # Errors
     /// If the database fails.
-    pub async fn left_records(
+    pub async fn leftover_records(
         &self,
         is_wanted: impl Fn(&str) -> bool,
     ) -> Result<Vec<SessionRecord>, eider_storage::Error> {
@@ -278,7 +278,7 @@ impl Presence {
     }
 
     /// At `deadline`, sends unavailable presence for those of these sessions that have not come back.
-    pub async fn tell_of_left(&self, leftover: Vec<SessionRecord>, deadline: Instant) {
+    pub async fn announce_lost_sessions(&self, leftover: Vec<SessionRecord>, deadline: Instant) {
         sleep_until(deadline).await;
         for record in leftover {
             let Ok(jid) = Jid::parse(&format!("{}/{}", record.bare, record.resource)) else {

@@ -119,7 +119,7 @@ impl Presence {
     }
 
     /// Records that a local user's presence did not reach a remote server.
-    pub fn not_told(&self, from: &Jid, to: &Jid) {
+    pub fn note_undelivered_presence(&self, from: &Jid, to: &Jid) {
         for session in self.sessions.of(from.bare_str()) {
             self.gaps.add(to.domain(), &session);
         }

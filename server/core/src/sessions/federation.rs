@@ -47,7 +47,7 @@ pub trait OutboundRoute: Send + Sync {
 
 /// A change in the state of a stream on which a remote server sends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum StreamNews {
+pub enum InboundStreamEvent {
     /// The stream is authenticated.
     Began,
     /// It was closed cleanly, so the remote server knows the outcome of all its stanzas.
@@ -69,7 +69,7 @@ pub trait InboundRoute: Send + Sync {
     fn returned(&self, outbound: Outbound, error: StanzaError) -> BoxFuture<'_, bool>;
 
     /// Reports a change of a stream from the remote domain `theirs` to the local domain `ours`.
-    fn stream(&self, theirs: &str, ours: &str, news: StreamNews);
+    fn stream(&self, theirs: &str, ours: &str, news: InboundStreamEvent);
 
     /// Reports that presence to or from the remote domain `theirs` may have been lost, in transit or because its server failed.
     fn gap(&self, theirs: &str);

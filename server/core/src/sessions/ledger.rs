@@ -129,7 +129,7 @@ impl Ledger {
     }
 
     /// Restores the debts that a saved session had left in storage.
-    pub fn leave_again(&mut self, left: &[(i64, bool)], session: u64) {
+    pub fn restore_left_debts(&mut self, left: &[(i64, bool)], session: u64) {
         for (position, is_acked) in left {
             let holders = is_acked.then_some(ACKED_HOLDER);
             self.add(*position, holders.into_iter().collect());

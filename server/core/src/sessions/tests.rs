@@ -52,7 +52,7 @@ fn only_the_longest_disconnected_session_is_evicted() {
         assert!(sessions.insert(handle, Acknowledged::default(), 3).is_ok());
     }
     let evicted = || match sessions.insert(&session("a@h/4"), Acknowledged::default(), 3) {
-        Err(NoPlace::Full(away)) => away.map(|away| away.key),
+        Err(InsertSessionError::Full(away)) => away.map(|away| away.key),
         _ => panic!("there is no place"),
     };
     assert_eq!(evicted(), None);
@@ -75,7 +75,7 @@ fn a_recreated_account_does_not_inherit_acknowledgements() {
     assert!(sessions.insert(&old, paid, 9).is_ok());
     let new = session(2);
     let enter = || sessions.insert(&new, Acknowledged::default(), 9);
-    assert!(matches!(enter(), Err(NoPlace::Taken(holder)) if holder.key == old.key));
+    assert!(matches!(enter(), Err(InsertSessionError::Taken(holder)) if holder.key == old.key));
     sessions.remove(&old, |_| {});
     assert!(enter().is_ok());
     let claimed = sessions.with("anna@localhost", |entry| {

@@ -180,7 +180,7 @@ impl Meter {
     }
 
     /// Continues the count from the session's previous stream.
-    pub fn go_on_from(&mut self, earlier: &Meter) {
+    pub fn continue_from(&mut self, earlier: &Meter) {
         self.bytes = earlier.bytes.clone().minus(self.total_bytes);
         self.stanzas = earlier.stanzas.clone().minus(self.total_stanzas);
         self.add_totals(earlier.totals());
@@ -305,7 +305,7 @@ mod tests {
         assert_eq!(first.take(100, 1, now), Verdict::Go);
         let mut second = meter(class.clone(), now);
         assert_eq!(second.take(20, 1, now), Verdict::Go);
-        second.go_on_from(&first);
+        second.continue_from(&first);
         assert_eq!(second.totals(), (120, 2));
         assert!(matches!(second.take(1, 0, now), Verdict::Wait(_)));
         let faster = TrafficClass {

@@ -35,7 +35,7 @@ pub struct Bound {
 pub fn bind(listeners: &Listeners, listener: Listener) -> io::Result<Bound> {
     let invalid = || io::Error::new(io::ErrorKind::InvalidInput, "not a valid IP address");
     let settings = listeners.accepting(listener).ok_or_else(invalid)?;
-    let ipv6_alone = listeners.is_ipv6_alone(listener);
+    let ipv6_alone = listeners.is_ipv6_only(listener);
     let addresses = settings.socket_addresses().ok_or_else(invalid)?;
     let mut last_error = invalid();
     for address in addresses {

@@ -30,7 +30,7 @@ use crate::access::ConnectionPermit;
 use crate::stream::{Accepted, Bytes, Secured, Start, StreamParts};
 
 /// The maximum time from one request until the next request's header is complete.
-pub const HEADER_TIME: Duration = Duration::from_secs(30);
+pub const HEADER_TIMEOUT: Duration = Duration::from_secs(30);
 /// The maximum size of a header, and of one read of a body.
 const BUFFER_BYTES: usize = 64 * 1024;
 /// How long a client has to receive its last response.
@@ -196,7 +196,7 @@ pub fn http1_server() -> http1::Builder {
     let mut builder = http1::Builder::new();
     builder
         .timer(TokioTimer::new())
-        .header_read_timeout(HEADER_TIME)
+        .header_read_timeout(HEADER_TIMEOUT)
         .max_buf_size(BUFFER_BYTES);
     builder
 }

@@ -10,7 +10,7 @@ use eider_base::slots::{Slot, Slots};
 use eider_base::tasks::until;
 use eider_core::peers::messages;
 use eider_pubsub::Queued;
-use eider_storage::PubsubUntold;
+use eider_storage::PubsubPendingNode;
 
 use super::requests::{PubsubServices, Shared};
 
@@ -39,14 +39,14 @@ impl Drop for Page<'_> {
 
 impl Shared {
     /// The slot of a node, if this process is its home and the slot is not about to move.
-    pub(super) fn own_slot(&self, node: &PubsubUntold) -> Option<Slot> {
+    pub(super) fn own_slot(&self, node: &PubsubPendingNode) -> Option<Slot> {
         let peers = &self.sessions.peers;
         let slot = peers.slot_of_node(&node.service, &node.node);
         peers.admits(slot).then_some(slot)
     }
 
     /// Begins a page of a node's notifications, if this process is its home.
-    pub(super) fn begin_page(&self, node: &PubsubUntold) -> Option<Page<'_>> {
+    pub(super) fn begin_page(&self, node: &PubsubPendingNode) -> Option<Page<'_>> {
         // The slot is checked under this lock. A handover changes the slot's state before it reads the list, so it cannot miss
         // a page.
         let mut pages = self.pages.lock();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::slots::{Slot, View};
-use eider_storage::PubsubUntold;
+use eider_storage::PubsubPendingNode;
 use eider_xep::pep::token;
 use tokio::sync::watch;
 use tokio::task::{Id, JoinSet};
@@ -48,7 +48,7 @@ impl PubsubServices {
 #[derive(Default)]
 struct Schedule {
     /// The nodes that wait for their turn.
-    waiting: VecDeque<PubsubUntold>,
+    waiting: VecDeque<PubsubPendingNode>,
     /// The id of the node that each running task serves.
     running: HashMap<Id, i64>,
     turns: JoinSet<()>,
@@ -163,7 +163,7 @@ async fn view_changed(views: &mut Option<watch::Receiver<Arc<View>>>) {
 }
 
 /// Sends a node's pending notifications for one turn.
-async fn run_turn(shared: Arc<Shared>, node: PubsubUntold) {
+async fn run_turn(shared: Arc<Shared>, node: PubsubPendingNode) {
     for _ in 0..PAGES_PER_TURN {
         let Some(page) = shared.begin_page(&node).filter(|page| !page.must_end()) else {
             break;

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use eider_base::tasks::to_its_end;
+use eider_base::tasks::run_to_completion;
 use eider_storage::{AccountId, Storage};
 use eider_tls::Seal;
 use serde::{Deserialize, Serialize};
@@ -111,7 +111,7 @@ impl Grants {
     /// only valid refresh token.
     pub async fn check(&self, oidc: &Oidc, account: AccountId) -> Result<Standing, Fault> {
         let (this, provider) = (self.clone(), oidc.provider.clone());
-        to_its_end(async move { this.refresh(&provider, account).await }).await
+        run_to_completion(async move { this.refresh(&provider, account).await }).await
     }
 
     async fn refresh(

@@ -9,7 +9,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use eider_base::https::Https;
-use eider_base::tasks::to_its_end;
+use eider_base::tasks::run_to_completion;
 use eider_config::sources::OidcSettings;
 use http_body_util::Full;
 use jsonwebtoken::jwk::Jwk;
@@ -101,7 +101,7 @@ impl Provider {
     ) -> Result<Arc<Published>, String> {
         let this = self.clone();
         // Finish even if the client that triggered the fetch disconnects, because fetches are rate limited.
-        to_its_end(async move {
+        run_to_completion(async move {
             let mut pause = this.pause.lock().await;
             let current = this.published.lock().clone();
             if let Some(current) = current.filter(|current| Some(current.fetched) != known) {

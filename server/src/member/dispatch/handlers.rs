@@ -18,8 +18,7 @@ use eider_xmpp::stanza::{Kind, PresenceType};
 
 use super::Dispatcher;
 
-/// Spawns work that may wait for other members or for clients, so that it holds up neither the sender's later messages nor a move
-/// of its slot. `None` reports a failure.
+/// Spawns work that may wait, so that it delays neither later messages nor a move of its slot. `None` reports a failure.
 fn spawn_handler<K: ReplyKind>(
     receipt: Receipt<K>,
     work: impl Future<Output = Option<K::Value>> + Send + 'static,
@@ -304,7 +303,9 @@ impl Handle<Dispatcher> for messages::Met {
 
 impl Handle<Dispatcher> for messages::NotTold {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        home.parts.presence.not_told(&self.from, &self.to);
+        home.parts
+            .presence
+            .note_undelivered_presence(&self.from, &self.to);
         receipt.done();
     }
 }

@@ -86,7 +86,8 @@ impl Server {
         let random = Arc::new(SystemRandom::new());
         let (sender, watched) = watch::channel(Arc::new(config.clone()));
         let sources = Arc::new(AccountSources::new(watched.clone()));
-        let changes = AccountChanges::of_no_server(storage.clone(), Arc::new(config.clone()));
+        let changes =
+            AccountChanges::without_running_server(storage.clone(), Arc::new(config.clone()));
         let parts = Arc::new(StreamParts {
             accounts: Arc::new(SourcedAccounts::new(sources, watched.clone(), changes)),
             config: watched,

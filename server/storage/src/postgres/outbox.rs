@@ -7,7 +7,7 @@ use sqlx::AssertSqlSafe;
 
 use super::statement::Builder;
 use super::{NOW_US, Postgres, get, scalar};
-use crate::{Commit, Error, Outbox, OutboxCleared, OutboxKept, Timestamp};
+use crate::{Commit, Error, Outbox, OutboxCleared, OutboxMessage, Timestamp};
 
 /// The maximum number of pairs in the cache.
 const PAIRS_MAX: usize = 10_000;
@@ -127,7 +127,7 @@ impl Outbox for Postgres {
         after: i64,
         limit: u32,
         bytes_max: u64,
-    ) -> Result<Vec<OutboxKept>, Error> {
+    ) -> Result<Vec<OutboxMessage>, Error> {
         let sql = "SELECT o.seq, o.at, o.bytes FROM
                    (SELECT seq, sum(size) OVER (ORDER BY seq) AS total, row_number() OVER (ORDER BY seq) AS number FROM
                     (SELECT seq, octet_length(bytes)::bigint AS size FROM outbox
@@ -142,7 +142,7 @@ impl Outbox for Postgres {
         let rows = self.all(statement).await?;
         rows.iter()
             .map(|row| {
-                Ok(OutboxKept {
+                Ok(OutboxMessage {
                     seq: get(row, 0)?,
                     at: Timestamp(get(row, 1)?),
                     bytes: get::<Vec<u8>>(row, 2)?.into(),

@@ -175,7 +175,7 @@ impl Pubsub for Postgres {
         lease.end(result).await
     }
 
-    async fn pubsub_tell(&self, service: &str, node: i64, news: &[u8]) -> Result<bool, Error> {
+    async fn pubsub_notify(&self, service: &str, node: i64, news: &[u8]) -> Result<bool, Error> {
         let mut lease = self.begin().await?;
         let result = match lock_node(&mut lease, service, node).await {
             Ok(true) => enqueue(&mut lease, node, news).await.map(|()| true),

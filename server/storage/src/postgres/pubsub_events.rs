@@ -8,7 +8,7 @@ use super::pubsub::{NODE, node, relation};
 use super::pubsub_changes::remove_node_step;
 use super::{Postgres, get, scalar};
 use crate::pubsub_events::check_pending_limits;
-use crate::{Error, PubsubEvent, PubsubEvents, PubsubRelation, PubsubUntold};
+use crate::{Error, PubsubEvent, PubsubEvents, PubsubPendingNode, PubsubRelation};
 
 /// Queues a notification for the node's subscribers. Returns `Full` if the queue is full.
 pub(super) async fn enqueue(lease: &mut Lease, node: i64, message: &[u8]) -> Result<(), Error> {
@@ -53,7 +53,11 @@ async fn complete_event(lease: &mut Lease, node: i64, seq: i64) -> Result<(), Er
 
 #[async_trait]
 impl PubsubEvents for Postgres {
-    async fn pubsub_untold(&self, after: i64, limit: u32) -> Result<Vec<PubsubUntold>, Error> {
+    async fn pubsub_pending_nodes(
+        &self,
+        after: i64,
+        limit: u32,
+    ) -> Result<Vec<PubsubPendingNode>, Error> {
         // Skips from node to node in the index. The range on `service` matches the prefix `SERVICE/`, as '0' follows '/'.
         let sql = "WITH RECURSIVE untold (node) AS (
                        SELECT min(node) FROM pubsub_event WHERE node > $1 UNION ALL
@@ -68,7 +72,7 @@ impl PubsubEvents for Postgres {
         let statement = sqlx::query(sql).bind(after).bind(i64::from(limit));
         let rows = self.all(statement).await?;
         let untold = |row| {
-            Ok(PubsubUntold {
+            Ok(PubsubPendingNode {
                 id: get(row, 0)?,
                 service: get(row, 1)?,
                 node: get(row, 2)?,
@@ -117,7 +121,12 @@ impl PubsubEvents for Postgres {
         rows.iter().map(relation).collect()
     }
 
-    async fn pubsub_told(&self, node: i64, seq: i64, up_to: Option<&str>) -> Result<(), Error> {
+    async fn pubsub_event_progress(
+        &self,
+        node: i64,
+        seq: i64,
+        up_to: Option<&str>,
+    ) -> Result<(), Error> {
         let Some(jid) = up_to else {
             let mut lease = self.begin().await?;
             let result = complete_event(&mut lease, node, seq).await;

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use rusqlite::{Connection, params};
 
 use super::{Sqlite, all, error, execute, optional};
-use crate::{Commit, Error, Outbox, OutboxKept, Timestamp};
+use crate::{Commit, Error, Outbox, OutboxMessage, Timestamp};
 
 /// Writes a batch's outbox changes in its transaction.
 pub(super) fn write(connection: &Connection, batch: &Commit) -> Result<(), Error> {
@@ -61,7 +61,7 @@ impl Outbox for Sqlite {
         after: i64,
         limit: u32,
         bytes_max: u64,
-    ) -> Result<Vec<OutboxKept>, Error> {
+    ) -> Result<Vec<OutboxMessage>, Error> {
         let (from, to) = (from.to_owned(), to.to_owned());
         let bytes_max = i64::try_from(bytes_max).unwrap_or(i64::MAX);
         let sql = "SELECT o.seq, o.at, o.bytes FROM
@@ -72,7 +72,7 @@ impl Outbox for Sqlite {
         self.read(move |connection| {
             let values = params![from, to, after, limit, bytes_max];
             all(connection, sql, values, |row| {
-                Ok(OutboxKept {
+                Ok(OutboxMessage {
                     seq: row.get(0)?,
                     at: Timestamp(row.get(1)?),
                     bytes: row.get::<_, Vec<u8>>(2)?.into(),

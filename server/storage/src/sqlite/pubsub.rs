@@ -239,7 +239,7 @@ impl Pubsub for Sqlite {
         .await
     }
 
-    async fn pubsub_tell(&self, service: &str, node: i64, news: &[u8]) -> Result<bool, Error> {
+    async fn pubsub_notify(&self, service: &str, node: i64, news: &[u8]) -> Result<bool, Error> {
         let (service, news) = (service.to_owned(), news.to_vec());
         self.write(move |connection| {
             let node_exists = node_exists(connection, &service, node)?;

@@ -7,7 +7,7 @@ use super::pubsub::{NODE, node, relation};
 use super::pubsub_changes::remove_node_step;
 use super::{Sqlite, all, blob, execute, optional};
 use crate::pubsub_events::check_pending_limits;
-use crate::{Error, PubsubEvent, PubsubEvents, PubsubRelation, PubsubUntold};
+use crate::{Error, PubsubEvent, PubsubEvents, PubsubPendingNode, PubsubRelation};
 
 /// Queues a notification for the node's subscribers. Returns `Full` if the queue is full.
 pub(super) fn enqueue(connection: &Connection, node: i64, message: &[u8]) -> Result<(), Error> {
@@ -46,7 +46,11 @@ pub(super) fn add_event(connection: &Connection, node: i64, message: &[u8]) -> R
 
 #[async_trait]
 impl PubsubEvents for Sqlite {
-    async fn pubsub_untold(&self, after: i64, limit: u32) -> Result<Vec<PubsubUntold>, Error> {
+    async fn pubsub_pending_nodes(
+        &self,
+        after: i64,
+        limit: u32,
+    ) -> Result<Vec<PubsubPendingNode>, Error> {
         // Skips from node to node in the index. The range on `service` matches the prefix `SERVICE/`, as '0' follows '/'.
         let sql = "WITH RECURSIVE untold (node) AS (
                        SELECT min(node) FROM pubsub_event WHERE node > ?1 UNION ALL
@@ -61,7 +65,7 @@ impl PubsubEvents for Sqlite {
                    ORDER BY n.id LIMIT ?2";
         self.read(move |connection| {
             all(connection, sql, params![after, limit], |row| {
-                Ok(PubsubUntold {
+                Ok(PubsubPendingNode {
                     id: row.get(0)?,
                     service: row.get(1)?,
                     node: row.get(2)?,
@@ -110,7 +114,12 @@ impl PubsubEvents for Sqlite {
             .await
     }
 
-    async fn pubsub_told(&self, node: i64, seq: i64, up_to: Option<&str>) -> Result<(), Error> {
+    async fn pubsub_event_progress(
+        &self,
+        node: i64,
+        seq: i64,
+        up_to: Option<&str>,
+    ) -> Result<(), Error> {
         let up_to = up_to.map(str::to_owned);
         self.write(move |connection| {
             if let Some(jid) = up_to {

@@ -20,7 +20,7 @@ use aws_sdk_s3::error::{ProvideErrorMetadata, SdkError};
 use aws_sdk_s3::presigning::{PresignedRequest, PresigningConfig};
 use aws_sdk_s3::primitives::ByteStream;
 use aws_sdk_s3::types::{BucketVersioningStatus, ExpirationStatus, Object};
-use eider_aws::OwnKeys;
+use eider_aws::MachineCredentials;
 use eider_base::clock;
 use eider_base::errors::causes;
 use eider_config::{Addressing, Secret};
@@ -98,7 +98,7 @@ impl Bucket {
         };
         let (access, secret) = (key(&settings.access_key), key(&settings.secret_key));
         if access.is_empty() {
-            Bucket::with_credentials(name, settings, OwnKeys)
+            Bucket::with_credentials(name, settings, MachineCredentials)
         } else {
             let keys = Credentials::new(access, secret, None, None, "eider");
             Bucket::with_credentials(name, settings, keys)

@@ -4,7 +4,7 @@
 use eider_base::clock;
 use eider_storage::Storage;
 
-use super::{BlobStore as _, Bucket, Error, is_telling};
+use super::{BlobStore as _, Bucket, Error, is_specific_type};
 
 /// Finalises a file if its client has uploaded it. Called at the first download, or when maintenance finds the file.
 ///
@@ -33,7 +33,7 @@ pub async fn take_up(
             if arrival.size == upload.size {
                 let copied = bucket.keep(id, arrival.size).await;
                 copied.map_err(unusable)?;
-                let kind = arrival.content_type.filter(|kind| is_telling(kind));
+                let kind = arrival.content_type.filter(|kind| is_specific_type(kind));
                 let kind = kind.as_deref();
                 if !storage.upload_store(id, kind, bytes_max, now).await? {
                     // Another cluster member finalised it first, or the account was deleted. The next call cleans up in either

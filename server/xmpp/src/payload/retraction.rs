@@ -93,7 +93,7 @@ impl Moderated<'_> {
 }
 
 /// Whether an element of a message is a tombstone, or announces a moderation in version 0.2. Only a room may send these.
-pub fn is_the_rooms(child: &Child<'_>) -> bool {
+pub fn is_room_only(child: &Child<'_>) -> bool {
     child.is("retracted", ns::RETRACTION)
         || child.is("moderated", ns::MODERATION_0)
         || (child.is("apply-to", ns::FASTENING)

@@ -71,7 +71,7 @@ async fn build_row(
     let is_type = |kind: &String| {
         kind.len() <= 255
             && kind.bytes().all(|b| (b' '..=b'~').contains(&b))
-            && store::is_telling(kind)
+            && store::is_specific_type(kind)
     };
     Ok(Upload {
         id: store::imported_id(&given.url_path),

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use eider_base::tasks::to_its_end;
+use eider_base::tasks::run_to_completion;
 use eider_config::Config;
 use eider_storage::{HookEvent, Storage};
 use eider_xmpp::jid::BareJid;
@@ -50,7 +50,7 @@ impl AccountChanges {
         invitation: String,
     ) -> Result<usize, Error> {
         let (this, account) = (self.clone(), Account::of(account));
-        to_its_end(async move {
+        run_to_completion(async move {
             let changed = this.apply_change(&config, &account, &change, None, Some(&invitation));
             changed.await
         })

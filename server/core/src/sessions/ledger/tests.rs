@@ -189,7 +189,7 @@ fn a_debt_left_in_storage_survives_another_clients_acknowledgement() {
     assert_eq!(left, [(2, true), (3, true)]);
     // The same after a restart, where the sessions have other keys.
     let mut next = Ledger::new(acknowledged.unwrap_or_default());
-    next.leave_again(&left, 5);
+    next.restore_left_debts(&left, 5);
     assert!(!next.claim(2, 4, ALL_CONNECTED));
     assert!(next.claim(2, 5, ALL_CONNECTED));
     assert!(ledger.claim(2, 2, ALL_CONNECTED));

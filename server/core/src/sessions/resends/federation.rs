@@ -22,7 +22,7 @@ use tokio::time::Instant;
 use super::fingerprint::{Key, arrived, stored_arrival};
 use super::{CHECK_PERIOD, PAGE_BYTES, RESEND_MAX_AGE};
 use crate::peers::messages;
-use crate::sessions::federation::StreamNews;
+use crate::sessions::federation::InboundStreamEvent;
 use crate::sessions::resumable::{Lineage, Resumable, jid_digest};
 
 /// The most messages that are remembered per sender and recipient. This server's own streams never have more unconfirmed.
@@ -132,7 +132,7 @@ impl State {
         &mut self,
         theirs: &str,
         ours: &str,
-        news: StreamNews,
+        news: InboundStreamEvent,
         (now, time): (Instant, Timestamp),
     ) {
         if self.domains.len() >= DOMAINS_MAX && !self.domains.contains_key(theirs) {
@@ -154,16 +154,16 @@ impl State {
         let pair = &mut pairs[at];
         let is_in_doubt = match news {
             // A second stream may also carry duplicates, because the first has often broken without being noticed.
-            StreamNews::Began => {
+            InboundStreamEvent::Began => {
                 pair.streams += 1;
                 now < std::mem::replace(&mut pair.broken_until, now) || pair.streams > 1
             }
-            StreamNews::Closed | StreamNews::Broke => {
+            InboundStreamEvent::Closed | InboundStreamEvent::Broke => {
                 pair.streams = pair.streams.saturating_sub(1);
-                if news == StreamNews::Broke {
+                if news == InboundStreamEvent::Broke {
                     pair.broken_until = now + RESEND_MAX_AGE;
                 }
-                news == StreamNews::Broke
+                news == InboundStreamEvent::Broke
             }
         };
         if pair.streams == 0 {
@@ -223,7 +223,7 @@ impl FederatedResends {
     }
 
     /// Records a change of a stream from the remote domain `theirs` to the local domain `ours`.
-    pub fn stream(&self, theirs: &str, ours: &str, news: StreamNews) {
+    pub fn stream(&self, theirs: &str, ours: &str, news: InboundStreamEvent) {
         let now = (Instant::now(), eider_base::clock::timestamp());
         self.state.lock().note(theirs, ours, news, now);
     }
@@ -272,7 +272,7 @@ impl FederatedResends {
     }
 
     /// The doubt to send to the addressee's home with a stanza that has arrived on a stream here.
-    pub fn to_tell(&self, from: &Jid, to: &Jid) -> Option<messages::Doubt> {
+    pub fn doubt_to_report(&self, from: &Jid, to: &Jid) -> Option<messages::Doubt> {
         let mut state = self.state.lock();
         let doubt = state.doubt_of_streams(from, to, Instant::now())?;
         Some(messages::Doubt {
@@ -287,7 +287,7 @@ impl FederatedResends {
     }
 
     /// Forgets the reported doubt for a sender whose streams are now on this member. It would override their state.
-    pub fn untell(&self, from: &Jid) {
+    pub fn forget_reported_doubt(&self, from: &Jid) {
         self.state.lock().reported.remove(from);
     }
 
@@ -447,13 +447,17 @@ mod tests {
             reported: HashMap::default(),
         };
         let jids = ["a@far", "b@here"].map(|jid| Jid::parse(jid).expect("a JID"));
-        let mut after = |news: &[StreamNews], now: Instant| {
+        let mut after = |news: &[InboundStreamEvent], now: Instant| {
             for news in news {
                 state.note("far", "here", *news, (start, Timestamp(0)));
             }
             state.doubt(&jids[0], &jids[1], now).is_some()
         };
-        let (began, closed, broke) = (StreamNews::Began, StreamNews::Closed, StreamNews::Broke);
+        let (began, closed, broke) = (
+            InboundStreamEvent::Began,
+            InboundStreamEvent::Closed,
+            InboundStreamEvent::Broke,
+        );
         assert!(after(&[began], start), "an earlier run may have had one");
         assert!(!after(&[closed, began], start));
         assert!(after(&[broke, began], start));

@@ -1,6 +1,6 @@
 //! The outbox of messages for remote servers on either engine.
 
-use eider_storage::{CommitError, Keep, OutboxCleared, OutboxKept, OutboxRow};
+use eider_storage::{CommitError, Keep, OutboxCleared, OutboxMessage, OutboxRow};
 
 use super::*;
 
@@ -30,7 +30,7 @@ pub fn cleared(to: &str, up_to: i64) -> OutboxCleared {
 }
 
 /// What waits, after a number.
-async fn kept(s: &Arc<dyn Storage>, to: &str, after: i64) -> Vec<OutboxKept> {
+async fn kept(s: &Arc<dyn Storage>, to: &str, after: i64) -> Vec<OutboxMessage> {
     let read = s.outbox_read(HOST, to, after, 99, u64::MAX).await;
     read.unwrap()
 }
@@ -57,7 +57,7 @@ pub async fn outbox_is_read_in_order(bench: &mut Bench) {
         let pairs = [FAR, NEAR].map(|to| (HOST.to_owned(), to.to_owned()));
         assert_eq!(s.outbox_pairs().await.unwrap(), pairs);
         assert_eq!(numbers(s, NEAR).await, [1, 3, 5, 7, 9]);
-        let wanted = OutboxKept {
+        let wanted = OutboxMessage {
             seq: 8,
             at: Timestamp(8),
             bytes: message("m8").bytes,
@@ -74,7 +74,7 @@ pub async fn outbox_pages_are_bounded(bench: &mut Bench) {
     let one = message("m1").bytes.len() as u64;
     let page = async |after, limit, bytes| {
         let read = s.outbox_read(HOST, NEAR, after, limit, bytes).await;
-        let seq = |kept: OutboxKept| kept.seq;
+        let seq = |kept: OutboxMessage| kept.seq;
         read.unwrap().into_iter().map(seq).collect::<Vec<_>>()
     };
     assert_eq!(page(0, 2, u64::MAX).await, [1, 3]);

@@ -62,14 +62,16 @@ pub async fn nodes_lie_in_collections(bench: &mut Bench) {
     // Its subscribers hear of it, and of what happens in it.
     let bob = relation("blogs", "bob@x", "1", "subscribed");
     s.pubsub_subscribe(SERVICE, blogs, &bob, 9).await.unwrap();
-    s.pubsub_tell(SERVICE, b, b"told").await.unwrap();
+    s.pubsub_notify(SERVICE, b, b"told").await.unwrap();
     rearrange(s, &[moved(a, Some(blogs), Some(news))])
         .await
         .unwrap();
     for (node, wanted) in [(b, "told".to_owned()), (blogs, format!("without {a}"))] {
         let event = s.pubsub_event(node).await.unwrap().expect("an event");
         assert_eq!(event.message, wanted.as_bytes());
-        s.pubsub_told(node, event.seq, None).await.unwrap();
+        s.pubsub_event_progress(node, event.seq, None)
+            .await
+            .unwrap();
     }
     // What lay in it is there without it.
     assert!(s.pubsub_delete(SERVICE, blogs, None).await.unwrap());

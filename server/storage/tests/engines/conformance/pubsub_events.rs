@@ -15,7 +15,11 @@ fn said(message: &[u8]) -> PubsubAlong<'_> {
 
 /// The numbers of nodes with events.
 async fn untold(bench: &Bench, after: i64, limit: u32) -> Vec<i64> {
-    let nodes = bench.storage.pubsub_untold(after, limit).await.unwrap();
+    let nodes = bench
+        .storage
+        .pubsub_pending_nodes(after, limit)
+        .await
+        .unwrap();
     for one in &nodes {
         assert_eq!(one.service, SERVICE, "also of a deleted node");
     }
@@ -35,7 +39,7 @@ async fn tell_all(bench: &Bench) -> String {
     let (node, event) = next(bench).await;
     bench
         .storage
-        .pubsub_told(node, event.seq, None)
+        .pubsub_event_progress(node, event.seq, None)
         .await
         .unwrap();
     String::from_utf8(event.message.to_vec()).unwrap()
@@ -59,13 +63,13 @@ pub async fn events_wait_in_the_order_of_changes(bench: &mut Bench) {
             .unwrap()
     };
     publish("a").await;
-    let untold = s.pubsub_untold(0, 9).await.unwrap();
+    let untold = s.pubsub_pending_nodes(0, 9).await.unwrap();
     assert!(untold.is_empty(), "nobody would hear it");
     let bob = relation("n", "bob@x/r", "1", "subscribed");
     s.pubsub_subscribe(SERVICE, node, &bob, 9).await.unwrap();
     publish("b").await;
-    assert!(s.pubsub_tell(SERVICE, node, b"told").await.unwrap());
-    assert!(!s.pubsub_tell(SERVICE, node + 1, b"told").await.unwrap());
+    assert!(s.pubsub_notify(SERVICE, node, b"told").await.unwrap());
+    assert!(!s.pubsub_notify(SERVICE, node + 1, b"told").await.unwrap());
     let none = s
         .pubsub_retract(SERVICE, node, &["a".into()], Some(b"nothing"))
         .await;
@@ -112,7 +116,9 @@ pub async fn a_name_is_told_of_one_node_after_the_other(bench: &mut Bench) {
         let node = number(s, SERVICE, "n").await;
         let bob = relation("n", "bob@x", "", "subscribed");
         s.pubsub_subscribe(SERVICE, node, &bob, 9).await.unwrap();
-        s.pubsub_tell(SERVICE, node, told.as_bytes()).await.unwrap();
+        s.pubsub_notify(SERVICE, node, told.as_bytes())
+            .await
+            .unwrap();
         s.pubsub_delete(SERVICE, node, Some(farewell.as_bytes()))
             .await
             .unwrap();
@@ -124,7 +130,7 @@ pub async fn a_name_is_told_of_one_node_after_the_other(bench: &mut Bench) {
     for wanted in ["first", "gone", "second", "gone too"] {
         assert_eq!(tell_all(bench).await, wanted);
     }
-    assert!(s.pubsub_untold(0, 9).await.unwrap().is_empty());
+    assert!(s.pubsub_pending_nodes(0, 9).await.unwrap().is_empty());
 }
 
 /// However many subscribers it has, its end is one short change, and so is the note that all have heard of it.
@@ -160,7 +166,7 @@ pub async fn a_large_node_goes_by_and_by(bench: &mut Bench) {
     // The next of its name waits for none of that.
     let second = make().await;
     subscribe(second, 1).await;
-    s.pubsub_tell(SERVICE, second, b"told").await.unwrap();
+    s.pubsub_notify(SERVICE, second, b"told").await.unwrap();
     assert_eq!(untold(bench, 0, 9).await, [second]);
     while s.sweep(NOW).await.unwrap() > 0 {}
     assert_eq!((left(first).await, left(second).await), (0, 1));
@@ -179,20 +185,25 @@ pub async fn events_are_bounded_and_told_in_turn(bench: &mut Bench) {
         let node = number(s, SERVICE, name).await;
         let bob = relation(name, "bob@x", "", "subscribed");
         s.pubsub_subscribe(SERVICE, node, &bob, 9).await.unwrap();
-        s.pubsub_tell(SERVICE, node, b"one").await.unwrap();
-        s.pubsub_tell(SERVICE, node, b"two").await.unwrap();
+        s.pubsub_notify(SERVICE, node, b"one").await.unwrap();
+        s.pubsub_notify(SERVICE, node, b"two").await.unwrap();
         nodes.push(node);
     }
     assert_eq!(untold(bench, 0, 2).await, nodes[..2]);
     assert_eq!(untold(bench, nodes[0], 9).await, nodes[1..]);
-    assert!(s.pubsub_untold(nodes[2], 9).await.unwrap().is_empty());
+    assert!(
+        s.pubsub_pending_nodes(nodes[2], 9)
+            .await
+            .unwrap()
+            .is_empty()
+    );
     let much = vec![b'x'; 8 * 1024 * 1024];
-    s.pubsub_tell(SERVICE, nodes[0], &much).await.unwrap();
-    let over = s.pubsub_tell(SERVICE, nodes[0], b"more").await;
+    s.pubsub_notify(SERVICE, nodes[0], &much).await.unwrap();
+    let over = s.pubsub_notify(SERVICE, nodes[0], b"more").await;
     assert!(matches!(over, Err(Error::Full(_))), "{over:?}");
     let over = s.pubsub_purge(SERVICE, nodes[0], Some(b"purged")).await;
     assert!(matches!(over, Err(Error::Full(_))), "{over:?}");
-    s.pubsub_tell(SERVICE, nodes[1], b"more").await.unwrap();
+    s.pubsub_notify(SERVICE, nodes[1], b"more").await.unwrap();
     // Its owner can still shut it, and give it up.
     s.pubsub_configure(SERVICE, nodes[0], b"{1}", 1, KEEP, said(b"shut"))
         .await
@@ -219,7 +230,7 @@ pub async fn subscribers_are_told_in_pages(bench: &mut Bench) {
     }
     let banned = [relation("n", "bob@x", "", "outcast")];
     s.pubsub_affiliate(SERVICE, node, &banned).await.unwrap();
-    s.pubsub_tell(SERVICE, node, b"told").await.unwrap();
+    s.pubsub_notify(SERVICE, node, b"told").await.unwrap();
     subscribe("dave@x", "").await.unwrap();
     let over = subscribe("eve@x", "").await;
     assert!(matches!(over, Err(Error::Full(_))), "{over:?}");
@@ -236,7 +247,7 @@ pub async fn subscribers_are_told_in_pages(bench: &mut Bench) {
     assert_eq!(page("", 2).await, bob);
     let carol = relation("n", "carol@x", "", "subscribed");
     assert_eq!(page("bob@x/r", 9).await, [carol], "dave came later");
-    s.pubsub_told(node, event.seq, Some("bob@x/r"))
+    s.pubsub_event_progress(node, event.seq, Some("bob@x/r"))
         .await
         .unwrap();
     bench.reopen().await;

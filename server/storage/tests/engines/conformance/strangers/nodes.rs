@@ -76,8 +76,8 @@ pub(super) async fn writes(s: &Arc<dyn Storage>, node: i64, table: &mut Table) {
     table.cell("pubsub_unsubscribe", !gone.unwrap());
     let affiliated = s.pubsub_affiliate(EVE, node, &[relation("owner")]).await;
     table.cell("pubsub_affiliate", affiliated.is_err());
-    let told = s.pubsub_tell(EVE, node, b"forged").await.unwrap();
-    table.cell("pubsub_tell", !told);
+    let told = s.pubsub_notify(EVE, node, b"forged").await.unwrap();
+    table.cell("pubsub_notify", !told);
     s.pubsub_forget(EVE).await.unwrap();
     table.cell("pubsub_forget", true);
     // A node of the same name is another node.
