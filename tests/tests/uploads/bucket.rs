@@ -50,6 +50,19 @@ async fn a_bucket_takes_the_length_that_was_announced() -> Result<()> {
     bench.until_files(1).await
 }
 
+/// The database is restored to a time between the upload and its first download.
+#[tokio::test]
+async fn a_file_outlasts_a_restore_of_its_slot() -> Result<()> {
+    let (bench, browser, mut anna) = Bench::start(Place::Bucket, "").await?;
+    let slot = slot(&mut anna, "a.txt", 3, "").await?;
+    browser.exchange(&slot, b"abc").await?;
+    bench.until_files(1).await?;
+    let restore = "UPDATE upload SET stored_at = NULL";
+    ensure!(bench.database()?.execute(restore, [])? == 1);
+    ensure!(browser.get(&slot.get, "").await?.body == b"abc");
+    Ok(())
+}
+
 #[tokio::test]
 async fn a_bucket_that_refuses_is_named_with_its_reason() -> Result<()> {
     let bucket = Bucket::start("*")?;

@@ -233,8 +233,17 @@ impl Bucket {
 
     /// Looks up a file that has been uploaded but not finalised.
     pub async fn arrival(&self, id: &str) -> io::Result<Option<Arrival>> {
+        self.head(self.arrival_key(id)).await
+    }
+
+    /// Looks up a file at its final key.
+    pub async fn kept(&self, id: &str) -> io::Result<Option<Arrival>> {
+        self.head(self.key(id)).await
+    }
+
+    async fn head(&self, key: String) -> io::Result<Option<Arrival>> {
         let head = self.client.head_object().bucket(&self.name);
-        let head = with_timeout(REQUEST_TIMEOUT, head.key(self.arrival_key(id)).send());
+        let head = with_timeout(REQUEST_TIMEOUT, head.key(key).send());
         let found = if_found(head.await)?;
         Ok(found.map(|metadata| Arrival {
             size: metadata.content_length.unwrap_or_default().unsigned_abs(),

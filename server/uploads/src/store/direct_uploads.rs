@@ -26,13 +26,19 @@ pub async fn take_up(
     match storage.upload_get(id).await? {
         Some(upload) if upload.stored_at.is_some() => {}
         Some(upload) if upload.expires_at > now => {
-            let Some(arrival) = bucket.arrival(id).await.map_err(unusable)? else {
-                return Ok(());
+            // After a restore of the database, the file can be at its final key already.
+            let (arrival, is_kept) = match bucket.arrival(id).await.map_err(unusable)? {
+                Some(arrival) => (arrival, false),
+                None => match bucket.kept(id).await.map_err(unusable)? {
+                    Some(kept) => (kept, true),
+                    None => return Ok(()),
+                },
             };
             // Not every store enforces the signed length.
             if arrival.size == upload.size {
-                let copied = bucket.keep(id, arrival.size).await;
-                copied.map_err(unusable)?;
+                if !is_kept {
+                    bucket.keep(id, arrival.size).await.map_err(unusable)?;
+                }
                 let kind = arrival.content_type.filter(|kind| is_specific_type(kind));
                 let kind = kind.as_deref();
                 if !storage.upload_store(id, kind, bytes_max, now).await? {
