@@ -1,4 +1,4 @@
-//! Elections and heartbeats. openraft does neither by itself here.
+//! Elections and heartbeats. openraft's own timers for both are disabled.
 //!
 //! A voter suspects that the leader has failed after 1.0 to 1.4 s without contact. The timeout is randomised each time, so that
 //! two voters do not keep colliding. The voter first asks the others whether they would vote for it (the pre-vote, which changes
@@ -12,7 +12,7 @@
 //! - Checking the member's own vote and starting the election are atomic with respect to vote requests
 //!   (`Core::elect_if`). Otherwise it could grant a vote in between, and then run against the winner.
 //!
-//! A lone voter elects itself as soon as it has started, in `raft::core`.
+//! A sole voter starts an election at startup, in `raft::core`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -46,7 +46,7 @@ const FIRST_ENTRY_BYTES: usize = 4 << 10;
 /// How often a learner checks whether it has been promoted.
 const LEARNER_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Runs until the core has ended.
+/// Sends heartbeats and holds elections until the Raft core stops.
 pub(crate) async fn run(core: Core) {
     while step(&core).await.is_some() {}
 }
@@ -98,14 +98,14 @@ async fn step(core: &Core) -> Option<()> {
     Some(())
 }
 
-/// openraft sends each peer one append at a time, so on a slow network heartbeats are a round trip apart. Leadership checks for
-/// reads can overlap, so they serve as extra heartbeats that keep followers in contact and lease renewals prompt.
+/// Sends an extra heartbeat if the quorum's responses are late. openraft sends each peer one append at a time, so on a slow network
+/// heartbeats are a round trip apart. Leadership checks for reads can overlap, so one is used as the heartbeat.
 fn overlap_heartbeat(core: &Core) {
     let is_late = |sent| core.clock().now().saturating_sub(sent) > 2 * HEARTBEAT_INTERVAL;
     if core.has_quorum() && core.quorum_clock().is_some_and(is_late) {
         let leader = core.clone();
         core.tasks().spawn(async move {
-            // Only the answers matter, which move the quorum clock.
+            // The index is not needed. The responses advance `Core::quorum_clock`, on which lease renewals depend.
             let _ = leader.read_index().await;
         });
     }

@@ -4,11 +4,11 @@
 //! so only one of several members that start together becomes the founder. Reading the record leads only to joining or waiting.
 //! Founding depends on the result of [`FoundingRecord::create`] alone, so a stale read never creates a second cluster.
 //!
-//! - An existing log determines the cluster, so a restart needs no record. A member with no vote, entry or snapshot has
-//!   made no commitment, and may still switch clusters.
-//! - No member founds while a peer has part of a cluster's log or responds without reporting its state, or before every
-//!   known address has been tried. Nor does a member that was joining earlier. A lost row therefore causes no second
-//!   cluster as long as any peer responds.
+//! - An existing log determines the cluster, so a restart needs no record. A member with no vote, entry or snapshot has never
+//!   acknowledged anything, so it may still switch clusters.
+//! - No member founds a cluster while a peer has part of a cluster's log or responds without reporting its state, or before every
+//!   known address has been tried. Nor does a member that was joining earlier. A lost row therefore causes no second cluster as
+//!   long as any peer responds.
 //! - If the row names this member while peers already hold its cluster, the directory was rolled back and is refused.
 //!   For the same reason the leader clears the founder from the row once there is a log.
 //! - The leader restores a missing row. A row that names another cluster raises an alarm, and the member is not ready
@@ -30,7 +30,7 @@ pub(crate) use settle::Settling;
 pub(crate) use standing::Standing;
 pub use standing::{Belonging, Waiting};
 
-/// The row of the record.
+/// The content of the founding record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Founding {
     pub uuid: ClusterId,

@@ -1,14 +1,14 @@
 //! Transfers leadership within milliseconds, without waiting for an election timeout.
 //!
-//! 1. The leader proposes nothing more, and waits until all of its log is applied here and is in the target's log. So the target
-//!    knows the newest membership; openraft panics at a vote from a voter that it does not know.
-//! 2. From here there is no way back. The leader stores a vote for the target, and each other voter
-//!    that still follows this leader stores it too. `raft::reign` says why that is safe.
-//! 3. When a majority has stored it, or 300 ms are over, the target elects itself. It asks the voters that were left out.
+//! 1. The leader proposes nothing more, and waits until its whole log is applied locally and replicated to the target. The target
+//!    then knows the newest membership, which matters because openraft panics on a vote from an unknown voter.
+//! 2. The leader stores a vote for the target, and so does each other voter that still follows this leader. This step cannot be
+//!    undone. `raft::reign` explains why it is safe.
+//! 3. Once a majority has stored the vote, or after 300 ms, the target starts an election and requests the missing votes.
 //!
-//! A transfer loses no lease. A renewal is granted only after a round that started after it was received, and no voter
-//! in that round can have stored the new vote yet. The next leader therefore took office after the renewal was sent,
-//! and waits long enough.
+//! A transfer loses no lease. A renewal is granted only after a quorum has confirmed the leader since the renewal was received, and
+//! no voter in that quorum can have stored the new vote yet. The next leader therefore took office after the renewal was sent, and
+//! waits long enough.
 //!
 //! A leader with a full disk steps down. It stops proposing, rejects forwarded proposals, and asks the other voters for
 //! free space until one takes over. In-flight entries and the vote still fit in the log. If no voter has space, it
@@ -32,7 +32,7 @@ use crate::waiters::Waiters;
 
 const PROGRESS_POLL_INTERVAL: Duration = Duration::from_millis(2);
 const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// Voters that have not stored the vote by then are left out: the target asks them itself.
+/// How long to wait for the other voters to store the vote. The target requests the missing votes itself.
 const STORE_VOTE_TIMEOUT: Duration = Duration::from_millis(300);
 /// How often the leader checks whether its disk is full.
 const SPACE_POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -199,6 +199,7 @@ impl HandOver {
         }
     }
 
+    /// Selects the most up-to-date voter with free disk space, unless it could not commit anything as the leader.
     async fn successor_with_space(&self) -> Option<MemberId> {
         let core = &self.0.core;
         let space = self.voters_with_space().await;
@@ -253,7 +254,7 @@ impl HandOver {
         found.ok_or(HandOverError::NoTarget)
     }
 
-    /// Waits until all that was proposed is applied here and is in the target's log.
+    /// Waits until every proposed entry is applied here and replicated to the target.
     async fn caught_up(&self, target: MemberId) -> Result<(), HandOverError> {
         let core = &self.0.core;
         loop {
@@ -265,7 +266,7 @@ impl HandOver {
             let applied = last == core.machine().applied();
             let matched = core.progress().get(&target).copied().flatten();
             if applied && matched == last.map(|last| last.index) {
-                // A change of the membership may have begun before it was forbidden.
+                // A membership change may have started before the transfer blocked such changes.
                 return match core.membership().voters.len() {
                     1 => Ok(()),
                     _ => Err(HandOverError::Joint),

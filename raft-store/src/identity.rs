@@ -1,8 +1,8 @@
-//! The identity of a data directory: its member id, its cluster, and whether its log has begun.
+//! The identity of a data directory: its member id, its cluster, and whether it has ever had a log.
 //!
-//! `[magic 8][format 2][member 8][log has begun 1][belongs 1][cluster 16][founder 1][CRC-32C 4]`. Once the log has begun,
-//! a start without a log is refused: a member that lost its votes must not come back as the one it was.
-//! Format 1 had no fields after "log has begun". Its members had no peers, so each gets a cluster of its own.
+//! `[magic 8][format 2][member 8][has had a log 1][has a cluster 1][cluster 16][founder 1][CRC-32C 4]`. Once a member has had a
+//! log, it refuses to start without one: a member that lost its votes must not return under the same id. Format 1 had no cluster
+//! fields. Its members had no peers, so each gets a cluster of its own.
 
 use std::io;
 use std::path::Path;
@@ -25,7 +25,7 @@ const UNFINISHED: &str = "identity.unfinished";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Identity {
     pub(crate) member: MemberId,
-    /// A log was opened here before.
+    /// Whether a log has ever been opened in this directory.
     pub(crate) begun: bool,
     pub(crate) belongs: Option<Belongs>,
 }
@@ -43,7 +43,7 @@ fn io(source: io::Error) -> OpenError {
     OpenError::Io { what, source }
 }
 
-/// A new cluster's UUID (RFC 9562 §5.4).
+/// Generates a random UUID (RFC 9562 §5.4) for a new cluster.
 pub fn mint(random: &dyn Random) -> ClusterId {
     let mut bytes = [0; 16];
     random.fill(&mut bytes);
@@ -155,7 +155,7 @@ impl Identity {
         Ok(took)
     }
 
-    /// Notes, durably, that the log has begun.
+    /// Durably records that the directory has a log.
     pub(crate) fn begin(&mut self, disk: &dyn Disk, dir: &Path) -> Result<(), OpenError> {
         if self.begun {
             return Ok(());
@@ -165,7 +165,7 @@ impl Identity {
         self.write(disk, dir).map(drop)
     }
 
-    /// Notes, durably, which cluster the directory is meant for. Returns the time that this takes in simulation.
+    /// Durably records the chosen cluster. Returns the simulated duration of the write.
     pub(crate) fn belong(
         &mut self,
         disk: &dyn Disk,

@@ -1,13 +1,13 @@
 //! Leases. Each run (one lifetime of a member's process) renews its lease with the leader, or else is declared dead.
 //!
-//! Leases are the only guarantee that depends on clocks. `ledger` explains why a holder stops using its lease before it
-//! can be declared dead. Heartbeats confirm grants, so a renewal needs no extra round. The leader's own lease is
-//! extended by the responses of its quorum.
+//! Leases are the only guarantee that depends on clocks. `ledger` explains why a holder stops using its lease before it can be
+//! declared dead. Heartbeats confirm grants, so a renewal needs no extra round trip. The leader's own lease is extended by the
+//! responses of its quorum.
 //!
-//! A leader change loses no lease: the last grant is at most 1.5 s plus one round old, and each run renews immediately.
+//! A leader change loses no lease: the last grant is at most 1.5 s plus one round trip old, and each run renews immediately.
 //!
-//! A run may agree to be declared dead sooner (`failure_timeout`). An election or a slow disk can
-//! outlast that time, so its lease is then only suspended, and lost no sooner than any other.
+//! A run may agree to be declared dead sooner (`failure_timeout`). An election or a slow disk can outlast that time, so the run's
+//! lease is at first only suspended. It is lost after the normal lease time.
 
 #[cfg(test)]
 mod cluster_tests;
@@ -47,7 +47,7 @@ struct Shared {
     failure_timeout: Option<Duration>,
     holder: Mutex<Holder>,
     ledger: Mutex<Ledger>,
-    /// Rung when this run's lease is first granted, and when it is lost.
+    /// Notified when this run's lease is first granted, and when it is lost.
     changed: Bell,
 }
 
@@ -88,6 +88,7 @@ impl Leases {
         self.change(|holder, _| holder.lose());
     }
 
+    /// Applies `change` to this run's lease, wakes waiters if it was granted or lost, and returns the new state.
     fn change(&self, change: impl FnOnce(&mut Holder, Duration)) -> Lease {
         let mut holder = self.0.holder.lock();
         // Read the clock under the lock, so that the holder never sees time go backwards.

@@ -53,7 +53,7 @@ const RECORD_PAUSE: Duration = Duration::from_millis(500);
 pub struct Anew {
     pub cluster: ClusterId,
     pub member: MemberId,
-    /// Keys that it begins with.
+    /// The number of keys in the new cluster.
     pub keys: usize,
     /// Entries at the end of the survivor's log that are not known to be committed. They were applied because they may
     /// have been acknowledged, so unacknowledged writes may have taken effect too.
@@ -73,7 +73,7 @@ pub enum OfflineError {
     NoMember(PathBuf),
     #[error("{0} contains a Raft log; founding a cluster needs an empty directory")]
     HasLog(PathBuf),
-    /// What was written does not read back as it should.
+    /// Reading the new directory back gave different data.
     #[error("verification of the written data failed: {0}")]
     Verify(&'static str),
     #[error("the founding record names cluster {0}; replacing that cluster must be confirmed")]
@@ -133,9 +133,9 @@ pub async fn restore(
     Ok(created)
 }
 
-/// Makes the empty directory `settings.dir` a founder, for a cluster that has lost all its disks. The row of `old` is
-/// replaced by compare-and-set, and the next start founds a cluster unless a peer reports one. Idempotent. Incarnations
-/// restart at 1, so external systems must distinguish them from those of `old` by cluster id.
+/// Prepares the empty directory `settings.dir` to found a replacement for a cluster that has lost all its disks. The row of `old`
+/// is replaced by compare-and-set, and the next start founds a cluster unless a peer reports one. Idempotent. Incarnations restart
+/// at 1, so external systems must distinguish them from those of `old` by cluster id.
 pub async fn refound(
     settings: &Settings,
     parts: &Parts,
@@ -168,6 +168,7 @@ pub async fn refound(
     }
 }
 
+/// Advances the state's index and revision by at least `LEAP`, and further if the date requires it.
 fn leap(state: &mut State, wall: &dyn WallClock) {
     let seconds = u64::try_from(wall.unix_seconds()).unwrap_or(0);
     let floor = seconds
@@ -327,7 +328,7 @@ async fn refuse_early(parts: &Parts, replaces: Option<ClusterId>) -> Result<(), 
     }
 }
 
-/// Writes the row for an already founded cluster, creating it if it is missing.
+/// Makes the founding record name the new cluster `uuid`, by replacing the row of `old` or creating a missing row.
 async fn take_row(
     parts: &Parts,
     uuid: ClusterId,

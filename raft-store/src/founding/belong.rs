@@ -13,7 +13,7 @@ use crate::raft::core::Core;
 use crate::serve::Server;
 use crate::waiters::Waiters;
 
-/// How often the discovered addresses are greeted until this run is registered.
+/// How often a hello is sent to the discovered addresses until this run is registered.
 const GREET_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The task that establishes and monitors this member's place in a cluster.
@@ -39,6 +39,8 @@ impl Belong {
         }
     }
 
+    /// Selects the cluster and initialises it if this member is the founder. Then monitors the founding record forever, and
+    /// contacts the discovered addresses until this run (this process) is registered.
     async fn belong(self) -> Result<Infallible, String> {
         let parts = self.settling.parts.clone();
         let (link, standing) = (self.settling.link.clone(), self.settling.standing.clone());
@@ -48,7 +50,7 @@ impl Belong {
         let settled = self.settling.run().await;
         let settled = settled.map_err(|error| error.to_string())?;
         let cluster = settled.cluster();
-        // A resuming founder also sets up the CA, because a cluster created offline has none yet.
+        // The founder creates the cluster's CA. So does a founder that resumes, because a cluster created offline has no CA yet.
         let resuming = matches!(settled, Settled::Resume(_));
         let is_founder = match settled {
             Settled::Found(_) => true,
@@ -66,7 +68,7 @@ impl Belong {
             self.core.found().await?;
         }
         if !matches!(settled, Settled::Resume(_)) {
-            // Peers still know this member from a hello without a cluster.
+            // Send a new hello, because the first one told the peers that this member has no cluster.
             link.renew();
         }
         let keep = RecordMonitor {

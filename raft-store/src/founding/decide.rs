@@ -25,7 +25,7 @@ pub(super) struct View {
     pub(super) member: MemberId,
     /// The cluster named in this member's identity file.
     pub(super) belongs: Option<Belongs>,
-    /// It has no vote, no entry and no snapshot: this member has promised nothing to anybody.
+    /// Whether this member has no stored vote, log entry or snapshot, so that no cluster depends on it yet.
     pub(super) log_empty: bool,
     pub(super) row: Row,
     /// Clusters for which some peer has log entries.
@@ -39,7 +39,7 @@ pub(super) struct View {
 pub(super) enum Decision {
     /// Rejoin the cluster of the existing log, regardless of the record. See [`assess`].
     Resume(ClusterId),
-    /// Note the UUID (a new one if `None`) in the identity, then ask the record to create the row.
+    /// Save the UUID (a new one if `None`) in the identity file, then try to insert the row with this member as founder.
     Claim(Option<ClusterId>),
     /// Initialise a new cluster.
     Found(ClusterId),
@@ -56,11 +56,11 @@ pub(super) enum Decision {
 pub(super) enum Reason {
     Record,
     Looking,
-    /// The record has a row; none of its members answers.
+    /// The record names a cluster, but no member of that cluster responds.
     Members(Founding),
     /// This member was joining the cluster, but the record has no row and no member responds.
     MembersOf(ClusterId),
-    /// Nobody has a cluster, and this member may not found one.
+    /// No peer has a cluster, and this member is not allowed to found one.
     SomeCluster,
     /// Peers belong to a different cluster than the record names.
     Others {
@@ -71,7 +71,7 @@ pub(super) enum Reason {
     Several(BTreeSet<ClusterId>),
     /// Peers still run the cluster that this member founded, but its own log is empty.
     RolledBack(ClusterId),
-    /// There is a log, and the identity says nothing of a cluster.
+    /// There is a log, but the identity file names no cluster.
     NoIdentity,
 }
 
@@ -126,9 +126,11 @@ fn list(clusters: &BTreeSet<ClusterId>) -> String {
     names.join(", ")
 }
 
-/// An existing log determines the cluster. Otherwise, if the row names another founder, the member joins once a peer
-/// holds that cluster. Without a row, it joins the single cluster that peers hold. It claims the row only if no peer
-/// holds a cluster and every address was tried, and founds only after the claim is confirmed.
+/// Decides the next step of a starting member.
+///
+/// An existing log determines the cluster. Otherwise, if the row names another founder, the member joins once a peer has that
+/// cluster's log. Without a row, it joins the peers' cluster if there is exactly one. It claims the row only if no peer has a
+/// cluster and every address was tried, and founds only after the claim is confirmed.
 pub(super) fn decide(view: &View) -> Decision {
     if !view.log_empty {
         let belongs = view.belongs.ok_or(Reason::NoIdentity);
@@ -149,6 +151,7 @@ pub(super) fn decide(view: &View) -> Decision {
     }
 }
 
+/// The decision if the row names this member as the founder.
 fn own_row(view: &View, row: Founding) -> Decision {
     if view.held.contains(&row.uuid) {
         return Decision::Refuse(Reason::RolledBack(row.uuid));
@@ -164,6 +167,7 @@ fn own_row(view: &View, row: Founding) -> Decision {
     }
 }
 
+/// The decision if the row names another founder, or none.
 fn others_row(view: &View, row: Founding) -> Decision {
     if view.held.contains(&row.uuid) {
         return Decision::Join(row.uuid);
@@ -175,6 +179,7 @@ fn others_row(view: &View, row: Founding) -> Decision {
     Decision::Wait(Reason::Others { row, held })
 }
 
+/// The decision if the record has no row.
 fn no_row(view: &View) -> Decision {
     if let Some(Belongs { cluster, founder }) = view.belongs {
         match (view.held.contains(&cluster), founder) {
@@ -219,8 +224,8 @@ pub(super) fn completed_row(uuid: ClusterId) -> Founding {
     Founding { uuid, founder }
 }
 
-/// The rows that a leader writes name no founder, so that a directory rolled back to before its first entry cannot
-/// found a cluster with the same UUID again.
+/// Compares the row with this member's `cluster`. The rows that a leader writes name no founder, so that a directory rolled back to
+/// before its first entry cannot found a cluster with the same UUID again.
 pub(super) fn assess(cluster: ClusterId, row: Option<Founding>, leading: bool) -> Assessment {
     match row {
         Some(row) if row.uuid != cluster => Assessment::Other(row.uuid),

@@ -59,6 +59,7 @@ impl RecordMonitor {
         }
     }
 
+    /// Reads the row and returns which cluster it names. The leader also restores a missing row and clears the founder.
     async fn check(&self, leading: bool) -> Result<RecordNames, RecordError> {
         let row = self.with_timeout(self.record.read()).await?;
         match assess(self.cluster, row, leading) {

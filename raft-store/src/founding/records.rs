@@ -22,7 +22,7 @@ use crate::transport::BoxFuture;
 const MAGIC: [u8; 8] = *b"raftfoun";
 const FORMAT: u16 = 1;
 const BYTES: usize = 38;
-/// How soon a lock that another process has is tried again.
+/// The retry delay while another process holds the lock.
 const LOCK_RETRY_DELAY: Duration = Duration::from_millis(10);
 
 fn encode(founding: Founding) -> Vec<u8> {
@@ -76,7 +76,7 @@ pub struct FileRecord {
 }
 
 impl FileRecord {
-    /// The file's directory exists; a lock file is made beside it.
+    /// The file's directory must exist. A lock file is created next to the file.
     pub fn new(path: impl Into<PathBuf>) -> Self {
         Self { path: path.into() }
     }
@@ -121,7 +121,7 @@ impl FileRecord {
         RecordError::Unavailable(format!("{}: {error}", self.path.display()))
     }
 
-    /// The caller must hold the lock.
+    /// Replaces the file atomically and durably. The caller must hold the lock.
     fn store(&self, founding: Founding) -> io::Result<()> {
         let unfinished = self.path_with_suffix(".unfinished");
         let mut file = fs::File::create(&unfinished)?;
@@ -176,7 +176,7 @@ const NAME: &str = "founding";
 const UNFINISHED: &str = "founding.unfinished";
 
 impl Alone {
-    /// In `dir`, below the disk's root.
+    /// Stores the record in `dir`, which is relative to the disk's root.
     pub fn new(disk: Arc<dyn Disk>, dir: impl Into<PathBuf>) -> Self {
         let (dir, lock) = (dir.into(), Mutex::new(()));
         Self { disk, dir, lock }

@@ -26,12 +26,12 @@ const FIRST_PAUSE: Duration = Duration::from_millis(200);
 const LAST_PAUSE: Duration = Duration::from_secs(5);
 const PEER_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Where this member belongs.
+/// The selected cluster, and how this member enters it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Settled {
     /// The existing log determines the cluster.
     Resume(ClusterId),
-    /// Consensus is to be initialised.
+    /// This member is the founder, and must initialise Raft.
     Found(ClusterId),
     Join(ClusterId),
 }
@@ -52,7 +52,7 @@ pub(crate) enum SettleError {
     Open(#[from] OpenError),
 }
 
-/// A member that is still determining its cluster.
+/// Selects the cluster that a starting member resumes, founds or joins.
 pub(crate) struct Settling {
     pub(crate) parts: Parts,
     pub(crate) dir: PathBuf,
@@ -71,7 +71,7 @@ fn held(hello: &Hello) -> Option<ClusterId> {
 }
 
 impl Settling {
-    /// Runs without a timeout. The result is stored durably in the identity file.
+    /// Repeats the decision until a cluster is selected, without a timeout. The result is stored durably in the identity file.
     pub(crate) async fn run(mut self) -> Result<Settled, SettleError> {
         let begun = self.parts.clock.now();
         let mut pause = FIRST_PAUSE;
@@ -164,7 +164,7 @@ impl Settling {
         }
     }
 
-    /// Returns the clusters that peers hold, and whether every address was tried without a peer refusing the connection.
+    /// Returns the clusters for which peers have log entries, and whether every address was tried without a refusal.
     async fn query_peers(&self, begun: Duration) -> (BTreeSet<ClusterId>, bool) {
         if !self.log_empty {
             return (BTreeSet::new(), false);
@@ -209,7 +209,7 @@ impl Settling {
         )
     }
 
-    /// The clusters that connected peers hold.
+    /// The clusters for which connected peers have log entries.
     fn connected_clusters(&self) -> BTreeSet<ClusterId> {
         self.link.peers().iter().filter_map(held).collect()
     }

@@ -14,7 +14,7 @@ use crate::seldom::Seldom;
 /// A member's status with respect to its cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Belonging {
-    /// `None`: not decided yet.
+    /// `None` until the cluster is selected.
     pub cluster: Option<ClusterId>,
     /// What is missing before this member can serve.
     pub waiting: Option<Waiting>,
@@ -61,7 +61,7 @@ struct State {
     cluster: Option<ClusterId>,
     waiting: Option<(String, Duration)>,
     other: Option<ClusterId>,
-    /// Who has last refused this member, and why.
+    /// The last peer that refused this member, and its reason.
     refused: Option<(MemberId, Refused)>,
     /// The address of a member with which authentication failed.
     auth_failed_at: Option<String>,
@@ -79,6 +79,7 @@ impl Standing {
         }))
     }
 
+    /// The current status. Known refusals are appended to the description of what the member is waiting for.
     pub(crate) fn now(&self) -> Belonging {
         let now = self.0.now.lock();
         let refused = now.refused.and_then(|(by, why)| {

@@ -23,7 +23,7 @@ pub enum Lease {
 pub(super) struct Holder {
     /// The state without regard to the failure timeout, so never `Suspended`.
     lease: Lease,
-    /// For how long before its end the lease is suspended.
+    /// How long before its expiry the lease is suspended.
     suspension: Duration,
 }
 
@@ -82,7 +82,7 @@ impl Holder {
         std::mem::discriminant(&self.lease)
     }
 
-    /// This run is dead, or has ended.
+    /// Marks the lease as lost, because this run was declared dead or has stopped.
     pub(super) fn lose(&mut self) {
         self.lease = Lease::Lost;
     }

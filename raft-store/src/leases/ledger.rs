@@ -1,13 +1,13 @@
 //! The leader's record of when each run (one process of a member) last renewed its lease, and which runs may be declared dead.
 //! Does no I/O. All times are on the leader's clock.
 //!
-//! A holder counts `LEASE - LEASE_MARGIN` from when it sent the granted renewal. A grant requires a quorum response after the
-//! leader received the renewal, so any later leader took office after it was sent. Each leader waits `LEASE + LEASE_MARGIN` from
-//! the later of taking office and the last receipt. By then the holder has stopped, if both clock rates are within one percent.
-//! The remaining 0.87 s also covers a leader that learns slightly late that it was deposed.
+//! The holder of a lease uses it for `LEASE - LEASE_MARGIN` from when it sent the granted renewal. A grant requires a quorum
+//! response after the leader received the renewal, so any later leader took office after it was sent. Each leader waits
+//! `LEASE + LEASE_MARGIN` from the later of taking office and the last receipt. By then the holder has stopped, if both clock rates
+//! are within one percent. The remaining 0.87 s also covers a leader that learns slightly late that it was deposed.
 //!
-//! With a failure timeout, the holder counts that timeout minus `SUSPEND_EARLY`, and the leader waits at least the timeout minus
-//! `HEAD_START`, from the same moments. The difference of 250 ms is three times the possible clock drift.
+//! With a failure timeout, the holder uses its lease for that timeout minus `SUSPEND_EARLY`, and the leader waits at least the
+//! timeout minus `HEAD_START`, from the same moments. The difference of 250 ms is three times the possible clock drift.
 //!
 //! Once a leader has proposed a run's death, it refuses that run's renewals, even before the entry is committed. A later leader
 //! has either applied the death already, or never will.
@@ -54,7 +54,7 @@ pub(super) struct Ledger {
     last_active: Duration,
     /// Since when this leader has had a quorum and run its checks on time. Earlier missed renewals may be its own fault.
     responsive_since: Duration,
-    /// When failure timeouts were last looked at.
+    /// When failure timeouts were last checked.
     checked: Duration,
     heard: BTreeMap<Incarnation, Duration>,
     /// The runs that have sent a renewal in this term.

@@ -19,13 +19,13 @@ const RENEWALS_PER_TIMEOUT: u32 = 6;
 const SLOW_GRANT: Duration = Duration::from_millis(500);
 /// The renewal interval while requests are slow, refused or unanswered. Earlier requests stay in flight.
 const SHORT_INTERVAL: Duration = Duration::from_millis(200);
-/// A reply takes two round trips and a heartbeat interval.
+/// The timeout for one renewal. A reply can take two round trips and a heartbeat interval.
 const TIMEOUT: Duration = Duration::from_millis(2500);
 /// After this much silence another voter may be leading already.
 const LEADER_SILENT: Duration = Duration::from_secs(1);
 
 impl Leases {
-    /// Runs until the store has closed or the lease of this run is lost.
+    /// Keeps renewing this run's lease, until the store closes or the lease is lost.
     pub(crate) async fn hold(self) {
         tokio::select! {
             biased;
@@ -78,7 +78,7 @@ impl Leases {
         }
     }
 
-    /// Logs a gap between grants that has suspended the lease, since it shows how near the failure timeout was.
+    /// Logs a gap between grants that was long enough to suspend the lease, because the run was nearly declared dead.
     fn report_gap(&self, gap: Duration) {
         let failure_timeout = self.0.failure_timeout;
         if failure_timeout.is_some_and(|time| gap + SUSPEND_EARLY > time) {

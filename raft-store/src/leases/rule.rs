@@ -78,8 +78,8 @@ impl Leases {
         answered.filter(|_| core.leadership() == observed)
     }
 
-    /// The leader's own lease depends only on quorum responses. A sole voter therefore keeps its lease even after a
-    /// long pause, which is safe because no other member can take over.
+    /// The time from which the leader's own lease counts: the send time of the latest message that a quorum acknowledged. A sole
+    /// voter therefore keeps its lease even after a long pause, which is safe because no other member can take over.
     pub(super) fn proven(&self) -> Option<Duration> {
         let core = &self.0.core;
         let observed = core.leadership();
@@ -132,7 +132,7 @@ impl Leases {
         }
     }
 
-    /// Expires leases as the leader of `term`. `previous_leader` is the previous leader. Returns the delay until the next check.
+    /// Declares silent runs dead and removes orphaned keys, as the leader of `term`. Returns the delay until the next check.
     fn check_expiry(&self, term: u64, previous_leader: Option<MemberId>) -> Duration {
         let core = &self.0.core;
         let has_quorum = core.has_quorum();
@@ -164,7 +164,7 @@ impl Leases {
         next.clamp(CLEAN_UP_INTERVAL, EXPIRY_POLL_INTERVAL)
     }
 
-    /// Commands are idempotent and may be lost when the leader changes, so every check repeats them.
+    /// Queues an internal command. Commands are idempotent and may be lost when the leader changes, so every check repeats them.
     fn command(&self, close: Close, term: u64) {
         // If the queue is full, the next check retries.
         let _ = self.0.queue.command_of(term, close);

@@ -50,7 +50,7 @@ impl Hashes {
     }
 }
 
-/// Compares until the store has closed, or this member's state is found to be wrong.
+/// Compares hashes periodically until the store closes. Stops the member if its state differs from the majority's.
 pub(crate) async fn run(core: Core, waiters: Waiters) {
     let compare = async {
         loop {

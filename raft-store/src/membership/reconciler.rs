@@ -53,7 +53,7 @@ struct Shared {
 #[derive(Default)]
 struct State {
     sight: ViewBuilder,
-    /// The latest view, with its term.
+    /// The latest view of the cluster, and the term in which it was built.
     seen: Option<(u64, View)>,
     next: String,
     /// When the removal of each member was last requested.
@@ -62,7 +62,7 @@ struct State {
     paused_until: Duration,
     /// This member was the only voter and is handing that role to another. No other change may start meanwhile.
     is_passing_vote: bool,
-    /// A change that is under way, and the term it was begun in.
+    /// The term of the change in progress, and a receiver for its completion.
     running: Option<(u64, oneshot::Receiver<()>)>,
 }
 
@@ -90,7 +90,7 @@ impl Reconciler {
         leads.then(|| self.0.state.lock().next.clone())
     }
 
-    /// What the leader sees, if this member leads.
+    /// The latest view of the cluster, if this member is the leader.
     pub(crate) fn seen(&self) -> Option<View> {
         let leadership = self.0.core.leadership();
         let state = self.0.state.lock();
@@ -132,7 +132,7 @@ impl Reconciler {
         seen.is_some_and(|seen| !seen.is_in_membership(member) && seen.is_departing(member, rules))
     }
 
-    /// If this member is the only voter: one of `candidates` that is a learner and has caught up.
+    /// If this member is the only voter, returns one of `candidates` that is a learner and has caught up.
     pub(crate) fn successor(&self, candidates: &[MemberId]) -> Option<MemberId> {
         let view = self.seen()?;
         let is_alone = self.0.core.membership().all_voters().len() == 1;
@@ -163,7 +163,7 @@ impl Reconciler {
         self.0.state.lock().is_passing_vote = false;
     }
 
-    /// Runs until the store has closed.
+    /// Reconciles the membership whenever this member is the leader, until the store closes.
     pub(crate) async fn run(self, waiters: Waiters) {
         let work = async {
             loop {
@@ -234,6 +234,7 @@ impl Reconciler {
         is_running || is_paused || state.is_passing_vote || self.0.hand_over.is_under_way()
     }
 
+    /// Carries out a step as the leader of `term`. A failure pauses further changes for `RETRY_DELAY`.
     async fn execute(&self, step: &Step, term: u64) {
         let core = &self.0.core;
         let result = match step {

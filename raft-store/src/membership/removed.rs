@@ -26,7 +26,7 @@ impl Removed {
         }
     }
 
-    /// Repeats the hello with all peers after each removal, until the store stops.
+    /// Checks all peers again after each removal, until the store stops. Stops the store if this member was removed.
     pub(crate) async fn run(self, core: Core) {
         let mut members = core.machine().members();
         let mut known = members.tombstones().count();

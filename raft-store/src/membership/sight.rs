@@ -30,7 +30,7 @@ pub(crate) struct Observation {
     pub(crate) barred: BTreeSet<MemberId>,
     pub(crate) leaving: BTreeSet<MemberId>,
     pub(crate) stopping: BTreeSet<MemberId>,
-    /// Index of the last entry, and bytes of entries written since the start.
+    /// The index of the last log entry.
     pub(crate) last: u64,
     pub(crate) written_bytes: u64,
     pub(crate) format: u16,
@@ -45,7 +45,7 @@ pub(crate) struct ViewBuilder {
     steady_since: BTreeMap<MemberId, Duration>,
     /// When there were last at least six members.
     last_had_six: Duration,
-    /// How many bytes were written when the log ended at an index, oldest first.
+    /// Samples of the last log index and the total bytes written by then, oldest first.
     lengths: VecDeque<(u64, u64)>,
 }
 
@@ -93,6 +93,7 @@ impl ViewBuilder {
         view
     }
 
+    /// Derives one member's status from an observation.
     fn seen(&mut self, id: MemberId, sample: &Observation, rules: &Rules) -> Seen {
         let row = sample.rows.get(id);
         let leads = id == sample.leader;

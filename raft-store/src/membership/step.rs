@@ -25,9 +25,9 @@ pub(super) const THREE_BELOW: usize = 6;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// Ends a joint configuration: these are the voters.
+    /// Completes a joint configuration, with these as the new voters.
     Finish(BTreeSet<MemberId>),
-    /// Replaces all voters by these.
+    /// Replaces the set of voters.
     Voters(BTreeSet<MemberId>),
     /// Transfers leadership before the leader leaves.
     HandOver(MemberId),
@@ -123,7 +123,7 @@ pub(crate) fn next_step(view: &View, rules: &Rules) -> Next {
 enum Fitness {
     /// A voter that has responded recently, or a learner that is ready to vote.
     Fit,
-    /// Answers, but is stopping or is to be removed.
+    /// A voter that responds, but is stopping or being removed.
     Leaves,
     Lost,
     /// Permanently removed or barred.
@@ -167,7 +167,7 @@ fn has_stopping_voter(view: &View) -> bool {
     voters.any(|seen| seen.stopping && seen.answering)
 }
 
-/// How many voters there should be.
+/// The number of voters that the cluster should have, and the reason.
 fn target_voter_count(view: &View, rules: &Rules) -> (usize, &'static str) {
     let voters = view.current();
     let is_fit = |id: &&MemberId| fitness(view, rules, **id) == Some(Fitness::Fit);
@@ -228,6 +228,7 @@ fn pick(view: &View, rules: &Rules, size: usize, required: Option<MemberId>) -> 
     picked
 }
 
+/// Rule 2: the next change of voters, or the leadership transfer that must precede it.
 fn voter_step(view: &View, rules: &Rules) -> Next {
     let current = view.current();
     let (size, mut reason) = target_voter_count(view, rules);
@@ -267,7 +268,7 @@ fn voter_step(view: &View, rules: &Rules) -> Next {
     }
 }
 
-/// Permanently removes a barred member, even without a replacement, because only the member that barred it knows of the bar. Its
+/// Permanently removes a barred member, even without a replacement, because the next leader would not know of the bar. The member's
 /// process must be declared dead first, because others then take over what it owns.
 fn barred_step(view: &View) -> Option<(Step, &'static str)> {
     let barred =
@@ -278,6 +279,7 @@ fn barred_step(view: &View) -> Option<(Step, &'static str)> {
 
 const LOST_DATA_REASON: &str = "its disk lost acknowledged data";
 
+/// Rule 3: takes a departing learner out of the Raft membership, or writes its tombstone once it is out and dead.
 fn removal_step(view: &View, rules: &Rules) -> Option<(Step, &'static str)> {
     let is_leaving = |id: &&MemberId| !view.is_voter(**id) && view.is_departing(**id, rules);
     for id in view.members.keys().filter(is_leaving) {

@@ -1,4 +1,5 @@
-//! The key with which a run announces its planned stop. The leader then moves that member's vote to one that stays.
+//! The key with which a run (one process of a member) announces its planned stop. The leader then moves that member's vote to one
+//! that stays.
 //!
 //! The key must outlast the run, so it has no owner, and its value names the run. Later announcements delete outdated keys.
 
@@ -22,7 +23,7 @@ fn key(member: MemberId) -> Vec<u8> {
     [prefix(), member.to_string().into_bytes()].concat()
 }
 
-/// The writes that announce the stop of this member's run.
+/// The writes that announce the stop of this member's run, and delete the announcements of removed members.
 pub(crate) fn announcement(core: &Core, run: Incarnation) -> Vec<Write> {
     let write = |key, action| Write {
         key,

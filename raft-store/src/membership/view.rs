@@ -1,4 +1,4 @@
-//! The cluster as its leader sees it: what the next change of membership is computed from.
+//! The leader's view of the cluster, from which the next membership change is computed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -44,15 +44,15 @@ impl Default for Rules {
     }
 }
 
-/// One member as the leader sees it.
+/// One member's status, as observed by the leader.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Seen {
     /// Whether its process is live according to the replicated state. `None` if it is not registered.
     pub(crate) live: Option<bool>,
     pub(crate) zone: String,
-    /// It reads the format of the cluster.
+    /// Whether its version supports the cluster's data format.
     pub(crate) reads_format: bool,
-    /// It answers now.
+    /// Whether it has responded recently. For a member outside the Raft membership: whether it is connected.
     pub(crate) answering: bool,
     /// How long it has been responding and caught up without interruption.
     pub(crate) steady: Duration,
@@ -60,7 +60,7 @@ pub(crate) struct Seen {
     pub(crate) silent: Duration,
     /// Its disk has lost acknowledged data, so it receives no more requests.
     pub(crate) barred: bool,
-    /// Somebody asked for its removal.
+    /// Its removal was requested.
     pub(crate) leaving: bool,
     /// Its latest run has announced a planned stop.
     pub(crate) stopping: bool,
@@ -73,21 +73,21 @@ pub(crate) struct Seen {
 pub(crate) struct View {
     /// This member.
     pub(crate) leader: MemberId,
-    /// Sets of voters: one, or two while it is joint, the old one first.
+    /// One set of voters, or the old and the new set during a joint configuration.
     pub(crate) voters: Vec<BTreeSet<MemberId>>,
     pub(crate) learners: BTreeSet<MemberId>,
-    /// The last membership is committed.
+    /// Whether the latest membership entry is committed.
     pub(crate) committed: bool,
     /// All members that are registered or in the Raft membership.
     pub(crate) members: BTreeMap<MemberId, Seen>,
-    /// How long there have been fewer than six members that answer.
+    /// How long fewer than six members have been responding.
     pub(crate) few: Duration,
     /// The current cluster format, and the highest that all registered members and this build support.
     pub(crate) formats: (u16, u16),
 }
 
 impl View {
-    /// The voters of the last membership that is not joint.
+    /// The voters, or the old voters during a joint configuration.
     pub(crate) fn current(&self) -> &BTreeSet<MemberId> {
         static NOBODY: BTreeSet<MemberId> = BTreeSet::new();
         self.voters.first().unwrap_or(&NOBODY)
@@ -121,6 +121,7 @@ impl View {
         self.members.iter().filter(here).count()
     }
 
+    /// Whether the member is removed or due for removal: on request, because it is barred, or because it has expired.
     pub(crate) fn is_departing(&self, id: MemberId, rules: &Rules) -> bool {
         let Some(seen) = self.members.get(&id) else {
             return false;
@@ -144,7 +145,7 @@ impl View {
         self.members.iter().filter(ends).map(|(id, _)| *id)
     }
 
-    /// Dead for so long that it is removed.
+    /// Whether the member has been dead for long enough to be removed. [`Rules`] has the limits.
     pub(crate) fn is_expired(&self, id: MemberId, rules: &Rules) -> bool {
         let Some(seen) = self.members.get(&id) else {
             return false;
@@ -171,7 +172,7 @@ impl View {
 }
 
 impl Seen {
-    /// Declared dead and not heard since.
+    /// Whether it was declared dead and does not respond.
     pub(crate) fn is_dead(&self) -> bool {
         self.live == Some(false) && !self.answering
     }
