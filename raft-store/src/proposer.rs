@@ -31,7 +31,7 @@ use crate::raft::core::{Core, Leadership, Receipt, Receiver};
 use crate::waiters::Waiters;
 use queue::Batch;
 
-/// Entries handed to the core and not yet applied.
+/// The maximum number of entries that are passed to the core but not yet applied.
 const ENTRIES_IN_FLIGHT: usize = 2;
 /// The delay between attempts while no leader accepts proposals.
 const RETRY_DELAY: Duration = Duration::from_millis(20);
@@ -40,7 +40,7 @@ const DISK_FULL_DELAY: Duration = Duration::from_millis(100);
 /// The timeout for the reply to a forward, which only confirms that the leader has queued it.
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The task behind a [`Queue`].
+/// The task that takes proposals from the [`Queue`], and appends or forwards them.
 pub(crate) struct Proposer {
     pub(crate) core: Core,
     pub(crate) waiters: Waiters,
@@ -77,6 +77,7 @@ impl Proposer {
         self.core.wait_leadership(ready).await;
     }
 
+    /// As the leader of `term`, turns queued proposals into log entries until the leadership changes.
     async fn lead(&self, term: u64, mut leadership_change: LeadershipChange<'_>) {
         let mut in_flight = VecDeque::new();
         loop {
@@ -124,6 +125,7 @@ impl Proposer {
         }
     }
 
+    /// As a follower, forwards queued proposals to `leader` until the leadership changes.
     async fn follow(&self, leader: MemberId, mut leadership_change: LeadershipChange<'_>) {
         loop {
             let batch = tokio::select! {

@@ -1,13 +1,13 @@
 //! The adapter for openraft, which is not used outside this directory.
 //!
 //! Its version is pinned, since this directory relies on its internals. To upgrade it, see raft-store/DESIGN.md, "openraft is
-//! pinned". Comments name places in its source as `file:line` below its `src/`, as of 0.9.25.
+//! pinned". Comments refer to its source as `file:line`, relative to `src/` in version 0.9.25.
 //!
 //! # The core waits for its disk
 //!
-//! openraft's core is one task. It waits for each append, vote, truncation, purge and commit index that the log takes
-//! (`core/raft_core.rs:727`), and serves no message, heartbeat or vote meanwhile. Its commands run strictly in order, and one
-//! that waits for a condition holds up all behind it (`core/raft_core.rs:1607`, `:1617`). What follows:
+//! openraft's core is one task. It waits for each append, vote, truncation, purge and commit index that it passes to the log
+//! (`core/raft_core.rs:727`), and serves no message, heartbeat or vote meanwhile. Its commands run strictly in order, and one that
+//! waits for a condition blocks all later ones (`core/raft_core.rs:1607`, `:1617`). The consequences are:
 //!
 //! - No reply is sent before the sync that it depends on.
 //! - A leader sends an entry only after its own sync, so a commit takes two syncs, one after the other.
@@ -16,36 +16,36 @@
 //! # Hazards and their mitigations
 //!
 //! - A leader that restarts keeps leading without an election, and may answer a read from before acknowledged writes
-//!   (`engine/engine_impl.rs:158`, `engine/handler/leader_handler/mod.rs:119`). `types::from_vote` never gives it a committed
-//!   vote.
+//!   (`engine/engine_impl.rs:158`, `engine/handler/leader_handler/mod.rs:119`). `types::from_vote` prevents this by reading the
+//!   stored vote as uncommitted.
 //! - A leader that can send but not receive keeps its followers forever. `network` stops its appends (it goes *mute*).
 //! - The log is purged before the snapshot that covers it is installed
 //!   (`engine/handler/following_handler/mod.rs:325`). `crate::log` defers the deletion.
-//! - openraft silently skips installing a snapshot that it already knows about
-//!   (`update_snapshot` in the same file). `Machine::known` holds it back.
-//! - The queues to the core, to each stream and to the state machine have no bound. Two entries are
-//!   under way at most (`crate::proposer`), one heartbeat (`reign`), one append of each sender
-//!   (`inbox`), and an append waits while apply is far behind (`pacing`).
-//! - The core panics, in release builds too, at an answer to any request but the last one, at a vote from a non-voter
-//!   (`proposer/candidate.rs:91`), and at a missing stream (`core/raft_core.rs:1703`). A peer has one request at a time, a
-//!   hand-over waits until its target has the newest membership, and the process exits if the core stops.
+//! - openraft silently skips installing a snapshot that it already knows about (`update_snapshot` in the same file).
+//!   `Machine::known` hides a received snapshot until it is installed.
+//! - The queues to the core, to each stream and to the state machine are unbounded. This crate allows two entries in flight
+//!   (`crate::proposer`), one heartbeat (`reign`) and one append per sender (`inbox`). Appends also wait while apply is far behind
+//!   (`pacing`).
+//! - The core panics, in release builds too, on a reply to any request but the latest, on a vote from a non-voter
+//!   (`proposer/candidate.rs:91`), and on a missing stream (`core/raft_core.rs:1703`). Each peer is sent one request at a time, a
+//!   leadership transfer waits until its target has the newest membership, and the process exits if the core stops.
 //! - `PayloadTooLarge` as the answer to a snapshot unwraps a `None` (`replication/mod.rs:301`). `Unreachable` begins a back-off
 //!   with a random `select!` (`replication/mod.rs:610`). Neither is ever returned.
-//! - A missing snapshot is fatal where one is needed (`replication/mod.rs:746`), and so is an error
-//!   while one is built. `compaction` builds and publishes it first, and purges only behind it.
+//! - It is fatal if a needed snapshot is missing (`replication/mod.rs:746`), or if building a snapshot fails. `compaction`
+//!   therefore builds the snapshot and makes it durable (*publishes* it) first, and purges only entries that it covers.
 //! - A purge of an index that the log lacks unwraps a `None` (`engine/engine_impl.rs:641`).
 //!   `Core::published` asks only for what an applied snapshot covers.
-//! - A snapshot that is being sent does not hold back purges, so the next one would be needed at
-//!   once. `Core::needed` holds them back.
-//! - A stream that has panicked goes unnoticed (`core/raft_core.rs:1707`): its member stays behind for ever while all looks well.
-//!   `Peers::beat` notices it.
+//! - openraft keeps purging while it sends a snapshot, so the peer would need another one at once. `Core::needed` delays those
+//!   purges.
+//! - A stream that has panicked goes unnoticed (`core/raft_core.rs:1707`): its member would fall behind without any error.
+//!   `Peers::beat` detects this.
 //! - A replication stream outlives its leader's term until this member leads again (`core/raft_core.rs:860`). `log_store` returns
 //!   no entries to such a stream.
-//! - Responders of entries that a snapshot jumps over are never called (`core/raft_core.rs:503`).
-//!   Results come from apply, and every call has a deadline.
+//! - Responders of entries that a snapshot replaces are never called (`core/raft_core.rs:503`). Results come from apply, and every
+//!   call has a deadline.
 //! - Holding a borrow of the metrics blocks the core. They are copied immediately, and `Raft::wait` is not used.
 //! - The result of a snapshot's build may lower the number of the last finished command (`core/raft_core.rs:1396`). That does no
-//!   harm: what waits for a command is looked at after each result.
+//!   harm: conditions that wait for a command are checked after each result.
 //! - A dropped responder makes its caller wait a second for the core's end
 //!   (`raft/raft_inner.rs:35`). No caller of the store waits for one.
 //! - Each lost request is logged as an error. A daemon should enable the log target `raft_store`, but not `openraft`.

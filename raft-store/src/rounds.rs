@@ -65,7 +65,7 @@ impl Rounds {
         Ok(())
     }
 
-    /// Waits until everything acknowledged before this call is applied here. `NoQuorum` at the deadline.
+    /// Waits until every write acknowledged before this call is applied here. Fails with `NoQuorum` at the deadline.
     pub(crate) async fn barrier(&self, waiters: &Waiters, deadline: Instant) -> Result<(), Error> {
         let (sender, receiver) = oneshot::channel();
         self.push(PendingRead::Local(sender))?;
@@ -102,6 +102,7 @@ impl Rounds {
         self.0.waiting.lock().clear();
     }
 
+    /// Runs one round for each batch of waiting reads. After a failed round, peers get an error and local reads are retried.
     async fn serve(&self, core: &Core, waiters: &Waiters, link: &dyn Link) {
         loop {
             self.0.added.notified().await;

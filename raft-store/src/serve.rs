@@ -67,7 +67,7 @@ impl Server {
         })
     }
 
-    /// This member has founded a cluster, or joined one.
+    /// Records the cluster that this member has founded, joined or resumed.
     pub(crate) fn belongs_to(&self, cluster: ClusterId) {
         *self.cluster.lock() = Some(cluster);
     }
@@ -208,6 +208,7 @@ impl Running {
         state.is_some_and(|state| state.members().is_removed(member))
     }
 
+    /// As the leader, queues a member's registration, unless the current state shows that it would be refused.
     fn register(&self, registration: crate::entry::Registration) -> Forwarded {
         // The member is being removed, which requires that it has no live process.
         if self.reconciler.is_removing(registration.member) {

@@ -74,7 +74,7 @@ pub enum WriteOutcome {
 /// A result for each write of a batch, in order.
 pub type BatchOutcome = Vec<Result<WriteOutcome, Refusal>>;
 
-/// What became of a proposal whose caller got [`Error::Unknown`].
+/// The outcome of a proposal (a write or batch) that failed with [`Error::Unknown`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Resolution {
     /// It was applied, once.
@@ -83,7 +83,7 @@ pub enum Resolution {
     Never,
     /// The proposing run is dead, so the outcome is no longer known.
     Dead,
-    /// The result has left the window, so the outcome is no longer known.
+    /// The result is too old to be remembered, so the outcome is no longer known.
     Stale,
 }
 
@@ -168,7 +168,7 @@ impl Store {
         self.get(key)
     }
 
-    /// At most `limit` keys that begin with `prefix`, after the key `after`, in order. Fails as [`Store::get`] does.
+    /// Returns up to `limit` keys that start with `prefix` and sort after `after`, in order. Fails as [`Store::get`] does.
     pub fn scan(
         &self,
         prefix: &[u8],
@@ -179,7 +179,8 @@ impl Store {
         Ok((state.scan(prefix, after, limit), state.revision()))
     }
 
-    /// Waits until local reads see everything that was acknowledged anywhere before this call. `NoQuorum` at the deadline.
+    /// Waits until local reads see every write that any member acknowledged before this call. Fails with `NoQuorum` at the
+    /// deadline.
     pub async fn read_barrier(&self, deadline: Instant) -> Result<Revision, Error> {
         self.0.rounds.barrier(&self.0.waiters, deadline).await?;
         Ok(self.state()?.revision())
@@ -435,6 +436,7 @@ impl Store {
         Ok(())
     }
 
+    /// Queues an operation for the log, and waits until it has been applied on this member.
     async fn propose(&self, op: Op, deadline: Instant) -> Result<(ProposalId, Outcome), Error> {
         if self.0.core.log().is_full() {
             return Err(Error::DiskFull);

@@ -4,9 +4,9 @@
 //! lost reply does no harm. If a snapshot replaces the entry, the result is taken from the snapshot's *window*: the recent
 //! results that the state keeps for each run.
 //!
-//! The window keeps a limited number of results. Counting from the oldest waiting proposal, no more are started than it
-//! can hold (`made`), or it would drop that result before delivery. An abandoned proposal is remembered until its
-//! result is delivered, or until later proposals push it out of the window and it becomes `Stale`.
+//! The window keeps a limited number of results. A new proposal is refused if its result would push out one that a caller still
+//! waits for (`made` predicts this). An abandoned proposal is remembered until its result is delivered, or until later proposals
+//! push it out of the window and it becomes `Stale`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -39,7 +39,7 @@ struct Inner {
     registered: Option<Registered>,
     /// This run was declared dead.
     dead: bool,
-    /// No new calls are taken.
+    /// The store is shutting down, and refuses new proposals.
     draining: bool,
     closed: bool,
     made: WindowForecast,
@@ -101,33 +101,33 @@ impl Waiters {
         self.0.inner.lock().closed
     }
 
-    /// Whether this run was declared dead: it can propose nothing any more.
+    /// Whether this run was declared dead, after which it cannot write.
     pub(crate) fn is_dead(&self) -> bool {
         self.0.inner.lock().dead
     }
 
-    /// Takes no new calls from now on.
+    /// Refuses new proposals from now on.
     pub(crate) fn drain(&self) {
         self.0.inner.lock().draining = true;
     }
 
-    /// Whether nobody waits for anything.
+    /// Whether no caller is waiting for a result.
     pub(crate) fn is_idle(&self) -> bool {
         self.0.inner.lock().count == 0
     }
 
-    /// Waits until this run was declared dead, or the store has ended.
+    /// Waits until this run is declared dead or the store closes.
     pub(crate) async fn ended(&self) {
         let ended = || (self.is_dead() || self.is_closed()).then_some(());
         self.0.changed.wait(ended).await;
     }
 
-    /// Waits until this run is registered.
+    /// Waits until this run is registered, and returns its incarnation.
     pub(crate) async fn run(&self) -> Incarnation {
         self.0.changed.wait(|| self.incarnation()).await
     }
 
-    /// Waits until the store has ended.
+    /// Waits until the store closes.
     pub(crate) async fn closed(&self) {
         self.0.changed.wait(|| self.is_closed().then_some(())).await;
     }
@@ -144,7 +144,7 @@ impl Waiters {
         self.0.changed.wait(ready).await
     }
 
-    /// Forgets an outcome, so that another registration can be waited for.
+    /// Clears the outcome of a failed registration before the next attempt.
     pub(crate) fn register_again(&self) {
         self.0.inner.lock().registered = None;
     }
@@ -210,7 +210,7 @@ impl Waiters {
         }
     }
 
-    /// The lowest sequence whose result somebody may still ask for.
+    /// The lowest sequence number whose result a caller may still request. The state can drop the results below it.
     pub(crate) fn lowest_unanswered(&self) -> u64 {
         let mut inner = self.0.inner.lock();
         // The window has dropped the results below its floor.

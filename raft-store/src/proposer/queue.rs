@@ -57,7 +57,7 @@ enum Waiting {
     Forwarded(Proposal, usize),
 }
 
-/// What one entry is made of.
+/// The proposals and the internal command for one entry.
 #[derive(Default)]
 pub(crate) struct Batch {
     pub(crate) proposals: Vec<Proposal>,
@@ -66,7 +66,7 @@ pub(crate) struct Batch {
     own: Vec<u64>,
 }
 
-/// Keeps a proposal in the queue; dropping it takes it out.
+/// A guard that keeps a proposal in the queue. Dropping it removes the proposal.
 pub(crate) struct Place {
     queue: Queue,
     sequence: u64,
@@ -174,7 +174,7 @@ impl Queue {
         self.add_command((None, command))
     }
 
-    /// [`Queue::command`] for a decision that holds only while this member leads `term`.
+    /// Like [`Queue::command`], but the command is dropped unless this member still leads `term`.
     pub(crate) fn command_of(&self, term: u64, command: Close) -> Result<(), Error> {
         self.add_command((Some(term), command))
     }

@@ -1,8 +1,8 @@
 //! Registers this run (this process) in the log, directly if it leads and otherwise through the leader. The index of that entry
 //! becomes the run's id, its incarnation.
 //!
-//! The request contains the run's nonce and the latest incarnation that it knows, read after a barrier. A repeated
-//! request therefore gets the same answer, and a delayed one cannot end a later run.
+//! The request contains the run's nonce and the latest incarnation that it knows, from a linearizable read. A repeated request
+//! therefore gets the same answer, and a delayed one cannot end a later run.
 //!
 //! A member that is still catching up cannot see the result, and keeps retrying. That counts as a sign of life, but
 //! grants no lease.
@@ -21,7 +21,7 @@ use crate::rounds::Rounds;
 use crate::state::Registered;
 use crate::waiters::Waiters;
 
-/// A run that is superseded this often gives up: another process is using the same directory.
+/// The run gives up after this many registrations were superseded, because another process is using the same member id.
 const MAX_ATTEMPTS: usize = 8;
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// The timeout for one reply, and for the read barrier before a retry.
@@ -30,7 +30,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 const FIRST_ROUND_TIMEOUT: Duration = Duration::from_secs(4);
 /// The retry delay while the cluster has too many members.
 const FULL_PAUSE: Duration = Duration::from_secs(5);
-/// Members asked in one attempt.
+/// The maximum number of members that one attempt contacts.
 const MAX_MEMBERS_TRIED: usize = 16;
 /// How long to wait for the registration to be applied locally before retrying.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -47,7 +47,7 @@ pub(crate) struct Registrar {
 }
 
 impl Registrar {
-    /// Runs until this run is registered, or never will be.
+    /// Retries until this run is registered, or has failed permanently.
     pub(crate) async fn run(self) {
         let mut times_superseded = 0;
         while times_superseded < MAX_ATTEMPTS {
@@ -68,7 +68,7 @@ impl Registrar {
         tracing::error!("another process is registering with this member's id");
     }
 
-    /// Dead members are eventually removed, which makes room.
+    /// Waits before another attempt at joining a full cluster. Dead members are eventually removed, which makes room.
     async fn wait_for_room(&self) {
         tracing::warn!(
             "the cluster has the maximum number of members: waiting until one is removed"

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// Most bytes of entries in one AppendEntries.
+/// The maximum size of the entries in one append.
 pub(super) const APPEND_BYTES: usize = 512 << 10;
 const MIN_BYTES: usize = 16 << 10;
 /// A slower reply halves the budget. A reply in under half this time doubles it.

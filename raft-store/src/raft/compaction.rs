@@ -45,7 +45,7 @@ impl Retention {
         Self { bytes, samples }
     }
 
-    /// The first index to retain.
+    /// Records the current progress, and returns the first index to retain.
     fn first(&mut self, now: Progress) -> u64 {
         let last = self.samples.back().map_or(0, |last| last.bytes);
         if self.samples.is_empty() || now.bytes - last >= self.bytes / SAMPLES {
@@ -80,7 +80,7 @@ impl Compaction {
         }
     }
 
-    /// Runs until it is dropped or `ended` says so.
+    /// Builds snapshots and purges the log until `ended` returns `true`.
     pub(crate) async fn run(mut self, ended: impl Fn() -> bool) {
         while !ended() {
             tokio::time::sleep(self.settings.snapshot_check).await;
@@ -127,7 +127,7 @@ impl Compaction {
         };
         let (sender, receiver) = oneshot::channel();
         let built = Box::new(move |result| {
-            // Nobody waits when the store has ended.
+            // The receiver is gone if the store has stopped.
             let _ = sender.send(result);
         });
         let job = self

@@ -45,12 +45,12 @@ struct Shared {
     machine: Machine,
     snapshots: Snapshots,
     deps: Dependencies,
-    /// The vote found at the start.
+    /// The stored vote at startup.
     startup_vote: log::Vote,
     leading: AtomicBool,
     leader: Mutex<Leadership>,
     leadership: Bell,
-    /// Held while a request for a vote is answered, and while an election is decided on.
+    /// Held while answering a vote request, and while deciding whether to start an election.
     voting: tokio::sync::Mutex<()>,
     /// [`Core::shutdown`] was called.
     stopping: AtomicBool,
@@ -68,7 +68,7 @@ struct Dependencies {
     random: Arc<dyn Random>,
 }
 
-/// Who leads, as far as this member knows.
+/// The current leader, as far as this member knows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Leadership {
     /// The term of this member's current vote.
@@ -84,7 +84,7 @@ pub(crate) enum Receipt {
     Applied,
     /// The entry will never be committed: it was not appended, or a later leader truncated it.
     NotLeader,
-    /// The core has ended.
+    /// The core has stopped.
     Ended,
 }
 
@@ -96,13 +96,13 @@ impl Receiver {
         match (&mut self.0).await {
             Ok(Ok(_)) => Receipt::Applied,
             Ok(Err(ClientWriteError::ForwardToLeader(_))) => Receipt::NotLeader,
-            // Only changes of membership are refused otherwise.
+            // Only membership changes can fail with another error.
             Ok(Err(ClientWriteError::ChangeMembershipError(_))) | Err(_) => Receipt::Ended,
         }
     }
 }
 
-/// Why there is no read index.
+/// Why [`Core::read_index`] failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum NoIndex {
     NotLeader,
@@ -118,12 +118,12 @@ fn config() -> Config {
         // payload would be sent twice, and below a round trip nothing would be committed. openraft requires it to be less than
         // the next two values.
         heartbeat_interval: 870,
-        // The time limit of a request for a vote.
+        // The timeout for a vote request.
         election_timeout_min: 880,
-        // The lease: a voter that has heard its leader within this time refuses votes.
+        // openraft's leader lease: a voter that has heard from its leader within this time refuses votes.
         election_timeout_max: 900,
-        // `elections` does both instead, because openraft randomises its election timeout only once per process, and sends
-        // heartbeats only on its slow tick.
+        // `elections` triggers elections and heartbeats instead, because openraft randomises its election timeout only once per
+        // process, and sends heartbeats only on its slow tick.
         enable_elect: false,
         enable_heartbeat: false,
         // Without the tick a leader that was removed would not step down.
@@ -131,7 +131,7 @@ fn config() -> Config {
         // `compaction` decides on snapshots and purges.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
-        // `budget` bounds the bytes.
+        // `budget` limits the size in bytes.
         max_payload_entries: 64,
         ..Config::default()
     }
@@ -179,7 +179,7 @@ pub(crate) async fn start(
         spawner: parts.spawner.clone(),
     };
     let startup_vote = log.vote().unwrap_or_default();
-    // openraft's own tasks belong to the gate of the task that starts it.
+    // Start openraft inside one of this member's tasks, so that its own tasks inherit the simulation's gate (`crate::gate`).
     let core_machine = machine.clone();
     let starting = parts
         .tasks
@@ -366,12 +366,12 @@ impl Core {
         self.leadership().leader
     }
 
-    /// Waits until `ready` gives something; it is asked again whenever leadership changes.
+    /// Waits until `ready` returns a value. Calls it again whenever the leadership changes.
     pub(crate) async fn wait_leadership<T>(&self, ready: impl FnMut() -> Option<T>) -> T {
         self.0.leadership.wait(ready).await
     }
 
-    /// Waits until this member leads; `false` when the core has ended.
+    /// Waits until this member is the leader. Returns `false` if the store closes first.
     pub(crate) async fn wait_leading(&self, waiters: &Waiters) -> bool {
         let ready = || {
             let leading = self.is_leading();
@@ -380,7 +380,7 @@ impl Core {
         self.0.leadership.wait(ready).await
     }
 
-    /// Hands an entry to the core; `None` when it has ended.
+    /// Passes an entry to the core. Returns `None` if the core has stopped.
     pub(crate) async fn propose(&self, command: Command) -> Option<Receiver> {
         self.0
             .raft

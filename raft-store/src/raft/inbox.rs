@@ -1,8 +1,8 @@
-//! Handles incoming Raft requests: appends, votes, pings, hand-over and snapshots.
+//! Handles incoming Raft requests: appends, votes, pings, leadership transfers and snapshots.
 //!
 //! openraft's queue is unbounded, and the core is blocked while an append waits for the disk. Each sender may therefore have only
-//! one append with entries and one without in progress. One more of each kind waits here, and is replaced by a newer one. Without
-//! the separate place for empty appends, read rounds would displace entries.
+//! one append with entries and one without in progress. One more of each kind waits here, and is replaced by a newer one. Empty
+//! appends are queued separately, because the leadership checks for reads would otherwise displace entries.
 //!
 //! While the local log is full, appends reach the core without their entries, so that they still count as heartbeats. The reply
 //! is delayed briefly, because the leader retries immediately.
@@ -174,6 +174,7 @@ impl Inbox {
         Some(Turn { inbox, key })
     }
 
+    /// Passes an append to the core once the sender's previous one has finished. If the disk is full, its entries are left out.
     async fn append(&self, from: MemberId, mut append: Append) -> Reply {
         let core = &self.0.core;
         if append.vote >= core.vote() {

@@ -1,6 +1,6 @@
 //! Implements openraft's log storage on top of [`Log`].
 //!
-//! - A stored vote is read back uncommitted: see `types::from_vote`.
+//! - A stored vote is read back as uncommitted: see `types::from_vote`.
 //! - The commit index is not synced by itself, but written with the next frame. After a restart it may therefore be older than
 //!   data that was already read here, so local reads wait until every entry found in the log has been applied.
 //! - A purge does no I/O: see `crate::log`.
@@ -31,7 +31,7 @@ use super::types::{
 use crate::log::{self, Done, Log};
 use crate::observe::{Observer, Seen};
 
-/// Most bytes read for one peer at a time; one entry at least.
+/// The maximum size of one read for a peer. At least one entry is always read.
 const READ_BYTES: usize = 512 << 10;
 /// After waiting this long for the disk, a replication stream sends a heartbeat and retries. Otherwise its peer would miss the
 /// leader, and the leader would consider the stream stuck.
@@ -118,7 +118,7 @@ fn ended() -> io::Error {
 async fn durable(submit: impl FnOnce(Done) -> Result<(), log::Error>) -> Result<(), AnyError> {
     let (notify, receiver) = oneshot::channel();
     let done = Box::new(move |result: io::Result<()>| {
-        // Nobody waits for it when the core has ended.
+        // The receiver is gone if the core has stopped.
         let _ = notify.send(result);
     });
     submit(done).map_err(error)?;
@@ -255,7 +255,7 @@ impl RaftLogStorage<Types> for LogStore {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        // An iterator need not be `Send` at an await.
+        // Collect first, because the iterator may not be `Send`, and so cannot be held across an await.
         let logged = entries.into_iter().map(|entry| to_logged(&entry));
         let logged = logged.collect::<Result<Vec<_>, _>>();
         let logged = logged.map_err(|why| StorageIOError::write_logs(error(why)))?;

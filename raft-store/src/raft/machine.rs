@@ -68,7 +68,7 @@ struct Shared {
     spawner: Arc<dyn Spawner>,
     applied: Bell,
     known: Mutex<Option<Published>>,
-    /// Rung when a row of a member may have changed.
+    /// Notified when the table of members may have changed.
     members: Bell,
 }
 
@@ -134,7 +134,7 @@ impl Machine {
         open.then(|| RwLockReadGuard::map(live, |live| &live.state))
     }
 
-    /// The last entry applied; `None` also when an apply went wrong.
+    /// The last applied entry. Also `None` after a failed apply or a shutdown.
     pub(crate) fn applied(&self) -> Option<log::LogId> {
         let live = self.0.live.read();
         live.applied.filter(|_| !live.failed).map(to_log_id)
@@ -194,7 +194,7 @@ impl Machine {
         self.0.live.read().state.shared_members().clone()
     }
 
-    /// Waits until the rows differ from `known`. Returns `None` if the store has stopped.
+    /// Waits until the table of members differs from `known`. Returns `None` if the store has stopped.
     pub(crate) async fn wait_members(&self, known: &Arc<Members>) -> Option<Arc<Members>> {
         let ready = || {
             let live = self.0.live.read();
@@ -241,6 +241,7 @@ impl Machine {
         self.0.members.ring();
     }
 
+    /// Applies one entry, then notifies watches and waiting callers. After an error or a panic, the state is unusable.
     fn apply_one(&self, entry: &Entry) -> Result<(), String> {
         let index = entry.log_id.index;
         let nothing = EntryBody::default();
@@ -280,8 +281,9 @@ impl Machine {
         Ok(())
     }
 
+    /// Replaces the state with that of a snapshot, and sends the differences to the watches.
     fn swap(&self, meta: &SnapshotMeta, state: State) {
-        // Only this task changes it, so readers need not wait for the comparison.
+        // Only this task changes the state, so the comparison can run on a clone without blocking readers.
         let old = self.0.live.read().state.clone();
         let events = watch::installed(&old, &state, DIFFERENCE_CHANGES);
         let mut live = self.0.live.write();
@@ -392,7 +394,7 @@ impl RaftStateMachine<Types> for Machine {
         Ok(Box::default())
     }
 
-    /// Only swaps: the snapshot was read, verified and published before.
+    /// Only replaces the state in memory. `receiving` has already read the snapshot, verified it and made it durable.
     async fn install_snapshot(
         &mut self,
         meta: &SnapshotMeta,

@@ -14,10 +14,10 @@ use crate::log::LogId;
 /// No entries are kept for a member that is silent for longer. It gets a snapshot when it returns.
 const MAX_SILENCE: Duration = Duration::from_secs(10);
 
-/// The newest membership in the log here, committed or not.
+/// The newest membership in the local log, committed or not.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Membership {
-    /// One configuration, or two while it is joint: then a majority of each decides.
+    /// One set of voters, or two during a joint configuration. A quorum needs a majority of each set.
     pub(crate) voters: Vec<BTreeSet<MemberId>>,
     pub(crate) learners: BTreeSet<MemberId>,
     /// The id of the membership entry.

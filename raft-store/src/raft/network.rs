@@ -46,7 +46,7 @@ pub(super) struct Client {
     to: MemberId,
 }
 
-/// Why a peer has not answered as openraft expects.
+/// Why a request to a peer failed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Failure {
     #[error("no answer: {0:?}")]
@@ -150,7 +150,7 @@ impl Client {
         reply.map_err(Failure::Link)
     }
 
-    /// openraft asks again at once, so this is the pause between two attempts, whatever has failed.
+    /// Waits after a failed append, because openraft retries at once. The module's documentation gives the delay.
     async fn pause(&self, began: Instant, limit: Duration) {
         tokio::time::sleep(self.network.peers.wait(RETRY_INTERVAL)).await;
         tokio::select! {
@@ -160,6 +160,7 @@ impl Client {
         }
     }
 
+    /// Sends one append and records the peer's progress. A leader without a quorum sends a ping instead.
     async fn append(
         &self,
         rpc: &AppendEntriesRequest<Types>,
@@ -236,7 +237,7 @@ impl Client {
         Err(Failure::Barred)
     }
 
-    /// Sent in place of an append, which would renew the lease of a leader without a quorum.
+    /// Sends a ping in place of an append, which would keep the peer following a leader that has no quorum.
     async fn ping(&self, vote: log::Vote, limit: Duration) -> Result<AppendResponse, Failure> {
         let peers = &self.network.peers;
         let sent = peers.now();

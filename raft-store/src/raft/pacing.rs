@@ -20,7 +20,7 @@ pub(super) struct Pacing {
 
 #[derive(Default)]
 struct State {
-    /// Appended and not applied: index and bytes.
+    /// The index and size of each entry that is appended but not yet applied.
     waiting: VecDeque<(u64, usize)>,
     /// The count and size of the committed entries at the front of `waiting`.
     committed_entries: usize,
@@ -73,7 +73,7 @@ impl Pacing {
         self.moved.notify_one();
     }
 
-    /// Nothing will be applied any more.
+    /// Records that no more entries will be applied, and wakes the waiting append.
     pub(super) fn fail(&self) {
         self.state.lock().failed = true;
         self.moved.notify_one();

@@ -65,17 +65,17 @@ struct State {
     barred: BTreeSet<MemberId>,
     /// The peers whose last request failed, and when each may be retried.
     failed: BTreeMap<MemberId, Duration>,
-    /// When a leader was last heard.
+    /// When this member last heard from a leader.
     heard: Duration,
 }
 
 #[derive(Default)]
 struct PeerProgress {
-    /// When the newest AppendEntries that it answered was sent.
+    /// The send time of the newest append that the peer answered.
     answered: Option<Duration>,
-    /// When the newest ping that it answered was sent.
+    /// The send time of the newest ping that the peer answered.
     ponged: Option<Duration>,
-    /// When its last answer to an AppendEntries arrived.
+    /// When the peer's last reply to an append arrived.
     answer_arrived: Option<Duration>,
     /// When its last pong arrived.
     pong_arrived: Option<Duration>,
@@ -89,7 +89,7 @@ struct PeerProgress {
 }
 
 impl State {
-    /// Returns the notes for `vote`, discarding those of an older vote. Returns `None` if `vote` is outdated.
+    /// Returns the peers' progress under `vote`, discarding that of an older vote. Returns `None` if `vote` is outdated.
     fn for_vote(
         &mut self,
         vote: Vote,
@@ -175,7 +175,6 @@ impl Peers {
         self.clock.now()
     }
 
-    /// See [`Clock::wait`].
     pub(super) fn wait(&self, time: Duration) -> Duration {
         self.clock.wait(time)
     }

@@ -22,11 +22,11 @@ pub(super) struct Promises(Mutex<BTreeMap<MemberId, Promise>>);
 
 #[derive(Default)]
 struct Promise {
-    /// Term and member of the highest vote that it has shown.
+    /// The term and candidate of the highest vote that the peer has reported.
     vote: (u64, u64),
     /// The index after the last committed entry that it has acknowledged.
     committed_next: u64,
-    /// Its last run that passed the check. A run cannot have lost its own promises.
+    /// The peer's last run that passed the check. A run cannot lose data while it is running.
     good: Option<BootNonce>,
     /// A run that has failed the check once.
     bad: Option<BootNonce>,
@@ -57,6 +57,7 @@ impl Promises {
         promise.committed_next = promise.committed_next.max(committed_next);
     }
 
+    /// Checks a hello against the votes and entries that its sender has acknowledged before.
     pub(super) fn judge(&self, hello: &Hello) -> Verdict {
         let mut promises = self.0.lock();
         let promise = promises.entry(hello.member).or_default();

@@ -22,7 +22,7 @@ use crate::spawner::free;
 /// Installation can take seconds. After this time, the sender is told to ask again.
 const INSTALL_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// The one snapshot that is being received.
+/// The snapshot transfer in progress, if any. There is at most one.
 #[derive(Default)]
 pub(super) struct Receiving(Mutex<Option<Arc<Transfer>>>);
 
@@ -63,6 +63,7 @@ impl Receiving {
         }
     }
 
+    /// Starts or resumes a transfer, unless this member has already applied the snapshot's entries.
     fn offer(&self, core: &Core, id: [u8; 32], bytes: u64, meta: &[u8]) -> Reply {
         let Ok((Some(last), _)) = decode_meta(meta) else {
             return Reply::SnapshotBad;
@@ -109,6 +110,7 @@ impl Receiving {
         slot.take_if(|transfer| transfer.incoming.id() == id);
     }
 
+    /// Writes a chunk, and replies with the offset at which the sender should continue.
     async fn chunk(&self, id: [u8; 32], offset: u64, crc: u32, chunk: Bytes) -> Reply {
         let Some(transfer) = self.transfer(id) else {
             return Reply::SnapshotBad;
@@ -127,6 +129,7 @@ impl Receiving {
         }
     }
 
+    /// Starts the installation on the first request, and waits briefly for it. The sender repeats the request until it is done.
     async fn install(&self, core: &Core, vote: Vote, id: [u8; 32]) -> Reply {
         let Some(transfer) = self.transfer(id) else {
             return Reply::SnapshotBad;
@@ -135,7 +138,7 @@ impl Receiving {
             let (core, transfer) = (core.clone(), transfer.clone());
             core.tasks().clone().spawn(async move {
                 let done = transfer.install(&core, vote).await;
-                // Set once, here.
+                // Cannot fail: only this task sets the outcome.
                 let _ = transfer.outcome.set(done);
                 transfer.ended.ring();
             });
@@ -159,6 +162,7 @@ impl Receiving {
 }
 
 impl Transfer {
+    /// Verifies the received file, makes it durable and passes its state to openraft. Returns whether that succeeded.
     async fn install(&self, core: &Core, vote: Vote) -> bool {
         let Received { loaded, published } = match self.incoming.finish().await {
             Ok(received) => received,
@@ -172,7 +176,7 @@ impl Transfer {
             return false;
         };
         if published.index > last.index {
-            // A newer one was built here meanwhile.
+            // This member has built a newer snapshot meanwhile.
             free(core.spawner(), loaded.state);
             return true;
         }

@@ -22,12 +22,13 @@ pub(crate) struct Recovered {
 }
 
 impl Recovered {
-    /// No vote, no entry, no snapshot: this member has promised nothing to anybody.
+    /// Whether there is no stored vote, log entry or snapshot, so that no cluster depends on this member yet.
     pub(crate) fn is_empty(&self) -> bool {
         let bounds = self.log.log_state();
         bounds.last.is_none() && self.log.vote().is_none() && self.meta.is_none()
     }
 
+    /// Reports the recovered log and state to a test's observer.
     pub(super) fn show(&self, observer: &Observer) {
         let log = &self.log;
         let meta = self.meta.as_deref();
@@ -46,7 +47,7 @@ impl Recovered {
     }
 }
 
-/// Opens the log and the snapshots. If `begun`, the member has had a log before, and a missing one is an error.
+/// Opens the log and the snapshots. `begun` means that the member has had a log before, so a missing log is an error.
 pub(crate) fn recover(
     settings: &Settings,
     parts: &Parts,

@@ -1,16 +1,16 @@
 //! Tracks the leader, and provides the core operations for elections and leadership transfer.
 //!
-//! `Core::take_vote` stores a vote by `install_full_snapshot` with an empty snapshot, since no other call of openraft does it: a
-//! request for a vote is refused while the leader's lease lives (`engine/engine_impl.rs:307`), and an append under an uncommitted
-//! vote fails an assertion (`raft_state/mod.rs:245`). This call updates the vote, finds nothing to install
-//! (`engine/handler/following_handler/mod.rs:284`), and answers behind the sync of the vote. It is safe:
+//! `Core::take_vote` stores a vote by calling `install_full_snapshot` with an empty snapshot. No other openraft call can do that: a
+//! vote request is refused while the leader's lease is valid (`engine/engine_impl.rs:307`), and an append under an uncommitted vote
+//! fails an assertion (`raft_state/mod.rs:245`). This call updates the vote, finds nothing to install
+//! (`engine/handler/following_handler/mod.rs:284`), and returns once the vote is synced. This is safe:
 //!
 //! - The stored vote only increases, which Raft allows at any time.
 //! - Storing the vote does not grant it. The transfer's target leads only after a majority has answered its vote requests, and
 //!   each of those voters compares the logs. An uncommitted vote carries no leader lease.
-//! - The old leader becomes a follower in the same step, and none of its entries finds a majority any more.
-//! - A late or repeated message is below the committed vote of the target, so it cannot unseat it. Under a later leader it fails
-//!   the check of the current leader.
+//! - The old leader becomes a follower in the same step, and can no longer commit entries.
+//! - A late or repeated message has a lower vote than the target's committed one, so it cannot depose the target. Under a later
+//!   leader it fails the check of the current leader.
 //! - If the target fails, the voters hold a vote without a lease, and elect a leader in the next term after the usual timeout.
 
 use std::collections::BTreeSet;
@@ -25,7 +25,7 @@ use crate::ids::MemberId;
 use crate::link::{Hello, Refused};
 use crate::log::{LogId, Vote};
 
-/// The core's state after it has processed all earlier commands.
+/// The core's vote and role, after it has processed all earlier commands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Standing {
     pub(crate) leading: bool,
@@ -35,14 +35,14 @@ pub(crate) struct Standing {
 }
 
 impl Standing {
-    /// Whether it has recently voted for a candidate other than `member` (possibly itself), who may be about to win.
+    /// Whether this member has recently voted for a candidate other than `member` (possibly itself), who may be about to win.
     pub(crate) fn has_promised(&self, member: MemberId, within: Duration) -> bool {
         !self.vote.committed && self.vote.node != member.0 && self.vote_age < within
     }
 }
 
 impl Core {
-    /// The vote this member holds, durably.
+    /// This member's durably stored vote.
     pub(crate) fn vote(&self) -> Vote {
         let vote = to_vote(&self.raft().server_metrics().borrow().vote);
         // The metrics lack the stored vote until the core first publishes them.
@@ -58,7 +58,7 @@ impl Core {
         self.vote().term
     }
 
-    /// The last entry in the log here, durable or not.
+    /// The last entry in the local log, durable or not.
     pub(crate) fn last(&self) -> Option<LogId> {
         self.log().log_state().last
     }
@@ -71,7 +71,7 @@ impl Core {
         leading.then(|| self.peers().quorum_clock(vote))
     }
 
-    /// Whether a quorum has lately answered this leader. Without one it proposes nothing and answers no reads.
+    /// Whether this member leads and a quorum has responded recently. Otherwise it refuses writes and linearizable reads.
     pub(crate) fn has_quorum(&self) -> bool {
         let vote = self.vote();
         self.is_leading() && vote.node == self.member().0 && self.peers().has_quorum(vote)
@@ -121,14 +121,15 @@ impl Core {
         self.raft().trigger().elect().await.ok().map(|()| true)
     }
 
-    /// Waits until the requests to all other voters for `vote` were answered or given up, `limit` at most.
+    /// Waits until all requests for `vote` have been answered or have failed, but no longer than `limit`.
     pub(crate) async fn votes_are_in(&self, vote: Vote, limit: Duration) {
         let requests = self.membership().all_voters().len().saturating_sub(1);
         // A timeout is treated like completion.
         let _ = tokio::time::timeout(limit, self.peers().votes_are_in(vote, requests)).await;
     }
 
-    /// Sends a heartbeat to every member and waits until that is done; `false`: the core has ended.
+    /// Sends a heartbeat to every member, and stops this member if a replication stream is stuck. Returns `false` if the core has
+    /// stopped.
     pub(crate) async fn heartbeat(&self) -> bool {
         if self.raft().trigger().heartbeat().await.is_err() {
             return false;

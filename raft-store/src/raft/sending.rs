@@ -27,11 +27,11 @@ const RESEND_DELAY: Duration = Duration::from_secs(1);
 
 /// The peer's reply during a transfer.
 enum TransferReply {
-    /// Its next chunk begins here.
+    /// The peer has this many bytes, so the next chunk starts at this offset.
     Have(u64),
     /// The peer has the snapshot, or no longer needs it.
     Installed(Vote),
-    /// It has to be sent again.
+    /// The peer rejected the snapshot, which must be sent again.
     Bad,
 }
 
@@ -110,6 +110,7 @@ impl Client {
         }
     }
 
+    /// Sends one snapshot request, or a ping if this leader has no quorum. Keeps the stream marked as active while it waits.
     async fn exchange(&self, request: Request, vote: Vote) -> Result<TransferReply, Failure> {
         let peers = self.peers();
         peers.mark_active(self.to(), vote);

@@ -1,7 +1,7 @@
 //! This crate's type configuration for openraft, and the encodings of those types.
 //!
-//! An entry of the log: `[0]` blank, `[1][entry body]`, `[2][membership]`. A membership: `[configurations][voters each]…
-//! [nodes][id]…`; snapshot metadata: `[last log id][membership's log id][membership]`.
+//! A log entry is `[0]` blank, `[1][entry body]`, `[2][membership]`. A membership: `[configurations][voters each]… [nodes][id]…`;
+//! snapshot metadata: `[last log id][membership's log id][membership]`.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -71,7 +71,7 @@ struct Inner {
 }
 
 impl Command {
-    /// Encodes a body, once. `TooLarge` over [`ENTRY_ENCODED_BYTES`].
+    /// Encodes a body. Fails with `TooLarge` if it exceeds [`ENTRY_ENCODED_BYTES`].
     pub(crate) fn new(body: EntryBody) -> Result<Self, entry::Error> {
         let encoded = body.encode()?;
         let mut logged = Vec::with_capacity(1 + encoded.len());

@@ -17,9 +17,9 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 const TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Store {
-    /// Removes `member` permanently: it is replaced as a voter and then gets a tombstone, so its id is never reused.
-    /// Fails with [`Error::NotRemoved`] at the deadline, without undoing completed steps. The leader's
-    /// [`super::Status::next_step`] shows what it is waiting for. Idempotent.
+    /// Removes `member` permanently: it is replaced as a voter, and its id is recorded (a tombstone) so that it is never reused.
+    /// Fails with [`Error::NotRemoved`] at the deadline, without undoing completed steps. The leader's [`super::Status::next_step`]
+    /// shows what it is waiting for. Idempotent.
     pub async fn remove(&self, member: MemberId, deadline: Instant) -> Result<(), Error> {
         loop {
             let begun = Instant::now();
@@ -50,17 +50,17 @@ impl Store {
         }
     }
 
-    /// Whether this run was asked to leave: if its lease is lost, that may be why.
+    /// Whether [`Store::leave`] was called, which explains a lost lease.
     pub fn is_leaving(&self) -> bool {
         self.0.leaving.load(Ordering::Relaxed)
     }
 
-    /// Whether this member was removed, which ends it with [`crate::Fatal`]: its directory is of no use any more.
+    /// Whether this member was removed. The store then stops with [`crate::Fatal`], and its directory cannot be used again.
     pub fn is_removed(&self) -> bool {
         self.0.removed.is_removed()
     }
 
-    /// Returns `None` if no leader answered.
+    /// Sends one removal request to the leader. Returns `None` if no leader answered.
     async fn ask_removal(&self, member: MemberId) -> Option<Removing> {
         let core = &self.0.core;
         if core.is_leading() || core.machine().members().is_removed(member) {

@@ -28,7 +28,7 @@ pub struct Status {
     pub leader: Option<MemberId>,
     /// Leader only: the age of the latest message that a quorum acknowledged.
     pub quorum_age: Option<Duration>,
-    /// All registered members and those of the membership, by id.
+    /// All members that are registered or in the Raft membership, ordered by id.
     pub members: Vec<MemberStatus>,
     /// The number of permanently removed members.
     pub removed: usize,
@@ -48,21 +48,21 @@ pub struct Status {
     pub prefixes: Vec<Prefix>,
     /// Whether `prefixes` is complete.
     pub prefixes_complete: bool,
-    /// The same on all members at the same entry.
+    /// A hash of the state. It is equal on all members that have applied the same entries.
     pub state_hash: u128,
     /// Index of the last entry in the newest snapshot.
     pub snapshot: Option<u64>,
     /// The index of the last entry purged from the log.
     pub log_purged: Option<u64>,
     pub log_last: Option<u64>,
-    /// Frames, entries and bytes written since the start; a frame is a sync.
+    /// Frames, entries and bytes written since startup. Each frame is one sync.
     pub log_written: log::Counters,
     pub watches: usize,
     /// Channel frames dropped since startup because their sender's run had ended.
     pub frames_dropped: u64,
 }
 
-/// What is known of one member.
+/// The status of one member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberStatus {
     pub member: MemberId,
@@ -71,7 +71,7 @@ pub struct MemberStatus {
     pub run: Option<(Incarnation, bool)>,
     pub zone: String,
     pub addresses: Vec<String>,
-    /// Cluster formats it reads.
+    /// The lowest and highest cluster format that it supports.
     pub formats: (u16, u16),
     /// Available only on the leader.
     pub seen: Option<SeenByLeader>,

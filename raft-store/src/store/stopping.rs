@@ -1,4 +1,4 @@
-//! Helpers for a planned stop.
+//! Moves this member's vote to another member before a planned stop.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -41,6 +41,7 @@ impl Store {
         }
     }
 
+    /// Whether this member is a voter, and enough other members stay for the leader to take its vote away.
     fn has_movable_vote(&self) -> bool {
         let core = &self.0.core;
         let (membership, rows) = (core.membership(), core.machine().members());
@@ -53,7 +54,7 @@ impl Store {
     }
 
     /// If this member is the only voter, passes its vote to one of `candidates`, so that the cluster outlives it. Candidates must
-    /// run a version that has this method. False if the cluster still depends on this member.
+    /// run a version that has this method. Returns `false` if the cluster still depends on this member.
     pub async fn pass_vote(&self, candidates: &[MemberId], deadline: Instant) -> bool {
         let core = &self.0.core;
         let is_passed = || core.membership().is_quorum(|voter| voter != core.member());

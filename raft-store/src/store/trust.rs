@@ -1,9 +1,9 @@
 //! Stores the TLS data that all members share under reserved store keys: the encrypted CA, and each member id's public key.
 //!
-//! An id never gets a certificate for a second key. Keys of removed ids are deleted, because the tombstone suffices. So
-//! are the keys of ids that never became members, except the newest. The join secret therefore cannot be used to fill
-//! the store, and a daemon that loses its directory at every start cannot block joins permanently. A forgotten id has
-//! made no commitments, and its key is bound again with its next certificate.
+//! An id never gets a certificate for a second key. Keys of removed members are deleted, because their ids are refused anyway. So
+//! are the keys of ids that never became members, except the newest. The join secret therefore cannot be used to fill the store,
+//! and a daemon that loses its directory at every start cannot block joins permanently. No quorum has ever depended on such an id,
+//! and its key is stored again when it next requests a certificate.
 
 use std::io;
 use std::sync::{Arc, Weak};
@@ -99,6 +99,7 @@ impl Trust {
         Ok((removed, unclaimed))
     }
 
+    /// On the leader, deletes the keys of removed members, and the oldest keys of ids that never became members.
     async fn delete_unused_bindings(&self) -> io::Result<()> {
         if !self.store()?.0.core.is_leading() {
             return Ok(());

@@ -33,7 +33,7 @@ impl WindowForecast {
         self.next
     }
 
-    /// The lowest sequence that the window has.
+    /// The lowest sequence number that the window will still hold.
     pub(super) fn floor(&self) -> u64 {
         self.next - self.before.len() as u64
     }
