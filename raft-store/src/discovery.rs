@@ -23,7 +23,7 @@ pub struct DiscoveryError(pub String);
 
 /// A source of peer addresses. It is queried repeatedly, with a timeout of ten seconds.
 pub trait Discovery: Send + Sync {
-    /// For log lines.
+    /// The source's name in log messages.
     fn name(&self) -> &str;
 
     /// Addresses (`host:port`, a host that is a name, an IPv4 address, or an IPv6 address in brackets) of members,

@@ -1,10 +1,11 @@
 //! Requests between members, over the streams of a [`crate::transport::Transport`].
 //!
-//! Two members have two connections: one for consensus, one for calls and channels. A third lives while a snapshot is sent, and a
-//! fourth carries the application's traffic on its runtime. Each begins with a hello from both sides. If both dial at once, the
-//! lower id's connection is kept. Requests of a connection are started in order and served concurrently, so a slow append holds
-//! up neither votes nor pings. A connection that is silent for 2 s is closed and the peer is notified, so loss in one direction
-//! closes it on both sides. The traffic connection may be silent for 15 s, but also closes when the connection for calls does.
+//! Two members have two connections: one for consensus, one for calls and channels. A third exists while a snapshot is sent, and a
+//! fourth carries the application's traffic on its runtime. Each starts with a *hello* from both sides, which identifies the
+//! sender. If both dial at once, the lower id's connection is kept. Requests of a connection are started in order and served
+//! concurrently, so a slow append holds up neither votes nor pings. A connection that is silent for 2 s is closed and the peer is
+//! notified, so loss in one direction closes it on both sides. The traffic connection may be silent for 15 s, but also closes when
+//! the connection for calls does.
 //!
 //! Two live runs (processes) with one member id mean a copied disk. Both are refused until one has been silent for five seconds.
 
@@ -59,11 +60,11 @@ pub(crate) enum Refused {
     Cluster,
     /// The hello names another member than the certificate.
     Certificate,
-    /// Two live runs of one id: a copied disk. Both are refused until one is gone.
+    /// Two running processes have the same member id, so a disk was copied. Both are refused until one exits.
     TwoRuns,
     /// The member was permanently removed from the cluster.
     Removed,
-    /// It has less on its disk than it once acknowledged.
+    /// The peer's disk has lost data that it had acknowledged.
     Reverted,
     /// No common format.
     Format,
@@ -76,7 +77,7 @@ pub(crate) enum Refused {
 pub(crate) enum LinkError {
     /// There is no connection, and none could be made. The request was not sent.
     Unreachable,
-    /// It was sent; nothing came back in time, or the connection ended.
+    /// The request was sent, but it timed out or the connection closed.
     NoReply,
     /// The peer refused this member.
     Refused(Refused),
@@ -84,8 +85,8 @@ pub(crate) enum LinkError {
 
 /// Sends requests to other members.
 pub(crate) trait Link: Send + Sync {
-    /// Sends a request and waits for its reply, `limit` at most. Requests to one peer may overtake each other only
-    /// where [`Request::lane`] differs.
+    /// Sends a request and waits up to `limit` for its reply. Requests to one peer may overtake each other only if their
+    /// [`Request::lane`] differs.
     fn call(
         &self,
         to: MemberId,
@@ -93,7 +94,7 @@ pub(crate) trait Link: Send + Sync {
         limit: Duration,
     ) -> BoxFuture<'_, Result<Reply, LinkError>>;
 
-    /// Peers that have said hello on a connection that is open.
+    /// The hellos of all connected peers.
     fn peers(&self) -> Vec<Hello>;
 
     /// Waits until `to` is connected.
@@ -138,7 +139,7 @@ pub(crate) trait Link: Send + Sync {
         0
     }
 
-    /// Ends all connections; nothing is dialled or accepted any more.
+    /// Closes all connections, and stops dialling and accepting.
     fn close(&self);
 }
 
@@ -153,11 +154,11 @@ pub(crate) trait Serve: Send + Sync {
     /// Called when a peer refuses this member.
     fn refused(&self, by: MemberId, why: Refused);
 
-    /// The reply to a request of a peer that was not refused.
+    /// Handles a request from an admitted peer.
     fn serve(&self, from: MemberId, request: Request) -> BoxFuture<'static, Reply>;
 }
 
-/// Starts the link. It stays connected to members with a row in the book, and dials others on demand. Must be called within a
+/// Starts the link. It stays connected to the registered members in `book`, and dials others on demand. Must be called within a
 /// Tokio runtime.
 pub(crate) fn start(parts: &Parts, serve: Arc<dyn Serve>, book: AddressBook) -> Arc<dyn Link> {
     manager::start(parts, serve, book)

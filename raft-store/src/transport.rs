@@ -30,7 +30,7 @@ pub use tcp::{Counters, TcpParts, TcpSettings, TcpTransport};
 /// A boxed future, which allows these traits to be used as trait objects.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// A stream of bytes both ways.
+/// A bidirectional byte stream.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
@@ -40,7 +40,7 @@ pub struct Connected {
     pub stream: Box<dyn Stream>,
     /// The member named in the peer's certificate.
     pub member: MemberId,
-    /// Its address as the system sees it, for limits and log lines. It proves nothing.
+    /// The peer's IP address and port, for limits and logs. It does not identify the peer.
     pub address: String,
 }
 
@@ -55,8 +55,7 @@ pub trait Transport: Send + Sync {
         std::time::Duration::from_millis(crate::limits::ACCEPT_MS)
     }
 
-    /// The next stream that another member has opened. After an error nothing is accepted any more, while this member
-    /// still dials.
+    /// Waits for the next stream that another member opens. After an error, this member accepts no more streams but still dials.
     fn accept(&self) -> BoxFuture<'_, io::Result<Connected>>;
 
     /// Durably creates the credentials of a new cluster. Called once the founding record names this member, before consensus

@@ -31,7 +31,7 @@ struct ProcessGroup(Option<Pid>);
 impl ProcessGroup {
     fn end(&mut self) {
         if let Some(leader) = self.0.take() {
-            // No such group: it has ended by itself.
+            // An error means that all processes of the group have exited already.
             let _ = kill_process_group(leader, Signal::KILL);
         }
     }

@@ -1,9 +1,8 @@
-//! A list that does not change.
+//! Discovery from a fixed list of addresses.
 
 use super::{Discovery, DiscoveryError};
 use crate::transport::BoxFuture;
 
-/// Discovery from a fixed list of addresses.
 #[derive(Debug, Clone)]
 pub struct Fixed(pub Vec<String>);
 

@@ -74,7 +74,7 @@ impl AddressBook {
         self.0.entries.lock().hints.clone()
     }
 
-    /// Members that have a row.
+    /// The members that have a row in the replicated state.
     pub(crate) fn members(&self) -> BTreeSet<MemberId> {
         self.0.entries.lock().rows.keys().copied().collect()
     }

@@ -22,7 +22,7 @@ use crate::limits::{CHANNEL_BYTES, CHANNELS, FRAME_BYTES};
 
 /// Credit is returned once this many bytes have been read.
 const CREDIT_STEP: usize = CHANNEL_BYTES / 4;
-/// Frames that were copied are passed on as one piece of about this size.
+/// Copied frames are collected into buffers of about this size.
 const PIECE_BYTES: usize = 32 * 1024;
 
 /// The peer's process is no longer reachable: the connection has closed, or the peer has restarted.
@@ -42,7 +42,7 @@ pub enum ChannelError {
     Taken,
     #[error("a peer has {CHANNELS} channels at most, with names of 1 to 64 bytes")]
     TooMany,
-    /// This run is not registered, or not any more.
+    /// This process is not registered in the cluster yet, or was declared dead.
     #[error("this process is not registered in the cluster")]
     NotRegistered,
 }
@@ -55,7 +55,7 @@ pub enum SendError {
     /// The reader or the connection is too slow. Only [`ChannelSender::try_send`] returns this.
     #[error("the channel is full")]
     Full,
-    /// Nothing of it was sent.
+    /// The frame is too large, and no part of it was sent.
     #[error("a frame over {limit_bytes} bytes")]
     TooLarge { limit_bytes: usize },
 }
@@ -72,7 +72,7 @@ impl Channel {
         self.receiver.inbox.state.lock().number.is_some()
     }
 
-    /// Waits until the peer has opened this channel. False if the connection has ended.
+    /// Waits until the peer has opened this channel. Returns `false` if the connection closes first.
     pub(super) async fn opened_by_peer(&self) -> bool {
         let known = || {
             if self.sender.connection.channels.has_ended() {
@@ -96,7 +96,7 @@ pub struct ChannelSender {
 pub struct ChannelReceiver {
     connection: Arc<Connection>,
     inbox: Arc<Inbox>,
-    /// Whole frames, being read.
+    /// The unread frames of the current buffer.
     current: Bytes,
     /// Bytes that were read but not yet returned to the sender as credit.
     owed: usize,
@@ -127,7 +127,7 @@ struct InboxState {
     number: Option<u16>,
     /// How many bytes the peer may still send: none before the channel is opened here.
     credit: usize,
-    /// `gone`: the connection has closed. `stale`: the sending run is over, so its frames are dropped.
+    /// `gone`: the connection has closed. `stale`: the sending process is dead or replaced, so its frames are dropped.
     gone: bool,
     stale: bool,
 }
@@ -277,7 +277,7 @@ impl Channels {
         Ok(())
     }
 
-    /// Where frames with this number go.
+    /// The inbox of the channel to which the peer has assigned `number`.
     pub(super) fn inbox(&self, number: u16) -> Option<Arc<Inbox>> {
         let at = usize::from(number.wrapping_sub(frame::FIRST_CHANNEL));
         self.0.lock().receiving.get(at).cloned()
@@ -413,7 +413,7 @@ impl ChannelSender {
         self.outgoing.changed.wait(known).await
     }
 
-    /// Sends a frame of at most 1 MiB less six bytes; waits while the reader or the connection is behind.
+    /// Sends a frame of at most 1 MiB minus six bytes. Waits while the reader or the connection is behind.
     pub async fn send(&self, frame: &[u8]) -> Result<(), SendError> {
         self.queue(frame).await.inspect(|()| self.flush())
     }
@@ -502,7 +502,7 @@ impl ChannelReceiver {
         }
     }
 
-    /// The next frame, if one is there.
+    /// Returns the next frame, if one has arrived.
     pub fn try_receive(&mut self) -> Option<Bytes> {
         if self.current.is_empty() {
             self.current = self.inbox.state.lock().take()?;

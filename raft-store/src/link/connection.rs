@@ -72,7 +72,7 @@ pub(super) struct Connection {
     pub(super) out: Outbox,
     pub(super) channels: Channels,
     calls: Mutex<Calls>,
-    /// Rung when a reply arrives or the connection closes.
+    /// Notified when a reply arrives or the connection closes.
     freed: Bell,
     /// Stops the reader, which is the only waiter.
     end: Notify,
@@ -262,7 +262,7 @@ impl Connection {
     }
 }
 
-/// Why a connection ends.
+/// Why a connection was closed.
 #[derive(Debug, thiserror::Error)]
 enum CloseReason {
     #[error("{0}")]
@@ -295,7 +295,7 @@ struct Reader<'a> {
     inbox: Option<(u16, Arc<Inbox>)>,
     /// When data was last received, or else when the connection opened.
     last_received: Duration,
-    /// When a request was last under way.
+    /// When a request was last in progress.
     last_used: Duration,
 }
 
@@ -365,6 +365,7 @@ impl Reader<'_> {
         Ok(())
     }
 
+    /// Handles a control message, a request or a reply.
     fn take(&mut self, channel: u16, body: &[u8]) -> Result<(), CloseReason> {
         match channel {
             CONTROL => self.control(Control::decode(body)?),
@@ -454,6 +455,7 @@ impl Reader<'_> {
         Ok(())
     }
 
+    /// Sends the periodic ping. Fails if the peer is silent, or if this is an idle snapshot connection.
     fn tick(&mut self) -> Result<(), CloseReason> {
         let now = self.context.clock.now();
         let busy = !self.serving.is_empty() || !self.connection.calls.lock().waiting.is_empty();

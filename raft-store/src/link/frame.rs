@@ -96,7 +96,7 @@ fn check(length: usize, limit_bytes: usize) -> Result<(), Error> {
     Err(Error::TooLarge { what, value, limit })
 }
 
-/// The first frame of `from`, of at most `limit_bytes`; `None` when it is not whole yet.
+/// Splits the first frame off `from`. Returns `None` if it is incomplete, and an error if it exceeds `limit_bytes`.
 pub(super) fn next(
     from: &mut BytesMut,
     limit_bytes: usize,
@@ -122,9 +122,9 @@ pub(super) fn next(
 pub(super) enum Control {
     /// The first message from each side. It is repeated when its contents change.
     Hello(Lane, Hello),
-    /// Why the connection ends. The byte of a [`super::Refused`], or [`CROSSED`].
+    /// Why the sender closes the connection: the code of a [`super::Refused`], or [`CROSSED`].
     Refused(u8),
-    /// Answered with a [`Control::Pong`] of its number at once.
+    /// Answered at once by a [`Control::Pong`] with the same number.
     Ping(u64),
     Pong(u64),
     /// Assigns `number` to the channel `name`. `token` is the sender's incarnation.

@@ -21,7 +21,7 @@ use crate::codec;
 use crate::limits::HELLO_BYTES;
 use crate::transport::{Connected, Stream};
 
-/// Applies to both sides.
+/// The timeout for the peer's hello, on both outgoing and accepted connections.
 pub(super) const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 /// If a second process claims a connected peer's id, the first is considered dead unless it answers a ping within this time.
 const RUN_PING_TIMEOUT: Duration = Duration::from_secs(1);
@@ -212,6 +212,7 @@ impl Shared {
         let _ = timeout(self.clock().wait(REFUSAL_TIMEOUT), sending).await;
     }
 
+    /// Spawns the reader and writer tasks of an admitted connection.
     fn begin(
         self: &Arc<Self>,
         peer: &Peer,

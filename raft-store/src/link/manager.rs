@@ -26,7 +26,6 @@ use crate::transport::{BoxFuture, Connected};
 /// A member opens the channel with this name to say that it knows [`Lane::Traffic`]. Nothing is sent on it.
 const TRAFFIC_OFFER: &str = "raft-store/traffic";
 
-/// See [`super::start`].
 pub(super) fn start(parts: &Parts, serve: Arc<dyn Serve>, book: AddressBook) -> Arc<dyn Link> {
     let shared = Arc::new(Shared {
         me: serve.hello().member,
@@ -213,6 +212,7 @@ impl Shared {
         peer.changed.wait(outcome).await
     }
 
+    /// Sends a request, connecting first if necessary, and waits for the reply until `deadline`.
     async fn ask(
         self: &Arc<Self>,
         to: MemberId,

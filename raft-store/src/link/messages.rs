@@ -21,14 +21,14 @@ pub(crate) enum Lane {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Request {
-    /// AppendEntries; without entries a heartbeat. ≤ 512 KiB.
+    /// Raft's `AppendEntries`, with up to 512 KiB of entries. Without entries it is a heartbeat.
     Append {
         vote: Vote,
         previous: Option<LogId>,
         entries: Vec<Entry>,
         committed: Option<LogId>,
     },
-    /// RequestVote.
+    /// Raft's `RequestVote`.
     Vote { vote: Vote, last: Option<LogId> },
     /// Asks whether the receiver would vote for the sender. Changes no state.
     PreVote { term: u64, last: Option<LogId> },
@@ -39,11 +39,11 @@ pub(crate) enum Request {
     /// Leadership transfer, after the other voters had time to store `vote`: the target starts its election if it still follows
     /// `leader`.
     Elect { leader: Vote, vote: Vote },
-    /// Proposals of the sender, for the leader's queue; one request at a time.
+    /// The sender's proposals, for the leader's queue. A member sends one such request at a time.
     Forward(Vec<Proposal>),
     /// The sender's registration.
     Register(Registration),
-    /// The index that a linearizable read begun now must see.
+    /// Asks for the log index that a linearizable read starting now must see.
     ReadIndex,
     /// Renews the lease of a run of the sender.
     Renew { incarnation: Incarnation },
@@ -80,7 +80,7 @@ pub(crate) enum Reply {
     },
     /// Whether this member would vote for the sender.
     PreVote(bool),
-    /// The vote that this member holds; whether its disk has no space for another segment of the log.
+    /// The responder's vote, and whether its disk lacks space for another log segment.
     Pong {
         vote: Option<Vote>,
         full: bool,
@@ -90,11 +90,11 @@ pub(crate) enum Reply {
     Forwarded(Forwarded),
     ReadIndex(Result<u64, NotServed>),
     Renewed(Renewed),
-    /// How much of the snapshot is here; the next chunk begins there.
+    /// The receiver has this many bytes of the snapshot, so the next chunk starts at this offset.
     SnapshotHave {
         offset: u64,
     },
-    /// Installed, or not needed any more. The vote that this member holds now.
+    /// The snapshot is installed or no longer needed. Contains the receiver's current vote.
     SnapshotInstalled {
         vote: Vote,
     },
@@ -118,7 +118,7 @@ pub(crate) enum Appended {
     /// `previous` is not in the log.
     Conflict,
     Higher(Vote),
-    /// A newer request of the same sender has taken its place while both waited.
+    /// A newer append from the same sender replaced this one in the queue.
     Superseded,
 }
 
@@ -144,7 +144,7 @@ pub(crate) enum Forwarded {
     Format(u16),
 }
 
-/// How far a removal has come.
+/// The progress of a member's removal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Removing {
     /// The removal is complete.

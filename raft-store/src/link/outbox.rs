@@ -52,12 +52,12 @@ impl Outbox {
         self.filled.notify_one();
     }
 
-    /// Whether the peer reads what it is sent.
+    /// Whether the peer keeps reading. `false` once the unsent frames exceed the hard limit.
     pub(super) fn is_read(&self) -> bool {
         self.waiting.lock().frames.len() <= OUTBOX_CEILING_BYTES
     }
 
-    /// Appends a frame of a channel, if there is room. It may wait for [`Outbox::flush`].
+    /// Appends a channel's frame if there is room. It may not be written until [`Outbox::flush`] is called.
     pub(super) fn put_channel_frame(&self, channel: u16, body: &[u8]) -> Put {
         let mut waiting = self.waiting.lock();
         if waiting.closed {

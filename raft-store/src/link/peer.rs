@@ -26,7 +26,7 @@ const LANES: [Lane; 4] = [Lane::Raft, Lane::Calls, Lane::Snapshot, Lane::Traffic
 pub(super) struct Peer {
     pub(super) id: MemberId,
     state: Mutex<State>,
-    /// Rung when a connection, dial or hello changes.
+    /// Notified when a connection, dial or hello changes.
     pub(super) changed: Bell,
     /// Wakes the dialler, which is the only waiter.
     pub(super) wake_dialler: Notify,
@@ -49,7 +49,7 @@ struct State {
     dials: Dials,
     /// After two live runs with this id were detected (a copied disk): when each last sent a hello. Otherwise empty.
     runs: BTreeMap<BootNonce, Duration>,
-    /// The oldest run that is not known to be over.
+    /// The peer's oldest incarnation that may still be alive.
     floor: Option<Incarnation>,
 }
 
@@ -88,7 +88,7 @@ impl Drop for PeerGuard {
     }
 }
 
-/// What a dialler has to do.
+/// The next action of a peer's dialling task.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum ToDial {
     Nothing,
@@ -96,7 +96,7 @@ pub(super) enum ToDial {
         lane: Lane,
         urgent: bool,
     },
-    /// Nobody needs this peer.
+    /// The peer is no longer needed, and its state can be removed.
     Forget,
 }
 
@@ -262,6 +262,7 @@ impl Peer {
         self.changed.ring();
     }
 
+    /// Removes a closed connection from its lane, and wakes the dialling task.
     pub(super) fn ended(&self, connection: &Arc<Connection>) {
         let mut state = self.state.lock();
         let slot = &mut state.lanes[connection.lane as usize];

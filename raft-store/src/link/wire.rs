@@ -16,7 +16,7 @@ use crate::log::{LogId, Vote};
 
 /// Highest accepted term or index.
 const MAX_TERM_OR_INDEX: u64 = 1 << 62;
-/// The one format of frames that this build speaks.
+/// The only frame format that this build supports.
 const FORMAT: u16 = 1;
 
 fn unknown(what: &'static str, value: u8) -> Error {
@@ -89,6 +89,7 @@ fn maybe_id(from: &mut Reader<'_>) -> Result<Option<LogId>, Error> {
     option(from, "log id", id)
 }
 
+/// Reads a length-prefixed field as a slice of `whole`, without copying.
 fn part(
     from: &mut Reader<'_>,
     whole: &Bytes,
@@ -177,7 +178,7 @@ pub(super) fn reason_byte(reason: Refused) -> u8 {
     found.map_or(0, |(byte, _)| *byte)
 }
 
-/// `None`: a reason that this build does not know.
+/// Decodes a refusal reason. Returns `None` if this build does not know it.
 pub(super) fn reason(byte: u8) -> Option<Refused> {
     let found = REASONS.iter().find(|(known, _)| *known == byte);
     found.map(|(_, reason)| *reason)

@@ -39,7 +39,7 @@ pub enum Error {
     Certificate(#[from] certificate::Error),
 }
 
-/// The CA with its private key. It is kept only for one signature.
+/// The CA with its decrypted private key. It is kept in memory only while it is used.
 pub(crate) struct Signer {
     pub(crate) authority: Authority,
     pub(crate) key: KeyPair,

@@ -25,7 +25,7 @@ pub(crate) const DAY_SECONDS: i64 = 24 * 60 * 60;
 pub(crate) const VALID_SECONDS: i64 = 90 * DAY_SECONDS;
 /// Certificates are backdated by this much to allow for clock skew.
 const BACKDATE_SECONDS: i64 = DAY_SECONDS;
-/// Dates that are wrong by less are accepted, and reported.
+/// Validity dates that are off by less than this are accepted, and logged.
 pub(crate) const TOLERATED_SECONDS: i64 = 30 * DAY_SECONDS;
 /// The CA's dates are never checked: replacing the CA would mean replacing the cluster.
 const AUTHORITY_SECONDS: i64 = 100 * 365 * DAY_SECONDS;
@@ -74,7 +74,7 @@ impl CertificateInfo {
         early.max(now.saturating_sub(self.ends)).max(0)
     }
 
-    /// Refuses dates that are wrong by too much.
+    /// Fails if `now` is at least [`TOLERATED_SECONDS`] outside the validity period.
     pub(crate) fn check_dates(&self, now: i64) -> Result<(), Error> {
         let wrong = self.wrong_by(now);
         if wrong < TOLERATED_SECONDS {
@@ -342,7 +342,7 @@ pub(crate) fn read_request(der: &[u8]) -> Result<Requested, Error> {
     }
 }
 
-/// Signs with the authority's key. Only id and key are taken from the request.
+/// Issues a certificate signed by the CA. Only the member id and the key are taken from the request.
 pub(crate) fn issue(
     authority: &Authority,
     authority_key: &KeyPair,

@@ -99,7 +99,7 @@ impl Credentials {
         Ok(created)
     }
 
-    /// Durable on return. Blocks its thread.
+    /// Durably replaces the credentials file. Blocks the thread.
     pub(crate) fn write(&self, disk: &dyn Disk, dir: &Path) -> Result<(), Error> {
         Ok(disk::replace(disk, dir, NAME, &self.encode()?)?)
     }

@@ -1,11 +1,11 @@
 //! The protocol for requesting a certificate, either to join with the join secret or to renew one.
 //!
-//! Messages are `[length 2][body]`, at most 4 KiB. A joiner begins with a proof for each secret it has (≤ 2); the member answers
-//! with its own proof, or a refusal; only then do they trust each other. A renewal skips the proofs. Next comes a request (PKCS
-//! #10), which is answered with `[0][authority][certificate]` or `[1][reason]`.
+//! Messages are `[length 2][body]`, at most 4 KiB. A joiner sends a proof (`secret`) for each of its one or two secrets. The member
+//! answers with its own proof or a refusal. Neither trusts the other before that. A renewal skips the proofs. Next comes a request
+//! (PKCS #10), which is answered with `[0][authority][certificate]` or `[1][reason]`.
 //!
-//! The key in the request is the one that the connection was opened with, and the registry ties each id to one key for
-//! ever, so that neither a copied id nor a second joiner with the same one gets a certificate.
+//! The request must be for the key that opened the TLS connection, and the registry permanently binds each member id to one key. A
+//! joiner therefore cannot get a certificate for another member's id.
 
 use std::io;
 
@@ -20,7 +20,7 @@ use crate::codec::{self, Reader, Writer};
 use crate::ids::MemberId;
 use crate::random::Random;
 
-/// Longest message.
+/// The maximum size of a message body.
 const MESSAGE_BYTES: usize = 4096;
 /// Maximum number of secrets that are valid at once.
 pub(crate) const MAX_SECRETS: usize = 2;
@@ -188,7 +188,7 @@ pub(crate) async fn check_proofs(
     send(wire, &[&[0], &proof[..]].concat()).await
 }
 
-/// Asks for a certificate, and checks that it is one for this member.
+/// Sends a certificate request, and checks that the issued certificate names the id and key in `owner`.
 pub(crate) async fn ask(
     wire: &mut impl Wire,
     request: &[u8],

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::BoxFuture;
 use crate::ids::{MemberId, Revision};
 
-/// Keys that begin with this are the store's own: everybody may read them, callers cannot write them.
+/// The prefix of the store's internal keys. Callers can read them, but not write them.
 pub const RESERVED_PREFIX: &[u8] = b"\0raft-store\0";
 
 /// The result of [`Registry::bind`].

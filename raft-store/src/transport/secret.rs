@@ -47,7 +47,7 @@ impl JoinSecret {
         Self(bytes)
     }
 
-    /// Reads one as [`JoinSecret::text`] writes it; white space around it does not matter.
+    /// Parses the output of [`JoinSecret::text`]. Surrounding whitespace is ignored.
     pub fn parse(text: &str) -> Result<Self, Error> {
         let digits = text.trim().as_bytes();
         if digits.len() < 2 * MIN_BYTES {

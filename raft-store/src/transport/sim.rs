@@ -86,7 +86,7 @@ impl Network {
         self.0.lock().hold(from, to, time);
     }
 
-    /// What is sent in this direction from now on vanishes, while streams stay open: a one-way partition.
+    /// Drops all future traffic in this direction without closing any stream: a one-way partition.
     pub fn black_hole(&self, from: MemberId, to: MemberId) {
         let mut world = self.0.lock();
         let route = world.route(from, to);
@@ -132,7 +132,7 @@ impl Network {
         self.0.lock().reset_between(one, other);
     }
 
-    /// The member's process is gone: its streams are reset, and dials are refused. To be called before its tasks are dropped.
+    /// Simulates a process crash: the member's streams are reset, and dials are refused. Call this before dropping its tasks.
     pub fn crash(&self, member: MemberId) {
         self.0.lock().stop_hosts(member, true);
     }
@@ -149,7 +149,7 @@ impl Network {
         world.addresses.insert(address.to_owned(), host.into());
     }
 
-    /// How often `from` tried to open a stream to an address that was `to`'s.
+    /// How often `from` has dialled an address of `to`.
     pub fn dials(&self, from: MemberId, to: MemberId) -> u64 {
         let world = self.0.lock();
         world.dials.get(&(from, to)).copied().unwrap_or(0)

@@ -36,15 +36,15 @@ use crate::random::Random;
 
 /// Maximum number of authenticated streams waiting for [`Transport::accept`].
 const ACCEPTED: usize = 64;
-/// Connections that the system keeps until they are accepted.
+/// The `listen` backlog.
 const BACKLOG: u32 = 1024;
 
 /// Settings of one member's port.
 #[derive(Debug, Clone)]
 pub struct TcpSettings {
-    /// Where it listens; port 0 lets the system choose.
+    /// The address to listen on. With port 0, the system chooses a port.
     pub listen: SocketAddr,
-    /// The member's directory, that of [`crate::Settings::dir`].
+    /// The member's directory, the same as [`crate::Settings::dir`].
     pub dir: PathBuf,
     /// The join secret, or two during a rotation. This member encrypts the CA with the first.
     pub secrets: Vec<JoinSecret>,
@@ -114,7 +114,7 @@ pub struct TcpTransport {
     upkeep: OnceLock<AbortHandle>,
 }
 
-/// What the tasks of a port share.
+/// The state shared by the transport's tasks.
 struct Shared {
     parts: TcpParts,
     dir: PathBuf,
@@ -192,7 +192,7 @@ impl TcpTransport {
         self.address
     }
 
-    /// The member whose directory this is.
+    /// The member id stored in the directory.
     pub fn member(&self) -> MemberId {
         self.shared.member
     }
@@ -201,7 +201,7 @@ impl TcpTransport {
         self.shared.setup().info.is_some()
     }
 
-    /// When its certificate expires, in seconds since 1970.
+    /// When this member's certificate expires, in seconds since 1970.
     pub fn certificate_ends(&self) -> Option<i64> {
         Some(self.shared.setup().info?.ends)
     }

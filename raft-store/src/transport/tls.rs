@@ -23,12 +23,12 @@ use crate::clock::{Clock, WallClock};
 use crate::random::Random;
 use crate::seldom::Seldom;
 
-/// What a connection is for.
+/// The purpose of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// Members talk to each other.
+    /// Normal traffic between members.
     Talk,
-    /// A member wants its certificate renewed.
+    /// A member renews its certificate.
     Renew,
     /// A server joins, or a member whose certificate expired too long ago rejoins.
     Join,
@@ -134,7 +134,7 @@ impl CertificateChecker {
 
 /// The certificates that a verifier accepts.
 enum Trust {
-    /// Certificates of this authority.
+    /// Certificates issued by this CA.
     Members(Authority),
     /// A joiner's self-signed certificate with a member name. The joiner then proves that it knows the secret.
     SelfSigned,

@@ -1,7 +1,7 @@
-//! Limits unauthenticated connections, in total and per address. At the limit, a new connection displaces an old one,
-//! preferably a silent one. Real peers send their hello within milliseconds, so a flood mostly displaces itself. Handshakes are
-//! rate-limited per address, and across all unknown addresses. Connections from member addresses never wait for those from
-//! unknown addresses, and are displaced last.
+//! Limits unauthenticated connections, in total and per address. At the limit, a new connection displaces an old one, preferably a
+//! silent one. Real peers send their TLS ClientHello within milliseconds, so a flood mostly displaces itself. Handshakes are
+//! rate-limited per address, and across all unknown addresses. Connections from member addresses never wait for those from unknown
+//! addresses, and are displaced last.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
@@ -34,7 +34,7 @@ pub(crate) struct Unfinished(Mutex<Table>);
 #[derive(Default)]
 struct Table {
     next: u64,
-    /// In the order in which they came.
+    /// The connections by number, so oldest first.
     open: BTreeMap<u64, Entry>,
     /// Rate limiters by address.
     limiters: BTreeMap<IpAddr, RateLimiter>,
@@ -64,7 +64,7 @@ struct Entry {
     member: bool,
     /// Whether its TLS ClientHello has arrived.
     sent_hello: bool,
-    /// `None`: it is being started.
+    /// `None` while the task is being spawned.
     task: Option<AbortHandle>,
 }
 
@@ -121,7 +121,7 @@ impl Unfinished {
         table.members.push_back(address);
     }
 
-    /// How long a handshake must wait. `None` if the wait would be too long.
+    /// Reserves a handshake under the rate limits. Returns how long it must wait, or `None` if that would be too long.
     pub(crate) fn turn(&self, address: SocketAddr, now: Duration) -> Option<Duration> {
         let (mut table, from) = (self.0.lock(), origin(address.ip()));
         if table.limiters.len() >= SWEEP_AT {

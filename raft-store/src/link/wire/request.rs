@@ -121,7 +121,7 @@ fn put_entries(to: &mut Writer, entries: &[Entry]) {
     }
 }
 
-/// Entries, keys and values are not copied: they keep `whole` allocated.
+/// Decodes a request. Entries, keys and values are not copied, so they keep `whole` allocated.
 pub(in crate::link) fn decode_request(whole: &Bytes) -> Result<Request, Error> {
     let from = &mut Reader::new(whole);
     let request = match from.u8("request")? {

@@ -147,7 +147,7 @@ impl SimTransport {
             return Poll::Pending;
         };
         let Some(wire) = world.wires.get(&id) else {
-            // Given up before it was accepted.
+            // The stream was closed before it was accepted.
             context.waker().wake_by_ref();
             return Poll::Pending;
         };

@@ -1,4 +1,4 @@
-//! The simulated network's state: hosts, one-way routes between members, and streams (wires).
+//! The simulated network's state: hosts, one-way routes between members, and streams.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -82,7 +82,7 @@ pub(super) struct End {
     pub(super) held: bool,
     /// When this end receives a reset.
     pub(super) reset_at: Option<Instant>,
-    /// What it has sent.
+    /// The data that this end has sent.
     pub(super) sent: Pipe,
     pub(super) reader: Option<Waker>,
     pub(super) writer: Option<Waker>,
@@ -92,14 +92,14 @@ pub(super) struct End {
 pub(super) struct Pipe {
     pub(super) queue: VecDeque<Chunk>,
     pub(super) bytes: usize,
-    /// The newest chunk arrives then; none may arrive before it.
+    /// The arrival time of the newest chunk. Later chunks must not arrive earlier.
     last: Option<Instant>,
-    /// Nothing gets through any more.
+    /// Whether all further data is lost.
     dead: bool,
 }
 
 pub(super) struct Chunk {
-    /// `None`: lost, until it is sent again.
+    /// The arrival time, or `None` if the chunk is lost and not yet retransmitted.
     pub(super) at: Option<Instant>,
     /// Empty: the end of the stream.
     pub(super) bytes: bytes::Bytes,
@@ -153,7 +153,7 @@ impl World {
         self.routes.keys().copied().collect()
     }
 
-    /// When something sent now arrives.
+    /// Draws the arrival time of data that is sent now.
     pub(super) fn arrival(&mut self, from: MemberId, to: MemberId) -> Instant {
         let everywhere = self.latency;
         let route = self.route(from, to);
@@ -372,7 +372,7 @@ impl World {
         }
     }
 
-    /// An end is dropped.
+    /// Closes one end of a stream after its process has dropped it.
     pub(super) fn release(&mut self, id: u64, side: usize) {
         let Some(wire) = self.wires.get_mut(&id) else {
             return;
@@ -387,7 +387,7 @@ impl World {
         }
         let unread = wire.ends[1 - side].sent.bytes > 0;
         if unread {
-            // As TCP does when what was sent is never read.
+            // TCP also sends a reset if a socket is closed with unread data.
             self.reset_end(id, 1 - side);
         } else {
             self.send(id, side, bytes::Bytes::new());

@@ -86,7 +86,7 @@ impl Shared {
         })
     }
 
-    /// A TLS connection for one purpose.
+    /// Opens a TLS connection, and negotiates `purpose` with ALPN.
     async fn open(&self, address: &str, purpose: Purpose) -> Result<TlsStream<Socket>, Error> {
         let config = self.setup().client(purpose);
         let config = config.ok_or_else(|| io::Error::from(io::ErrorKind::NotConnected))?;
@@ -125,7 +125,7 @@ impl Shared {
         }
     }
 
-    /// Without this warning, a member with another cluster's certificate would retry silently forever.
+    /// Warns if the peer belongs to another cluster. Otherwise this member would retry silently forever.
     fn log_foreign(&self, address: &str, error: &Error) {
         let foreign = matches!(error, Error::Certificate(certificate::Error::Foreign));
         if foreign
@@ -175,7 +175,7 @@ impl Shared {
         Ok(())
     }
 
-    /// Asks a member for a certificate with new dates.
+    /// Requests a renewed certificate from the member at `address`.
     pub(super) async fn renew(&self, address: &str) -> Result<(), Error> {
         let mut stream = self.open(address, Purpose::Renew).await?;
         let (request, owner) = self.request().await?;

@@ -26,7 +26,7 @@ const PAUSE_MS: u64 = 100;
 /// How long a joiner with a wrong secret keeps counting towards the limit of unauthenticated connections.
 const WRONG_SECRET_MS: u64 = 1_000;
 
-/// Accepts until the port is closed.
+/// Accepts connections until the port is closed.
 pub(super) async fn run(shared: Arc<Shared>) {
     while let Some(accepted) = accept(&shared).await {
         match accepted {
@@ -141,7 +141,7 @@ impl Serving {
         }
     }
 
-    /// The TLS handshake.
+    /// Performs the rate-limited TLS handshake, and returns the purpose that ALPN selected.
     async fn handshake(&self, stream: TcpStream) -> Result<(Purpose, Stream), Failure> {
         stream.set_nodelay(true)?;
         // Allocate no TLS state until the peer sends data.
@@ -152,7 +152,7 @@ impl Serving {
         };
         let start = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
         self.shared.unfinished.sent_hello(self.number);
-        // What follows costs a signature and a key exchange.
+        // Apply the rate limit here, because the rest of the handshake costs a signature and a key exchange.
         let now = self.shared.parts.clock.now();
         let turn = self.shared.unfinished.turn(self.address, now);
         let wait = turn.ok_or(Failure::Busy)?;
@@ -232,7 +232,8 @@ impl Serving {
         presented: &certificate::CertificateInfo,
     ) -> Result<(), Failure> {
         let request = join::receive(stream).await?;
-        // From here on, a flood cannot displace it. Until it sends a request, even an authenticated peer can be displaced.
+        // From here on, a flood cannot displace this connection. Until it sends a request, even an authenticated peer can be
+        // displaced.
         self.shared.unfinished.end(self.number);
         let secrets = self.shared.secrets();
         // Without a certificate of its own this member belongs to no cluster, even if its store is open already.

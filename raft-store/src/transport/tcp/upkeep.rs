@@ -22,7 +22,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(3_600);
 const MIN_RETRY_DELAY: Duration = Duration::from_millis(200);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(300);
 
-/// Runs until it is dropped.
+/// Runs maintenance every hour and when woken, and retries failures with backoff.
 pub(super) async fn run(shared: Arc<Shared>) {
     let mut retry_delay = MIN_RETRY_DELAY;
     loop {
