@@ -3,7 +3,7 @@
 //! A [`Reader`] never allocates, panics or reads past its slice. Read any count that sizes an allocation with [`Reader::count`],
 //! which limits it. Every value has exactly one encoding. The `what` arguments name the field in errors.
 
-/// Longest varint: 64 bits, 7 a byte.
+/// The maximum length of a varint: 64 bits at 7 bits per byte.
 pub const VARINT_BYTES: usize = 10;
 
 /// A decoding or encoding error.
@@ -65,7 +65,7 @@ impl<'a> Reader<'a> {
         Ok(taken)
     }
 
-    /// All that is left.
+    /// Takes all remaining bytes.
     pub fn rest(&mut self) -> &'a [u8] {
         std::mem::take(&mut self.rest)
     }
@@ -108,7 +108,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// A varint: 7 bits a byte, low ones first, the high bit on all but the last; in its shortest form.
+    /// Reads a varint (LEB128), which must be in its shortest form.
     pub fn varint(&mut self, what: &'static str) -> Result<u64, Error> {
         let mut value = 0u64;
         for at in 0..VARINT_BYTES {
@@ -153,7 +153,7 @@ impl<'a> Reader<'a> {
         Ok(count)
     }
 
-    /// A varint length ≤ `limit_bytes` and that many bytes.
+    /// Reads a byte string of at most `limit_bytes`, prefixed by its length as a varint.
     pub fn bytes(&mut self, limit_bytes: usize, what: &'static str) -> Result<&'a [u8], Error> {
         let length = self.count(limit_bytes, 1, what)?;
         self.take(length, what)
@@ -194,7 +194,7 @@ impl Writer {
         }
     }
 
-    /// Bytes written so far, those that did not fit included.
+    /// The number of bytes written so far, including those that did not fit.
     pub fn len(&self) -> usize {
         self.wanted_bytes
     }
@@ -203,7 +203,7 @@ impl Writer {
         self.wanted_bytes == 0
     }
 
-    /// Bytes as they are, without a length.
+    /// Writes bytes without a length prefix.
     pub fn raw(&mut self, bytes: &[u8]) {
         self.wanted_bytes = self.wanted_bytes.saturating_add(bytes.len());
         if self.wanted_bytes <= self.limit_bytes {
@@ -235,20 +235,20 @@ impl Writer {
         self.u8(u8::from(value));
     }
 
-    /// See [`Reader::varint`].
+    /// Writes a varint (LEB128).
     pub fn varint(&mut self, value: u64) {
         let mut encoded = [0; VARINT_BYTES];
         let length = put_varint(&mut encoded, value);
         self.raw(&encoded[..length]);
     }
 
-    /// A varint length and the bytes.
+    /// Writes a byte string, prefixed by its length as a varint.
     pub fn bytes(&mut self, bytes: &[u8]) {
         self.varint(bytes.len() as u64);
         self.raw(bytes);
     }
 
-    /// The buffer, or `TooLarge` named `what` when not all of it fitted.
+    /// Returns the buffer. Fails with `TooLarge` if the data exceeded the limit.
     pub fn finish(self, what: &'static str) -> Result<Vec<u8>, Error> {
         if self.wanted_bytes <= self.limit_bytes {
             return Ok(self.buffer);

@@ -34,9 +34,9 @@ pub trait Disk: Send + Sync {
     fn remove(&self, path: &Path) -> io::Result<()>;
     /// Durably creates a directory and its parents, unless they exist.
     fn create_dir(&self, dir: &Path) -> io::Result<()>;
-    /// Files of a directory, sorted, as paths below the root; directories in it are left out.
+    /// The sorted paths of the files in `dir`, relative to the root. Subdirectories are left out.
     fn list(&self, dir: &Path) -> io::Result<Vec<PathBuf>>;
-    /// Makes the names of a directory durable as they are now.
+    /// Makes earlier creations, renames and removals in `dir` durable.
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
     /// Bytes that this process may still write.
     fn free_bytes(&self) -> io::Result<u64>;

@@ -1,6 +1,6 @@
 //! The contents of a log entry: callers' writes (proposals), and at most one internal command ([`Close`]), applied last.
 //!
-//! `[format 2][closes 1][close][count][proposal]…`. Leases are not here: they are between a member and the leader.
+//! The encoding is `[format 2][has command 1][command][count][proposal]…`. Lease renewals are not written to the log.
 
 use crate::codec::{self, Reader, Writer};
 use crate::ids::{Incarnation, MemberId, ProposalId, Revision};
@@ -13,7 +13,7 @@ pub use registration::{MemberInfo, Registration};
 
 /// The one format of entries that this build writes and reads.
 pub const ENTRY_FORMAT: u16 = 1;
-/// The maximum size of an encoded entry, including its closing command.
+/// The maximum size of an encoded entry, including its internal command.
 pub const ENTRY_ENCODED_BYTES: usize = ENTRY_BYTES + 8 * 1024;
 /// The minimum encoded sizes of a proposal and of a write.
 const MIN_PROPOSAL_BYTES: usize = 4;
@@ -31,7 +31,7 @@ pub enum Error {
 /// The body of one entry. The command is applied after the proposals.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct EntryBody {
-    /// ≤ [`ENTRY_PROPOSALS`].
+    /// At most [`ENTRY_PROPOSALS`].
     pub proposals: Vec<Proposal>,
     /// At most one per entry, because a registration uses the entry's index as its incarnation.
     pub close: Option<Close>,
@@ -41,7 +41,7 @@ pub struct EntryBody {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Proposal {
     pub id: ProposalId,
-    /// Stored results with lower sequence numbers are dropped.
+    /// The lowest sequence number whose result the proposer still needs. Stored results below it are dropped.
     pub lowest_unanswered: u64,
     pub op: Op,
 }
@@ -102,7 +102,7 @@ pub enum Close {
     Register(Registration),
     /// Declares an incarnation dead: drops its result window and orphans its keys.
     Dead(Incarnation),
-    /// Removes the next orphaned keys of a dead incarnation, ≤ [`Limits::clean_up_keys`].
+    /// Removes the next orphaned keys of a dead incarnation, at most [`Limits::clean_up_keys`].
     CleanUp(Incarnation),
     /// Removes a member permanently: its incarnation dies and its id gets a tombstone.
     Remove(MemberId),
@@ -150,7 +150,7 @@ impl EntryBody {
 }
 
 impl Proposal {
-    /// Bytes that it adds to an entry.
+    /// The proposal's encoded size in an entry.
     pub fn encoded_bytes(&self) -> usize {
         let mut count = Writer::new(0);
         self.encode(&mut count);

@@ -8,9 +8,9 @@
 //!   segment repeats the state of the earlier segments, so that they can be deleted. That state is not in the header, because a
 //!   power cut can persist only one of two writes that share a sync.
 //! - A truncation is itself a record, so a crash cannot bring truncated entries back.
-//! - A purge is deferred. A segment's file is deleted when a *published* snapshot covers every entry ever written in it and a
-//!   later segment has a durable frame; the oldest goes first. openraft purges before it installs a snapshot, and a log that
-//!   obeyed at once could lose both in a power cut.
+//! - A purge is deferred. A segment's file is deleted when a *published* (durable) snapshot covers every entry ever written in it
+//!   and a later segment has a durable frame; the oldest goes first. openraft purges before it installs a snapshot, and deleting
+//!   the entries at once could lose both them and the snapshot in a power cut.
 //! - A snapshot that the log does not reach, or conflicts with, resets the log to continue after it. At startup, the reset is
 //!   made durable before openraft sees the log, because openraft's own repair compares ids and would leave unrelated entries
 //!   after the snapshot.
@@ -58,7 +58,7 @@ pub struct Vote {
     pub committed: bool,
 }
 
-/// An entry with its bytes. Cloning shares them.
+/// A log entry. Clones share the body.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
     pub id: LogId,
@@ -72,11 +72,11 @@ pub type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
 /// The configuration of a log.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// Directory of its own, relative to the disk's root.
+    /// The log's own directory, relative to the disk's root.
     pub dir: PathBuf,
     /// The owning member. Another member's log is refused.
     pub member: u64,
-    /// Where the newest published snapshot ends.
+    /// The last entry of the newest durable snapshot.
     pub published: Option<LogId>,
     /// Fail instead of creating a missing log, because this member has had one.
     pub must_exist: bool,
@@ -84,7 +84,7 @@ pub struct Settings {
     pub segment_bytes: u64,
     /// Maximum size of a frame's body, and so of one append, counting 40 bytes of overhead per entry.
     pub frame_bytes: usize,
-    /// Entries on disk are kept in memory up to this many bytes.
+    /// The size of the in-memory cache for entries that are already on disk.
     pub tail_cache_bytes: usize,
     /// Idle time after a sync before a seal is written: a marker that proves that the last frame was durable.
     pub seal_after: Duration,
@@ -117,7 +117,7 @@ impl Settings {
 /// The bounds of the log, including queued operations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct LogState {
-    /// Entries up to here are purged: nobody reads them any more.
+    /// The last purged entry. Purged entries can no longer be read.
     pub purged: Option<LogId>,
     /// The last entry, or the last purged one if the log is empty.
     pub last: Option<LogId>,
@@ -126,7 +126,7 @@ pub struct LogState {
 /// Write counters since the log was opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Counters {
-    /// Frames of a batch; each was followed by one sync.
+    /// The number of frames written, not counting seals. Each was followed by one sync.
     pub frames: u64,
     pub entries: u64,
     /// Bytes of those frames.

@@ -52,7 +52,7 @@ pub struct Versioned {
     /// The revision of the write that stored the value.
     pub revision: Revision,
     pub owner: Option<Incarnation>,
-    /// The owner is dead; the key waits for its removal.
+    /// Whether the owner is dead, so that the key is about to be removed.
     pub orphaned: bool,
 }
 
@@ -146,7 +146,7 @@ impl State {
         &self.members
     }
 
-    /// The window of a live incarnation.
+    /// The recent proposal results of an incarnation. `None` unless it is live.
     pub fn window(&self, incarnation: Incarnation) -> Option<&Window> {
         self.windows.get(&incarnation).map(|window| &**window)
     }
@@ -211,7 +211,7 @@ impl State {
     }
 }
 
-/// The least key above all that begin with `prefix`.
+/// The smallest key that sorts after all keys that start with `prefix`.
 fn above(prefix: &[u8]) -> Option<Vec<u8>> {
     let mut above = prefix.to_vec();
     while let Some(last) = above.pop() {

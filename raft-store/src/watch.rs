@@ -270,7 +270,7 @@ impl Inner {
 }
 
 impl Watch {
-    /// The next event; `None` when the store is closed and nothing waits.
+    /// Waits for the next event. Returns `None` once the store is closed and all queued events are delivered.
     pub async fn next(&mut self) -> Option<Event> {
         poll_fn(|context| self.poll_next(context)).await
     }
@@ -287,7 +287,7 @@ impl Watch {
         Poll::Pending
     }
 
-    /// The next event, if one waits.
+    /// Returns the next event, if one is queued.
     pub fn try_next(&mut self) -> Option<Event> {
         self.queue.lock().take()
     }

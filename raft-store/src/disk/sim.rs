@@ -32,7 +32,7 @@ impl SimDisk {
         }
     }
 
-    /// Operations that changed something, or tried to, since the disk was made.
+    /// The number of attempted modifications since the disk was created.
     pub fn operations(&self) -> u64 {
         self.world.lock().operations
     }
@@ -107,7 +107,7 @@ impl SimDisk {
         copy
     }
 
-    /// Another disk with the same contents, synced and not, without faults, limits and clock; no sync is under way.
+    /// Copies the disk with its synced and unsynced contents. Faults, limits, the clock and syncs in progress are not copied.
     pub fn copy(&self) -> Self {
         let mut world = self.world.lock();
         world.settle();
@@ -196,7 +196,7 @@ impl Disk for SimDisk {
         Ok(())
     }
 
-    /// Directories are not simulated: each path is there.
+    /// Directories are not simulated: every directory exists.
     fn create_dir(&self, _dir: &Path) -> io::Result<()> {
         Ok(())
     }

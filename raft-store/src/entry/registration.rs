@@ -20,9 +20,9 @@ pub struct Registration {
 /// The information that a member advertises to its peers.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct MemberInfo {
-    /// ≤ [`MEMBER_ADDRESSES`] of ≤ [`ADDRESS_BYTES`].
+    /// At most [`MEMBER_ADDRESSES`] addresses, each of at most [`ADDRESS_BYTES`].
     pub addresses: Vec<String>,
-    /// ≤ [`ZONE_BYTES`].
+    /// The member's availability zone, of at most [`ZONE_BYTES`]. Voters are spread over zones.
     pub zone: String,
     /// The inclusive range of cluster formats that the member can read.
     pub formats: (u16, u16),

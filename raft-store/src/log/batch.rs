@@ -50,7 +50,7 @@ impl Batch {
     }
 }
 
-/// `committed` is written if it is new.
+/// Encodes the operations as a frame body. `committed` is `Some` if the commit index has changed.
 fn encode(queued: &[Queued], committed: Option<Option<LogId>>) -> Vec<u8> {
     let mut writer = codec::Writer::new(u32::MAX as usize);
     for Queued { operation, .. } in queued {

@@ -44,10 +44,10 @@ pub enum Error {
     /// No space for entries; votes still fit.
     #[error("the disk is full")]
     Full,
-    /// The log was purged to an index that no published snapshot covers yet; nothing can follow it.
+    /// An append after a purge beyond the end of the log, before a durable snapshot covers the purged entries.
     #[error("purged to {0:?}, which no published snapshot covers")]
     Unpublished(LogId),
-    /// An earlier error ended this log.
+    /// The log has stopped after an earlier error.
     #[error("the log has failed: {0}")]
     Failed(String),
 }

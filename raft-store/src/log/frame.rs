@@ -25,7 +25,7 @@ pub type Nonce = [u8; 16];
 pub enum Kind {
     /// A batch of records, synced before the next frame is written.
     Batch = 1,
-    /// Says that all frames before it were synced. Not part of the chain; the next batch is written over it.
+    /// Proves that all earlier frames were synced. It is not part of the chain, and the next batch overwrites it.
     Seal = 2,
 }
 
@@ -84,7 +84,7 @@ pub struct Frame<'a> {
     pub previous: Chain,
     pub chain: Chain,
     pub body: &'a [u8],
-    /// On disk, padding included.
+    /// The frame's size on disk, including padding.
     pub bytes: usize,
 }
 

@@ -16,7 +16,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
-/// An open log. Clones are handles to the same one; when the last is gone, the log is closed.
+/// An open log. Clones share it, and it is closed when the last clone is dropped.
 #[derive(Clone)]
 pub struct Log {
     owner: Arc<Owner>,
@@ -161,8 +161,8 @@ impl Log {
         self.owner.shared.settings.frame_bytes - RECORD_BYTES
     }
 
-    /// Appends entries with consecutive indexes behind the last one. They can be read on return; `done` is called when
-    /// they are durable. On an error nothing was appended and `done` is dropped.
+    /// Appends entries with consecutive indexes after the last entry. They are readable at once, and `done` is called when they are
+    /// durable. On an error, nothing is appended and `done` is dropped.
     pub fn append(&self, entries: Vec<Entry>, done: Done) -> Result<(), Error> {
         let mut state = self.state()?;
         if let Some(at) = state.pending_reset {
@@ -282,6 +282,7 @@ impl Log {
         self.owner.shared.wake_keeper();
     }
 
+    /// Queues the reset that a purge has deferred, once a published snapshot covers the purged entries.
     fn reset_if_covered(&self, state: &mut State) {
         let covered = state.published.map(|id| id.index);
         if let Some(at) = state.pending_reset.filter(|at| Some(at.index) <= covered) {

@@ -136,6 +136,7 @@ impl SegmentKeeper {
         Ok(None)
     }
 
+    /// Abandons the spare segment after an error, which marks the log as full until a retry succeeds.
     fn give_up(&mut self) -> Next {
         self.in_progress = None;
         let unfinished = segment::unfinished_path(&self.shared.settings.dir);

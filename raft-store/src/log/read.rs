@@ -17,7 +17,7 @@ enum Location {
     OnDisk {
         segment: Arc<ReadableSegment>,
         offset: u64,
-        /// Entries wanted from there.
+        /// The indexes to read from this segment.
         range: Range<u64>,
     },
 }

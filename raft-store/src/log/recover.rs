@@ -1,12 +1,12 @@
 //! Replays all frames at startup, and distinguishes a torn final write from corruption.
 //!
-//! After the first bad frame the rest of the log is searched for a good one. If there is one, the bad frame was durable once: the
-//! log is damaged, and the start is refused with file and offset. If there is none, the frame was never finished, and the next
-//! one is written over it.
+//! After the first bad frame the rest of the log is searched for a valid frame. If there is one, the bad frame was once durable, so
+//! the log is damaged and startup fails with the file and offset. Otherwise the bad frame was never finished, and the next write
+//! replaces it.
 //!
-//! A torn last frame looks like one that was acknowledged and corrupted later. The seal narrows that window: written 50 ms after
-//! the last sync, it proves that the previous frame was durable. If a member still restarts with less than it acknowledged, its
-//! peers detect that (`raft::promises`).
+//! A torn last frame looks like one that was acknowledged and corrupted later. A marker frame, the *seal*, narrows that window:
+//! written 50 ms after the last sync, it proves that the previous frame was durable. If a member still restarts with less than it
+//! acknowledged, its peers detect that (`raft::promises`).
 
 use super::frame::{self, ALIGN_BYTES, Chain, Frame, HEAD_BYTES, Kind, Record, frame_bytes};
 use super::keeper;
@@ -26,7 +26,7 @@ const ZEROS: [u8; PAGE_BYTES] = [0; PAGE_BYTES];
 
 /// The state built from the frames read so far.
 struct Replay {
-    /// Id before the first entry.
+    /// The id of the entry before the first one in the log.
     purged: Option<LogId>,
     last: Option<LogId>,
     vote: Option<Vote>,
@@ -127,7 +127,7 @@ impl Replay {
         }
     }
 
-    /// Whether this frame comes next.
+    /// Whether `frame` continues the chain. Any batch may start it if older segments were deleted.
     fn follows(&self, frame: &Frame<'_>, first_of_log: bool) -> bool {
         let next = frame.sequence == self.sequence && frame.previous == self.chain;
         let begins = self.fresh && !first_of_log;
@@ -168,6 +168,7 @@ impl Replay {
         Ok(())
     }
 
+    /// Replays one record. `mark` is the position of its frame, and `highest` tracks the segment's highest index.
     fn apply(
         &mut self,
         record: Record,
@@ -318,7 +319,8 @@ fn to_used_segment(scanned: &Scanned) -> UsedSegment {
     }
 }
 
-/// A valid frame at or after the first bad one proves that the bad one was durable. Only a matching seal is allowed there.
+/// Fails if the log is damaged rather than torn: a valid frame at or after the first bad one proves that the bad one was durable.
+/// Only a matching seal is allowed there.
 fn refuse_damage(current: &Scanned, spares: &[Scanned], replay: &Replay) -> Result<(), Error> {
     const WHAT: &str = "a damaged frame precedes a valid one";
     let sequence = replay.sequence;
@@ -342,7 +344,7 @@ fn refuse_damage(current: &Scanned, spares: &[Scanned], replay: &Replay) -> Resu
     }
 }
 
-/// Entries between the published snapshot and the log must not be missing.
+/// Fails if entries are missing between the published snapshot and the start of the log.
 fn check_gap(settings: &Settings, replay: &Replay) -> Result<(), Error> {
     let snapshot = settings.published;
     match replay.purged {

@@ -11,7 +11,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Where the first frame of a segment begins: the header has a page of its own, which is never written again.
+/// The offset of a segment's first frame. The header has a page of its own, which is never rewritten.
 pub const FRAMES_AT: u64 = 4096;
 /// The first segment of each log.
 pub const FIRST_ID: u64 = 1;
@@ -22,7 +22,7 @@ const SUFFIX: &str = ".segment";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Header {
-    /// Counts up by one and is never used again.
+    /// Segments are numbered consecutively, and ids are never reused.
     pub id: u64,
     pub nonce: Nonce,
     /// The member that owns the log.

@@ -15,7 +15,7 @@ use std::task::Waker;
 /// Maximum encoded size of a record without entries.
 pub const RECORD_BYTES: usize = 64;
 
-/// Something that must become durable.
+/// An operation that must be written to disk.
 pub enum Operation {
     Vote(Vote),
     Entries(Vec<Entry>),
@@ -25,7 +25,7 @@ pub enum Operation {
 
 pub struct Queued {
     pub operation: Operation,
-    /// Upper bound of its bytes in a frame's body.
+    /// An upper limit on the operation's size in a frame's body.
     pub bytes: usize,
     pub done: Option<Done>,
 }
@@ -48,7 +48,7 @@ pub struct UsedSegment {
 pub struct State {
     pub purged: Option<LogId>,
     pub last: Option<LogId>,
-    /// The newest, durable or not.
+    /// The newest vote, durable or not.
     pub vote: Option<Vote>,
     pub durable_vote: Option<Vote>,
     pub committed: Option<LogId>,
@@ -71,11 +71,11 @@ pub struct State {
     pub spare: Spare,
     /// Additional spares found at startup.
     pub more_spares: VecDeque<Segment>,
-    /// Id of the next segment to be made.
+    /// The id of the next segment to create.
     pub next_segment: u64,
     pub failed: Option<(io::ErrorKind, String)>,
     pub closing: bool,
-    /// Nothing is written any more.
+    /// The writer has stopped.
     pub ended: bool,
     pub counters: Counters,
 }

@@ -8,13 +8,13 @@ pub struct Tail {
     entries: VecDeque<Entry>,
     /// The first entry of each leader, in order, cached or not. Every entry's id can be derived from these few.
     leader_starts: VecDeque<LogId>,
-    /// Index of the first entry held, or of the next one to come.
+    /// The index of the first cached entry, or of the next entry if the cache is empty.
     first: u64,
     bytes: usize,
     limit_bytes: usize,
 }
 
-/// Memory that an entry takes beside its body.
+/// The memory that an entry uses in addition to its body.
 const ENTRY_OVERHEAD_BYTES: usize = 96;
 
 fn weight(entry: &Entry) -> usize {
@@ -80,7 +80,7 @@ impl Tail {
         }
     }
 
-    /// Drops entries below `index`, on disk or not: nobody reads them any more.
+    /// Drops the purged entries below `index`, even if they are not on disk yet.
     pub fn forget_below(&mut self, index: u64) {
         while self.first < index {
             let Some(entry) = self.entries.pop_front() else {
@@ -98,7 +98,7 @@ impl Tail {
         }
     }
 
-    /// Drops everything; the next entry has this index.
+    /// Empties the cache. `next` is the index of the next entry.
     pub fn restart(&mut self, next: u64) {
         self.entries.clear();
         self.leader_starts.clear();
@@ -121,10 +121,10 @@ impl Tail {
     }
 }
 
-/// A frame at which reading may begin.
+/// The position of a frame on disk, from which a read can start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Mark {
-    /// First entry of the frame.
+    /// The index of the frame's first entry.
     pub index: u64,
     pub segment: u64,
     pub offset: u64,
@@ -171,7 +171,7 @@ impl Marks {
         }
     }
 
-    /// The mark before `index`, and the index of the next mark.
+    /// The last mark at or before `index`, and the entry index of the following mark.
     pub fn find(&self, index: u64) -> Option<(Mark, u64)> {
         let after = self.marks.partition_point(|mark| mark.index <= index);
         let mark = self.marks.get(after.checked_sub(1)?)?;

@@ -1,4 +1,4 @@
-//! The one job that writes frames: takes all that is queued, writes one frame, syncs, calls back.
+//! The job that writes the log. It writes the queued operations as one frame, syncs it, and runs their callbacks.
 
 use super::batch::{self, Batch};
 use super::frame::{self, Chain, Kind, Record, frame_bytes};
@@ -55,7 +55,7 @@ pub struct Writer {
 /// Outcome of finding room for a frame.
 enum Room {
     Here,
-    /// In a segment that is still being made.
+    /// The frame must wait for the next segment, which is still being created.
     Later,
 }
 
@@ -108,7 +108,7 @@ impl Writer {
         writer.finish("begin").expect("it is shorter than that")
     }
 
-    /// Moves on to the spare segment when the batch does not fit here.
+    /// Finds room for a batch, switching to the spare segment if it does not fit in the current one.
     fn room(&mut self, batch: &Batch) -> io::Result<Room> {
         let reserve = if batch.has_entries {
             self.shared.settings.reserve_bytes()
@@ -242,7 +242,7 @@ impl Writer {
         Next::Done
     }
 
-    /// Nothing is queued: waits, and seals the last frame when nothing comes for a while.
+    /// Called when nothing is queued. Stops the job if the log is closing, or seals the last frame after `seal_after`.
     fn idle(&mut self) -> Next {
         if self.shared.lock().closing {
             if self.seal != Seal::Done {

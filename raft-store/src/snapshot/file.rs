@@ -1,8 +1,8 @@
-//! The encoding of a whole state: a stream of bounded blocks, each with a CRC-32C, and a BLAKE3 over all of it.
+//! The snapshot file format: a stream of size-limited blocks, each with a CRC-32C, and a BLAKE3 hash of the whole stream.
 //!
-//! `[magic 8][format 2]`, blocks `[length 4][number 4][kind 1][body][CRC-32C 4]`, the CRC over all of the block before it.
-//! The last block holds the hash of everything before that block; nothing follows it. The others hold items `[tag 1][length]
-//! [bytes]` in a fixed order: head, meta, members, tombstones, windows each with its results, records, orphaned owners.
+//! `[magic 8][format 2]` is followed by blocks `[length 4][number 4][kind 1][body][CRC-32C 4]`. The CRC covers the rest of its
+//! block. The last block holds the hash of everything before it. The other blocks hold items `[tag 1][length][bytes]` in a fixed
+//! order: head, meta, members, tombstones, windows each with its results, records, orphaned owners.
 
 use crate::codec::{self, Reader, Writer};
 use crate::entry;
@@ -57,7 +57,7 @@ pub enum Error {
     Content(&'static str),
 }
 
-/// A snapshot as written.
+/// The size and hash of a written snapshot.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Written {
     pub bytes: u64,
@@ -65,7 +65,7 @@ pub struct Written {
     pub hash: [u8; 32],
 }
 
-/// A snapshot as read, with all of it verified.
+/// A snapshot that was read and completely verified.
 #[derive(Debug)]
 pub struct Loaded {
     pub state: State,

@@ -90,7 +90,7 @@ impl PacedReader {
     }
 }
 
-/// Reads a whole file and verifies it, without a pause: for a start, when nothing else runs.
+/// Reads and verifies a whole file without pauses. Used at startup, when nothing else is running.
 pub(crate) fn load(disk: &dyn Disk, path: &Path, limits: Limits) -> Result<Loaded, Error> {
     let mut reader = PacedReader::begin(disk, path, limits)?;
     while reader.step()?.is_some() {}

@@ -21,7 +21,7 @@ use crate::state::State;
 const FINISHED: &str = "snapshot";
 const UNFINISHED: &str = "unfinished";
 
-/// A snapshot that the next start will find.
+/// A durable snapshot, which the next start will load.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Published {
     /// Index of the last entry included.
@@ -107,7 +107,7 @@ impl Snapshots {
         self.0.published.lock().clone()
     }
 
-    /// Starts writing a state with `meta` beside it.
+    /// Starts a job that writes and publishes a snapshot of `state` and `meta`, and then calls `built`.
     pub fn build(
         &self,
         spawner: &dyn Spawner,
@@ -154,7 +154,7 @@ impl Snapshots {
 
     /// Removes a file that was not finished.
     pub(super) fn remove(&self, path: &Path) {
-        // The next start removes it otherwise.
+        // If this fails, the next start removes the file.
         let _ = self.0.disk.remove(path);
     }
 
@@ -166,7 +166,7 @@ impl Snapshots {
             };
             match self.0.disk.open(&published.path, Open::Read) {
                 Ok(file) => return Ok(Some((published, file))),
-                // The next was published meanwhile.
+                // A newer snapshot has replaced it meanwhile.
                 Err(_) if self.published().as_ref() != Some(&published) => {}
                 Err(error) => return Err(error),
             }

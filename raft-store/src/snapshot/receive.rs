@@ -90,7 +90,7 @@ impl Incoming {
         self.shared.bytes
     }
 
-    /// The next chunk begins here.
+    /// The number of bytes written so far, which is the offset of the next chunk.
     pub(crate) fn have(&self) -> u64 {
         self.shared.state.lock().have
     }
@@ -136,7 +136,7 @@ type ResultSender = oneshot::Sender<Result<Received, Error>>;
 enum Step {
     Create,
     NextRequest,
-    /// The write and its simulated sync time are over.
+    /// A chunk was written, and its simulated sync time has passed.
     Wrote(oneshot::Sender<Result<u64, Error>>),
     Synced(ResultSender),
     Verify(Box<PacedReader>, ResultSender),
@@ -145,7 +145,7 @@ enum Step {
 struct Receive {
     snapshots: Snapshots,
     shared: Arc<Shared>,
-    /// `None` when it has failed or is finished.
+    /// `None` after the transfer has failed or finished.
     out: Option<FileWriter>,
     /// The error from creating the file, kept for the first chunk.
     failure: Option<Error>,
@@ -180,7 +180,7 @@ impl Receive {
         Ok(Received { loaded, published })
     }
 
-    /// Reads back some more of what was written.
+    /// Verifies the next block of the file, and publishes the snapshot after the last block.
     fn verify(&mut self, mut reader: Box<PacedReader>, sender: ResultSender) -> Next {
         let result = match reader.step() {
             Ok(Some(time)) if !sender.is_closed() => {

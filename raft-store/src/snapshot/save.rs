@@ -40,7 +40,7 @@ enum Step {
     Done,
 }
 
-/// What must be read back.
+/// The log index and state hash of the state that is being saved.
 #[derive(Clone, Copy)]
 struct Expected {
     index: u64,
@@ -141,7 +141,7 @@ impl Save {
 
     fn report(&mut self, result: Result<Saved, Error>) {
         if let Some(sender) = self.sender.take() {
-            // Nobody waits: the caller has given up.
+            // The caller may have been cancelled.
             let _ = sender.send(result);
         }
     }

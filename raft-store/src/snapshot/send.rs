@@ -12,7 +12,7 @@ use crate::disk::{File, read_exact_at};
 use crate::limits::SNAPSHOT_CHUNK_BYTES;
 use crate::spawner::{Job, Next, Spawned, Spawner};
 
-/// A snapshot that was published when its sending began; it stays readable when the next is published.
+/// A snapshot that is being sent. It stays readable even if a newer snapshot replaces it.
 pub(crate) struct Outgoing {
     pub(crate) published: Published,
     shared: Arc<Mutex<State>>,
@@ -32,7 +32,7 @@ struct Request {
 }
 
 impl Outgoing {
-    /// `None`: nothing is published.
+    /// Opens the published snapshot. Returns `None` if there is none.
     pub(crate) fn open(snapshots: &Snapshots, spawner: &dyn Spawner) -> io::Result<Option<Self>> {
         let Some((published, file)) = snapshots.open_published()? else {
             return Ok(None);

@@ -14,9 +14,9 @@ use std::sync::Arc;
 /// The result of applying an entry.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Applied {
-    /// One for each proposal, in their order.
+    /// One answer for each proposal, in order.
     pub answers: Vec<Answer>,
-    /// The result of the closing command.
+    /// The result of the entry's internal command.
     pub closed: Option<Closed>,
     /// The events, with consecutive revisions.
     pub events: Vec<Event>,
@@ -36,11 +36,11 @@ pub enum Fate {
     Known(Outcome),
     /// Not applied now. It is older than the remembered results, so it is unknown whether it was applied earlier.
     Stale,
-    /// Its incarnation is dead or was never registered; never applied.
+    /// Not applied, because the proposing process is dead or was never registered.
     Dead,
 }
 
-/// The result of a closing command.
+/// The result of an internal command.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Closed {
     Registered {
@@ -49,7 +49,7 @@ pub enum Closed {
     },
     /// Whether the incarnation was live until now.
     Dead(bool),
-    /// Keys removed, and keys left.
+    /// The numbers of orphaned keys that were removed, and that remain.
     CleanedUp { removed: usize, left: u64 },
     /// Whether the member was newly removed.
     Removed(bool),
@@ -130,6 +130,7 @@ impl State {
         Answer { id, fate }
     }
 
+    /// Applies a proposal and stores its result. If the proposal was applied before, returns the stored result instead.
     fn fate(&mut self, proposal: &Proposal, events: &mut Vec<Event>) -> Fate {
         let ProposalId {
             incarnation,
@@ -227,7 +228,7 @@ impl State {
         self.revision
     }
 
-    /// Removes a key that is there.
+    /// Removes a key, which must exist.
     fn remove(&mut self, key: &[u8]) -> Event {
         let old = self.map.remove(key).expect("the key was just found");
         self.owners.lost(old.owner());
@@ -273,6 +274,7 @@ impl State {
         Ok(Closed::Format(self.cluster_format))
     }
 
+    /// Registers a process of a member. If it is accepted, `index` becomes its incarnation, and the previous one is declared dead.
     fn register(
         &mut self,
         index: u64,
@@ -303,7 +305,7 @@ impl State {
         Ok(Closed::Registered { member, outcome })
     }
 
-    /// Ends an incarnation if it is live: one event, however many keys it owns.
+    /// Declares an incarnation dead, with one event for all its keys. Returns `false` if it was not live.
     fn mark_dead(&mut self, owner: Incarnation, events: &mut Vec<Event>) -> bool {
         let Some(window) = self.windows.remove(&owner) else {
             return false;
@@ -315,6 +317,7 @@ impl State {
         true
     }
 
+    /// Removes the next `clean_up_keys` keys of a dead owner.
     fn clean_up(&mut self, owner: Incarnation, events: &mut Vec<Event>) -> Closed {
         let Some(upto) = self.owners.removed_upto(owner) else {
             return Closed::CleanedUp {

@@ -5,7 +5,7 @@
 /// key limit, and a seven-byte owner.
 const NOT_A_RECORD: [u8; 2] = [0xff, 0xff];
 
-/// One summand.
+/// The hash of one item.
 pub(crate) fn item(bytes: &[u8]) -> u128 {
     let hash = blake3::hash(bytes);
     let first = hash.as_bytes().first_chunk().expect("a hash has 32 bytes");

@@ -21,7 +21,7 @@ pub(crate) use chunk::Chunk;
 pub use difference::{Change, difference};
 pub use iter::Iter;
 
-/// Most records of a chunk, and most chunks of a branch.
+/// The maximum number of records in a chunk, and of chunks in a branch.
 pub(crate) const FULL: usize = 128;
 /// A smaller chunk or branch merges with a neighbour if their combined size is at most [`MAX_MERGED`].
 const SPARSE: usize = 32;
@@ -116,6 +116,7 @@ impl Map {
         }
     }
 
+    /// Splits an overfull chunk, and its branch too if that becomes overfull. `inserted` is the new record's index in the chunk.
     fn split(&mut self, at_branch: usize, at_chunk: usize, inserted: usize) {
         let branch = self.branches.node_mut(at_branch);
         let lower = branch.chunks.node_mut(at_chunk);
@@ -213,7 +214,7 @@ impl Map {
         Some(old)
     }
 
-    /// Drops an empty branch, joins one with few chunks to a neighbour.
+    /// Removes branch `at` if it is empty, or merges it with a neighbour if it is sparse.
     fn join_branch(&mut self, at: usize) {
         let size = |at: usize| self.branches.get(at).map_or(FULL, |b| b.node.chunks.len());
         if size(at) == 0 {
@@ -238,7 +239,7 @@ impl Map {
         self.iter_from(&[])
     }
 
-    /// The records whose keys begin with `prefix`, those after the key `after` if one is given, in order.
+    /// The records whose keys start with `prefix` and sort after `after`, in order.
     pub fn scan<'a>(
         &'a self,
         prefix: &'a [u8],
@@ -274,7 +275,7 @@ impl Map {
         }
     }
 
-    /// At most `limit` records of one owner, after the key `after`, in order. Chunks that never saw the owner are skipped.
+    /// Up to `limit` records of `owner` after the key `after`, in order. Skips chunks that never held a record of that owner.
     pub fn owned_after(&self, owner: Incarnation, after: &[u8], limit: usize) -> Vec<Record> {
         let mut found = Vec::new();
         let mut iter = self.iter_from(after);
@@ -325,7 +326,7 @@ fn neighbour(at: usize, size: impl Fn(usize) -> usize) -> Option<usize> {
 }
 
 impl Branch {
-    /// Drops an empty chunk, joins a sparse one to a neighbour.
+    /// Removes chunk `at` if it is empty, or merges it with a neighbour if it is sparse.
     fn join_chunk(&mut self, at: usize) {
         let size = |at: usize| self.chunks.get(at).map_or(FULL, |c| c.node.records.len());
         if size(at) == 0 {

@@ -7,12 +7,12 @@ use crate::ids::{BootNonce, Incarnation, MemberId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Most bytes of a member in a snapshot.
+/// The maximum size of a member in a snapshot.
 pub(crate) const MEMBER_BYTES: usize = 4096;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Member {
-    /// Its last run.
+    /// The member's latest run.
     pub incarnation: Incarnation,
     /// Whether that run has not been declared dead.
     pub live: bool,
@@ -23,7 +23,7 @@ pub struct Member {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Members {
     rows: BTreeMap<MemberId, Member>,
-    /// Kept for ever; shared, so that a row's change does not copy them.
+    /// Never deleted. They are behind an `Arc`, so that changing a row does not copy them.
     tombstones: Arc<BTreeSet<MemberId>>,
     /// The sum of the tombstones' hashes.
     tombstones_sum: u128,
@@ -120,7 +120,7 @@ impl Members {
         }
     }
 
-    /// `false` if it was removed before.
+    /// Removes a member and records its tombstone. Returns `false` if it already had one.
     pub(crate) fn remove(&mut self, member: MemberId) -> bool {
         self.rows.remove(&member);
         let new = Arc::make_mut(&mut self.tombstones).insert(member);

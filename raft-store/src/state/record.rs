@@ -1,7 +1,7 @@
-//! One record of the store in one allocation: revision, owner, key, value. The same bytes are hashed and written to snapshots.
+//! A key with its value, revision and owner, in one allocation. The same bytes are hashed and written to snapshots.
 //!
-//! `[header 2][revision 1–8][owner 0–7][key][value]`, little-endian; the header holds the key's length (10 bits), the
-//! bytes of the revision less one (3 bits) and of the owner (3 bits, 0 = none). Numbers take as few bytes as they need.
+//! `[header 2][revision 1–8][owner 0–7][key][value]`, little-endian. The header holds three lengths: of the key (10 bits), the
+//! revision (3 bits, minus one) and the owner (3 bits, 0 for none). Numbers use as few bytes as possible.
 
 use super::hash;
 use crate::ids::{Incarnation, Revision};
@@ -153,7 +153,7 @@ impl Record {
         hash::item(&self.0)
     }
 
-    /// The same allocation, not only the same content.
+    /// Whether both records share one allocation.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }

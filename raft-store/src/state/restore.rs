@@ -61,7 +61,7 @@ impl State {
 }
 
 impl Restore {
-    /// The cluster format of `head` must be one that is known.
+    /// The caller must have checked that this build supports the cluster format in `head`.
     pub(crate) fn new(head: Head, limits: Limits) -> Self {
         let mut state = State::new(limits);
         state.revision = head.revision;

@@ -11,7 +11,7 @@ use crate::limits::Limits;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-/// Most bytes of one encoded result: a batch with a conflict each.
+/// The maximum size of an encoded result. The largest is a batch in which every write conflicts.
 pub(crate) const OUTCOME_BYTES: usize = 16 * 1024;
 
 /// The result of one write.
@@ -27,13 +27,13 @@ pub enum WriteOutcome {
 /// Why a write was rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum WriteRefusal {
-    /// No key, or one over `key_bytes`.
+    /// The key is empty or longer than `key_bytes`.
     KeyBytes,
-    /// Over `value_bytes`.
+    /// The value is longer than `value_bytes`.
     ValueBytes,
-    /// It would bring the store over `store_bytes`.
+    /// The store would exceed `store_bytes`.
     StoreBytes,
-    /// Its owner is not live.
+    /// The requested owner is not a live incarnation.
     OwnerDead,
 }
 
@@ -48,7 +48,7 @@ pub enum Outcome {
     TooLarge,
 }
 
-/// What the window knows of a sequence.
+/// The result of looking up a sequence number in the window.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Known<'a> {
     New,

@@ -10,7 +10,7 @@ use std::task::Waker;
 /// The bytes that a queued event counts in addition to its key and value.
 const EVENT_OVERHEAD_BYTES: usize = 64;
 
-/// Events (`start`, `last`], without gaps.
+/// The recent events with revisions after `start` and up to `last`, without gaps.
 pub(super) struct Ring {
     start: Revision,
     pub(super) last: Revision,

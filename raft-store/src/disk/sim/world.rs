@@ -11,13 +11,13 @@ use std::time::Duration;
 /// What goes wrong at one operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
-    /// An error before anything happened.
+    /// The operation fails without any effect.
     Refused,
-    /// A write stops in the middle, then an error.
+    /// A write fails after half of its bytes.
     ShortWrite,
     /// A sync fails. About half of its changes become durable. The rest remain readable, but will never be durable.
     FailedSync,
-    /// The power goes before this operation: it and all later ones fail.
+    /// The power fails before this operation, so it and all later operations fail.
     PowerCut,
 }
 
@@ -26,9 +26,9 @@ pub enum Fault {
 pub enum Keep {
     Whole,
     Nothing,
-    /// Its first bytes.
+    /// Only this many leading bytes survive.
     First(usize),
-    /// All but its first bytes.
+    /// This many leading bytes are lost.
     AllBut(usize),
 }
 
@@ -165,7 +165,7 @@ impl World {
         named.map(|node| self.nodes[*node].seen.len() as u64).sum()
     }
 
-    /// Refuses a file growing to `length` when the disk is full.
+    /// Fails with `StorageFull` if the file cannot grow to `length`.
     pub fn fits(&self, node: usize, length: usize) -> io::Result<()> {
         let grows = length.saturating_sub(self.nodes[node].seen.len()) as u64;
         if grows > 0 && self.used_bytes() + grows > self.capacity_bytes {
@@ -234,6 +234,7 @@ impl World {
         }
     }
 
+    /// Performs a power cut. The first `names_kept` name changes survive, and `keep` decides what survives of each file change.
     pub fn cut(&mut self, names_kept: usize, keep: &mut dyn FnMut(&Self, usize, usize) -> Keep) {
         self.settle();
         for naming in std::mem::take(&mut self.unsynced_names)

@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// The state as far as it was read.
+/// The parts of the state that have been read so far.
 #[derive(Default)]
 pub(super) struct Parts {
     restore: Option<Restore>,
@@ -15,6 +15,7 @@ pub(super) struct Parts {
 }
 
 impl Parts {
+    /// Adds one item to the state, after checking that the items are in order.
     pub(super) fn take(&mut self, tag: u8, content: &[u8], limits: Limits) -> Result<(), Error> {
         let rank = match tag {
             RESULT => WINDOW,

@@ -25,7 +25,7 @@ impl<R: Read> Reading<R> {
         })
     }
 
-    /// Reads the next block; says whether more are left.
+    /// Reads the next block. Returns whether more blocks follow.
     pub(crate) fn block(&mut self) -> Result<bool, Error> {
         self.hash = self.source.next(&mut self.block)?;
         if self.hash.is_some() {

@@ -15,7 +15,7 @@ pub(crate) struct Writing<W> {
 }
 
 impl<W: Write> Writing<W> {
-    /// Writes all that comes before the records.
+    /// Starts a snapshot, and writes the items that precede the records.
     pub(crate) fn begin(state: State, meta: &[u8], to: W) -> Result<Self, Error> {
         if meta.len() > META_BYTES {
             return Err(Error::Content("meta over its limit"));
@@ -55,7 +55,7 @@ impl<W: Write> Writing<W> {
         })
     }
 
-    /// Writes some records; says whether more are left.
+    /// Writes the next slice of records. Returns whether more remain.
     pub(crate) fn slice(&mut self) -> Result<bool, Error> {
         let mut written = 0;
         while let Some((chunk, next_position)) = self.state.map().chunk_at(self.at) {

@@ -3,7 +3,7 @@
 /// With its length byte, an inline key takes as much space as the boxed variant.
 const IN_LINE: usize = 22;
 
-/// A key, or the beginning of one.
+/// A lower key bound: a key or a prefix of a key.
 #[derive(Clone)]
 pub(super) enum Border {
     Short(u8, [u8; IN_LINE]),

@@ -7,7 +7,7 @@ use crate::ids::Incarnation;
 /// A full vector grows by this many slots. Doubling would cost ten bytes per record.
 pub(super) const GROWTH_STEP: usize = 16;
 
-/// Neighbouring records, never empty within a map.
+/// Consecutive records. A chunk in a map is never empty.
 #[derive(Clone)]
 pub(crate) struct Chunk {
     /// One hash byte per key, in record order. A lookup scans these first, because visiting each record costs a cache miss.
@@ -19,7 +19,7 @@ pub(crate) struct Chunk {
     pub(super) owners: u64,
 }
 
-/// The bit of an owner in [`Chunk::owners`]; none for no owner.
+/// The owner's bit in [`Chunk::owners`], or 0 if there is no owner.
 pub(super) fn owner_bit(owner: Option<Incarnation>) -> u64 {
     let spread = |owner: Incarnation| owner.0.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 58;
     owner.map_or(0, |owner| 1 << spread(owner))
@@ -33,7 +33,7 @@ pub(super) fn insert_at<T>(row: &mut Vec<T>, at: usize, item: T) {
     row.insert(at, item);
 }
 
-/// A byte that differs between most keys.
+/// A one-byte hash of a key.
 fn tag(key: &[u8]) -> u8 {
     const SPREAD: u64 = 0x9e37_79b9_7f4a_7c15;
     let mut hash = key.len() as u64;

@@ -15,8 +15,8 @@ pub enum Change {
     Removed(Bytes),
 }
 
-/// How to get from `old` to `new`, in the order of keys; `None` when that takes more than `limit` changes.
-/// Equal chunks that begin at the same key are skipped, by pointer or by hash.
+/// The changes that turn `old` into `new`, in key order, or `None` if there are more than `limit`. Equal chunks that start at the
+/// same key are detected by pointer or by hash, and skipped.
 pub fn difference(old: &Map, new: &Map, limit: usize) -> Option<Vec<Change>> {
     let (mut before, mut after) = (old.iter(), new.iter());
     let mut changes = Vec::new();

@@ -1,4 +1,4 @@
-//! Walking a map in order, record by record or chunk by chunk.
+//! Iterates over a map in key order, by record or by chunk.
 
 use super::super::record::Record;
 use super::{Chunk, Map};

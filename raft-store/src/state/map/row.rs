@@ -110,7 +110,7 @@ impl<T> Row<T> {
         Self::of(upper)
     }
 
-    /// Takes the children of the next row, whose border is `from`.
+    /// Appends the children of the next row, whose border is `from`.
     pub(super) fn join(&mut self, other: &Self, from: Border) {
         let seam = self.children.len();
         self.children.extend(other.iter().map(|child| Child {
@@ -124,7 +124,7 @@ impl<T> Row<T> {
 }
 
 impl<T: Clone> Row<T> {
-    /// A node for writing: copied if a clone holds it.
+    /// Returns a node for writing, and copies it first if a clone of the map shares it.
     pub(super) fn node_mut(&mut self, at: usize) -> &mut T {
         Arc::make_mut(&mut self.children[at].node)
     }
