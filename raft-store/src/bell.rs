@@ -20,7 +20,7 @@ impl Bell {
         }
     }
 
-    /// Waits until `ready` returns a value. Calls it again after each ring.
+    /// Waits until `ready` returns a value. Calls it again after each notification.
     pub(crate) async fn wait<T>(&self, mut ready: impl FnMut() -> Option<T>) -> T {
         loop {
             if let Some(value) = ready() {
@@ -31,7 +31,7 @@ impl Bell {
             if let Some(value) = ready() {
                 return value;
             }
-            // The bell outlives its waiters, so an error can be treated as a ring.
+            // The notifier outlives its waiters, so an error can be treated as a notification.
             let _ = receiver.await;
         }
     }

@@ -43,7 +43,7 @@ pub struct RuntimeClock {
 }
 
 impl RuntimeClock {
-    /// Needs a tokio runtime around it. `rate_ppm`: 10,000 is one percent too fast.
+    /// Must be called within a Tokio runtime. A `rate_ppm` of 10,000 is one percent too fast.
     pub fn new(rate_ppm: i32) -> Self {
         let start = tokio::time::Instant::now();
         Self { start, rate_ppm }

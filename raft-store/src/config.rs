@@ -25,10 +25,9 @@ pub struct Settings {
     pub dir: PathBuf,
     /// The information that this member advertises to the others.
     pub info: MemberInfo,
-    /// Whether this member may found a cluster where the founding record has no row. One that may not waits for a row,
-    /// or for a peer that has a cluster.
+    /// Whether this member may found a cluster if the founding record has no row. Otherwise it waits for a peer that has a cluster.
     pub may_found: bool,
-    /// The same on all members.
+    /// Must be the same on all members.
     pub limits: Limits,
     /// When members are promoted, replaced and removed. Only the leader's rules apply.
     pub rules: Rules,
@@ -39,7 +38,7 @@ pub struct Settings {
     pub watches: HubLimits,
     /// The size of a log segment file. A frame is limited to a quarter of this, and to 4 MiB.
     pub segment_bytes: u64,
-    /// Entries of the log on disk are kept in memory up to this many bytes.
+    /// The size of the in-memory cache for log entries that are already on disk.
     pub tail_cache_bytes: usize,
     /// A snapshot is built after this many bytes of entries have been applied since the last one.
     pub snapshot_log_bytes: u64,
@@ -87,7 +86,7 @@ impl Settings {
 /// The injectable dependencies of a store.
 #[derive(Clone)]
 pub struct Parts {
-    /// Holds [`Settings::dir`], and nobody else writes there.
+    /// The disk that contains [`Settings::dir`]. No other process may write to that directory.
     pub disk: Arc<dyn Disk>,
     /// The source of all randomness: ids, nonces, election timeouts and retry delays.
     pub random: Arc<dyn Random>,
@@ -101,6 +100,6 @@ pub struct Parts {
     pub discovery: Arc<[Box<dyn Discovery>]>,
     /// Runs the jobs that own files: threads in production.
     pub spawner: Arc<dyn Spawner>,
-    /// Runs everything else.
+    /// Spawns the async tasks.
     pub tasks: Tasks,
 }

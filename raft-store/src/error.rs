@@ -10,14 +10,14 @@ pub enum Error {
     /// Too many proposals are in flight. Nothing was proposed.
     #[error("too many proposals are in progress")]
     Busy,
-    /// No leader, or no quorum that answers it, before the deadline.
+    /// There was no leader with a quorum before the deadline.
     #[error("no quorum: a majority of the voters is not responding")]
     NoQuorum,
-    /// The deadline passed, or the store ended: the write may have been applied, or may be applied later.
-    /// Use [`crate::Store::resolve`] to find out.
+    /// The deadline passed, or the store stopped: the write may have been applied, or may be applied later. Use
+    /// [`crate::Store::resolve`] to find out.
     #[error("the outcome of proposal {0} is not known yet")]
     Unknown(ProposalId),
-    /// Later proposals have pushed this one's result out of the window, so its outcome is no longer known.
+    /// The proposal's result is too old to be remembered, so its outcome is no longer known.
     #[error("the proposal is too old for its outcome to be known")]
     Stale,
     /// [`crate::Store::resolve`] replaced the proposal with a no-op, so it will never be applied.
@@ -52,7 +52,7 @@ pub enum Error {
     },
     #[error("{what} over the limit of {limit}")]
     TooMany { what: &'static str, limit: usize },
-    /// Local reads are not open yet, or this run is not registered yet.
+    /// The store is still catching up after a restart, or this process is not registered yet.
     #[error("the store is not ready")]
     NotReady,
     /// There is no space for another segment of the log.
@@ -61,7 +61,7 @@ pub enum Error {
     /// The proposal belongs to another run. While that run is alive, no other can resolve it.
     #[error("proposal {0} belongs to another process")]
     Foreign(ProposalId),
-    /// The founding record names this other cluster: a person must decide ([`crate::Store::belonging`]).
+    /// The founding record names another cluster, and an operator must resolve the conflict. See [`crate::Store::belonging`].
     #[error("the founding record names another cluster, {0}")]
     OtherCluster(ClusterId),
     #[error("the store is closed")]

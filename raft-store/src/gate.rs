@@ -1,7 +1,7 @@
-//! Spawns tasks on tokio's runtime. In simulation, each task runs behind its member's gate.
+//! Spawns tasks on Tokio's runtime. In a simulation, each task is polled only while its member's *gate* is open.
 //!
-//! A gate simulates a process. Closing it pauses the member's tasks while time passes, like SIGSTOP. Killing it drops
-//! them, like SIGKILL. Spawned tasks inherit the gate of their parent.
+//! A gate stands for one simulated process. Closing it pauses the member's tasks while time passes, like SIGSTOP. Killing it drops
+//! them, like SIGKILL. Spawned tasks inherit the gate of their parent. Production code has no gate.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -44,7 +44,7 @@ impl Tasks {
         Tasks(CURRENT.with_borrow(Clone::clone))
     }
 
-    /// Starts a task. Needs a tokio runtime around it.
+    /// Spawns a task. Must be called within a Tokio runtime.
     pub fn spawn<T>(&self, future: T) -> JoinHandle<T::Output>
     where
         T: Future + Send + 'static,
@@ -143,7 +143,7 @@ impl Gate {
         waiting.into_iter().for_each(Waker::wake);
     }
 
-    /// Ends the member: none of its tasks is polled again, and all are dropped.
+    /// Kills the simulated process: its tasks are dropped without being polled again.
     pub fn kill(&self) {
         let mut state = self.state.lock();
         state.killed = true;

@@ -16,11 +16,11 @@ impl Incarnation {
     pub const CEILING: u64 = (1 << 56) - 1;
 }
 
-/// A store-wide counter that increases with each write that changes a key, and with each death of a run that owns keys.
+/// A store-wide counter that increases with each change of a key, and whenever a run is declared dead.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct Revision(pub u64);
 
-/// One proposal of one run. Sequences start at 1 and are never used for a second proposal.
+/// Identifies a proposal (a write or a batch). Sequence numbers start at 1 in each run and are never reused.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct ProposalId {
     /// The run that made it.

@@ -1,8 +1,13 @@
 //! A small replicated store for what a cluster must agree on: versioned keys, watches, leases,
 //! members, and channels between them. It knows nothing of XMPP.
 //!
-//! `raft-store/DESIGN.md` is the manual: what the store guarantees, the path of a write and of a read, the life of a member, and
-//! a map of the code.
+//! `raft-store/DESIGN.md` has the guarantees, the paths of a write and a read, a member's life cycle and a code map.
+//!
+//! - A *run* is one process of a member. Its *incarnation* is the index of the log entry that registered it.
+//! - A *proposal* is one caller's write or batch. The state keeps each run's recent results in a *window* to detect resends.
+//! - A key may be *owned* by a run. When that run is declared dead, the key is *orphaned*, and is then deleted.
+//! - A member is *barred* if its disk lost acknowledged data. A removed member's id is kept as a *tombstone*.
+//! - A snapshot is *published* once it is durable under its final name.
 
 mod bell;
 pub mod clock;

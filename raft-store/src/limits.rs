@@ -7,43 +7,43 @@ use std::time::Duration;
 pub const CLUSTER_FORMAT_FIRST: u16 = 1;
 /// The highest cluster format that this build supports.
 pub const CLUSTER_FORMAT_KNOWN: u16 = 1;
-/// Longest key a record has room for: ten bits of its header. No [`Limits::key_bytes`] may be above it.
+/// The longest key that the ten-bit length in a record's header allows. [`Limits::key_bytes`] must not exceed it.
 pub const KEY_BYTES_CEILING: usize = 1023;
-/// Most proposals in one entry.
+/// The maximum number of proposals in one entry.
 pub const ENTRY_PROPOSALS: usize = 512;
-/// Most bytes of the proposals of one entry, as encoded.
+/// The maximum encoded size of the proposals in one entry.
 pub const ENTRY_BYTES: usize = 256 * 1024;
-/// Proposals of one member that wait for their result; more are answered `Busy`.
+/// The maximum number of a member's proposals that wait for their results. More fail with `Busy`.
 pub const PROPOSALS_IN_FLIGHT: usize = 4096;
-/// Commands of the store itself that wait for the leader; more are answered `Busy` and asked for again.
+/// The maximum number of internal commands queued on the leader. More fail with `Busy` and are retried.
 pub const COMMANDS_WAITING: usize = 256;
-/// Reads of one member, its own and those of peers, that wait for a round; more are answered `Busy`.
+/// The maximum number of linearizable reads, local or from peers, that wait on one member. More fail with `Busy`.
 pub const READS_IN_FLIGHT: usize = 8192;
-/// Watches of one member.
+/// The maximum number of watches on one member.
 pub const WATCHES: usize = 1024;
 /// Maximum bytes queued for one watcher (keys, values and 64 per event). Above this, it gets `Resync`.
 pub const WATCH_BACKLOG_BYTES: usize = 1024 * 1024;
-/// Recent events kept for watches that begin at an older revision, in the same bytes.
+/// Maximum bytes of recent events kept for watches that start at an older revision.
 pub const RECENT_EVENTS_BYTES: usize = 16 * 1024 * 1024;
 /// Maximum changes reported individually after a snapshot install. Above this, watchers get `Resync`.
 pub const DIFFERENCE_CHANGES: usize = 10_000;
 /// Maximum size of a snapshot block, and of the metadata that the layer above stores with the state.
 pub const SNAPSHOT_BLOCK_BYTES: usize = 256 * 1024;
-/// One message of a snapshot that is sent to a peer.
+/// Maximum bytes of a snapshot sent to a peer in one message.
 pub const SNAPSHOT_CHUNK_BYTES: usize = 256 * 1024;
 /// The rate limit for writing, reading back and sending a snapshot.
 pub const SNAPSHOT_BYTES_PER_SECOND: u64 = 64 * 1024 * 1024;
 /// Snapshot bytes written between syncs. This limits how long a snapshot can delay a log sync.
 pub const SNAPSHOT_SYNC_BYTES: u64 = 1024 * 1024;
-/// Addresses a member may have.
+/// The maximum number of addresses of one member.
 pub const MEMBER_ADDRESSES: usize = 8;
-/// One address of a member.
+/// The maximum length of a member's address.
 pub const ADDRESS_BYTES: usize = 255;
 /// Maximum addresses taken from one discovery source.
 pub const DISCOVERED_ADDRESSES: usize = 64;
 /// Maximum bytes read from one discovery source.
 pub const DISCOVERY_BYTES: usize = 64 * 1024;
-/// The zone of a member.
+/// The maximum length of a member's zone name.
 pub const ZONE_BYTES: usize = 64;
 /// The timeout for a peer to authenticate.
 pub const AUTH_TIMEOUT_MS: u64 = 5_000;
@@ -65,7 +65,7 @@ pub const UNCLAIMED_IDS: usize = 1_024;
 pub const UNCLAIMED_IDS_KEPT: usize = 512;
 /// The connect timeout. A lost first packet is retransmitted after a second; a new attempt has the same effect.
 pub const ACCEPT_MS: u64 = 2_000;
-/// How long opening a connection to another member may take, with all that a join needs.
+/// The timeout for opening a connection to another member, including any request for a certificate.
 pub const DIAL_MS: u64 = 10_000;
 /// The bytes that each record counts towards `store_bytes` in addition to its key and value.
 pub const RECORD_OVERHEAD_BYTES: usize = 72;
@@ -80,7 +80,7 @@ pub const FAILURE_TIMEOUT_MIN: Duration = Duration::from_secs(2);
 /// A run with a failure timeout suspends its lease this long before the timeout expires.
 pub const SUSPEND_EARLY: Duration = Duration::from_secs(1);
 
-/// One frame between members, its head of six bytes included.
+/// The maximum size of a frame between members, including its six-byte header.
 pub const FRAME_BYTES: usize = 1024 * 1024;
 /// Maximum bytes read from a connection before its hello is validated.
 pub const HELLO_BYTES: usize = 4 * 1024;
@@ -100,29 +100,29 @@ pub const OUTBOX_BYTES: usize = 1024 * 1024;
 pub const OUTBOX_CEILING_BYTES: usize = 8 * 1024 * 1024;
 /// The queue size at which channel frames wait, so that calls take priority.
 pub const OUTBOX_CHANNELS_BYTES: usize = 256 * 1024;
-/// Bytes of one channel that its reader has not read yet, heads of frames included.
+/// Maximum unread bytes on one channel, including frame headers.
 pub const CHANNEL_BYTES: usize = 4 * 1024 * 1024;
-/// Channels with one peer.
+/// The maximum number of channels to one peer.
 pub const CHANNELS: usize = 64;
 
 /// The limits that the state machine enforces.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limits {
-    /// One key; keys are not empty.
+    /// The maximum length of a key. Keys must not be empty.
     pub key_bytes: usize,
-    /// One value.
+    /// The maximum length of a value.
     pub value_bytes: usize,
-    /// Writes of one batch.
+    /// The maximum number of writes in a batch.
     pub batch_writes: usize,
-    /// Keys and values of one batch together.
+    /// The maximum total size of a batch's keys and values.
     pub batch_bytes: usize,
-    /// All keys and values, and [`RECORD_OVERHEAD_BYTES`] for each record.
+    /// The maximum total size of all keys and values, plus [`RECORD_OVERHEAD_BYTES`] for each record.
     pub store_bytes: u64,
-    /// Results kept for one incarnation.
+    /// How many proposal results are kept for each incarnation.
     pub window_results: usize,
     /// Total writes that these results may cover, at 16 bytes each. At least `batch_writes`.
     pub window_writes: usize,
-    /// Members, those registered and not removed.
+    /// The maximum number of registered members. Removed members do not count.
     pub members: usize,
     /// Keys removed by one clean-up entry.
     pub clean_up_keys: usize,
@@ -155,7 +155,7 @@ impl Default for Limits {
     }
 }
 
-// A record's header holds the length of any key that is let in.
+// A record's header must be able to hold the length of any valid key.
 const _: () = assert!(Limits::format_1().key_bytes <= KEY_BYTES_CEILING);
-// A window has room for any one result.
+// A window must have room for the result of the largest batch.
 const _: () = assert!(Limits::format_1().batch_writes <= Limits::format_1().window_writes);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::log::{Entry, LogId, Vote};
 
-/// One thing that has happened inside a member.
+/// An event inside a member.
 #[derive(Debug)]
 pub enum Seen<'a> {
     /// A process start: what was recovered, before anything runs.
@@ -14,7 +14,7 @@ pub enum Seen<'a> {
         /// The log starts after this entry.
         purged: Option<LogId>,
         entries: &'a [Entry],
-        /// Where the state of its snapshot ends, and its hash.
+        /// The last entry of the recovered snapshot. `hash` is that of the recovered state.
         applied: Option<LogId>,
         hash: u128,
     },
@@ -22,9 +22,9 @@ pub enum Seen<'a> {
     Appended(&'a [Entry]),
     /// Entries up to this one are on disk, unless they were removed from the log. The append is about to be acknowledged.
     Durable(LogId),
-    /// Entries from here on are gone.
+    /// The entries from index `since` on are being discarded.
     Truncated { since: u64 },
-    /// Entries up to here may go, or are replaced by a snapshot.
+    /// The entries up to this one are purged.
     Purged(LogId),
     /// The vote is durable.
     Voted(Vote),
@@ -32,7 +32,7 @@ pub enum Seen<'a> {
     Committed(LogId),
     /// The entry was applied. `hash` is that of the resulting state.
     Applied { id: LogId, hash: u128 },
-    /// A snapshot has taken the state's place.
+    /// A snapshot has replaced the state.
     Installed { id: LogId, hash: u128 },
 }
 

@@ -49,7 +49,7 @@ impl Spawned {
     }
 }
 
-/// Runs jobs, each on its own.
+/// Runs jobs independently of each other.
 pub trait Spawner: Send + Sync {
     /// Steps `job` until it is done. `name` is for diagnostics. On error, the job is dropped without running.
     fn spawn(&self, name: &'static str, job: Box<dyn Job>) -> io::Result<Spawned>;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// Lines kept.
+/// The number of recent lines that are kept.
 const LINES: usize = 250;
 
 /// Clones write to the same trace.
@@ -26,7 +26,7 @@ struct Inner {
 }
 
 impl Trace {
-    /// Needs a runtime around it.
+    /// Must be called within a Tokio runtime.
     pub fn begin() -> Self {
         Self(Arc::new(Mutex::new(Inner {
             hasher: blake3::Hasher::new(),
