@@ -8,11 +8,11 @@ const SWEEP_AT: usize = 64;
 
 /// Notifies waiting tasks of a change, in the order in which they started to wait.
 #[derive(Default)]
-pub(crate) struct Bell(Mutex<Vec<oneshot::Sender<()>>>);
+pub(crate) struct Notifier(Mutex<Vec<oneshot::Sender<()>>>);
 
-impl Bell {
+impl Notifier {
     /// Wakes all waiting tasks.
-    pub(crate) fn ring(&self) {
+    pub(crate) fn notify_all(&self) {
         let waiting = std::mem::take(&mut *self.0.lock());
         for waiter_tx in waiting {
             // A cancelled waiter needs no wake-up.
@@ -55,26 +55,29 @@ mod tests {
 
     #[tokio::test]
     async fn all_are_woken_in_the_order_they_came() {
-        let (bell, order) = (Arc::new(Bell::default()), Arc::new(Mutex::new(Vec::new())));
-        let rung = Arc::new(Mutex::new(false));
+        let (notifier, order) = (
+            Arc::new(Notifier::default()),
+            Arc::new(Mutex::new(Vec::new())),
+        );
+        let is_set = Arc::new(Mutex::new(false));
         let waiters: Vec<_> = (0..5)
             .map(|number| {
-                let (bell, order, rung) = (bell.clone(), order.clone(), rung.clone());
+                let (notifier, order, is_set) = (notifier.clone(), order.clone(), is_set.clone());
                 tokio::spawn(async move {
-                    bell.wait(|| rung.lock().then_some(())).await;
+                    notifier.wait(|| is_set.lock().then_some(())).await;
                     order.lock().push(number);
                 })
             })
             .collect();
         tokio::task::yield_now().await;
-        bell.ring();
+        notifier.notify_all();
         tokio::task::yield_now().await;
         assert!(
             order.lock().is_empty(),
             "a ring is not yet what they wait for"
         );
-        *rung.lock() = true;
-        bell.ring();
+        *is_set.lock() = true;
+        notifier.notify_all();
         for waiter in waiters {
             waiter.await.expect("it does not panic");
         }
@@ -83,8 +86,8 @@ mod tests {
 
     #[test]
     fn cancelled_waiters_are_removed() {
-        let bell = Bell::default();
-        (0..10_000).for_each(|_| drop(bell.listen()));
-        assert!(bell.0.lock().len() <= SWEEP_AT);
+        let notifier = Notifier::default();
+        (0..10_000).for_each(|_| drop(notifier.listen()));
+        assert!(notifier.0.lock().len() <= SWEEP_AT);
     }
 }

@@ -22,7 +22,7 @@ use crate::link::messages::{Reply, Request};
 use crate::log::{LogId, Vote};
 use crate::poll;
 use crate::raft::core::Core;
-use crate::raft::reign::Standing;
+use crate::raft::reign::VoteState;
 use crate::random::Random;
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(200);
@@ -74,7 +74,7 @@ async fn step(core: &Core) -> Option<()> {
     }
     let member = core.member();
     if !core.membership().is_voter(member) {
-        core.standing().await?;
+        core.vote_state().await?;
         sleep(core, LEARNER_POLL_INTERVAL).await;
         return Some(());
     }
@@ -84,9 +84,9 @@ async fn step(core: &Core) -> Option<()> {
     }
     tracing::info!(%member, term = core.term(), "no contact with a Raft leader");
     while core.silence() >= LEASE && !core.is_leading() {
-        let before = core.standing().await?;
+        let before = core.vote_state().await?;
         if before.has_promised(member, VOTE_PROMISE_TIME) || !pre_vote(core).await {
-            core.standing().await?;
+            core.vote_state().await?;
             sleep(core, with_jitter(core.random(), PRE_VOTE_RETRY)).await;
             continue;
         }
@@ -151,29 +151,29 @@ pub(crate) async fn would_vote(core: &Core, from: MemberId, last: Option<LogId>)
     if has_leader() {
         return false;
     }
-    let Some(standing) = core.standing().await else {
+    let Some(vote_state) = core.vote_state().await else {
         return false;
     };
-    let leased = standing.vote.committed && !standing.leading && standing.vote_age <= LEASE;
+    let leased = vote_state.vote.committed && !vote_state.leading && vote_state.vote_age <= LEASE;
     // This includes a vote for itself, because this member may be about to win its own election.
-    let promised = standing.has_promised(from, VOTE_PROMISE_TIME);
+    let promised = vote_state.has_promised(from, VOTE_PROMISE_TIME);
     !leased && !promised && !has_leader() && last >= core.last()
 }
 
 /// Runs an election, unless this member's vote has changed from `before` or a leader has made contact. Returns whether it won, or
 /// `None` if the core has stopped.
 async fn elect(core: &Core, before: Vote) -> Option<bool> {
-    let unchanged = |now: &Standing| now.vote == before && core.silence() >= LEASE;
+    let unchanged = |now: &VoteState| now.vote == before && core.silence() >= LEASE;
     if !core.elect_if(unchanged).await? {
         return Some(false);
     }
-    let standing = core.standing().await?;
-    if standing.leading {
+    let vote_state = core.vote_state().await?;
+    if vote_state.leading {
         return Some(true);
     }
     let limit = core.clock().wait(VOTE_TIMEOUT);
-    core.votes_are_in(standing.vote, limit).await;
-    Some(core.standing().await?.leading)
+    core.votes_are_in(vote_state.vote, limit).await;
+    Some(core.vote_state().await?.leading)
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The contents of a log entry: callers' writes (proposals), and at most one internal command ([`Close`]), applied last.
+//! The contents of a log entry: callers' writes (proposals), and at most one [`InternalCommand`], applied last.
 //!
 //! The encoding is `[format 2][has command 1][command][count][proposal]…`. Lease renewals are not written to the log.
 
@@ -34,7 +34,7 @@ pub struct EntryBody {
     /// At most [`ENTRY_PROPOSALS`].
     pub proposals: Vec<Proposal>,
     /// At most one per entry, because a registration uses the entry's index as its incarnation.
-    pub close: Option<Close>,
+    pub command: Option<InternalCommand>,
 }
 
 /// One caller's write, applied at most once.
@@ -98,7 +98,7 @@ pub enum Action {
 
 /// An internal command of the store. All are idempotent.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Close {
+pub enum InternalCommand {
     Register(Registration),
     /// Declares an incarnation dead: drops its result window and orphans its keys.
     Dead(Incarnation),
@@ -115,9 +115,9 @@ impl EntryBody {
     pub fn encode(&self) -> Result<Bytes, Error> {
         let mut to = Writer::new(ENTRY_ENCODED_BYTES);
         to.u16(ENTRY_FORMAT);
-        to.bool(self.close.is_some());
-        if let Some(close) = &self.close {
-            close.encode(&mut to);
+        to.bool(self.command.is_some());
+        if let Some(command) = &self.command {
+            command.encode(&mut to);
         }
         to.varint(self.proposals.len() as u64);
         for proposal in &self.proposals {
@@ -134,8 +134,8 @@ impl EntryBody {
         if found != ENTRY_FORMAT {
             return Err(Error::Format { found });
         }
-        let close = if from.bool("closing command")? {
-            Some(Close::decode(&mut from)?)
+        let command = if from.bool("closing command")? {
+            Some(InternalCommand::decode(&mut from)?)
         } else {
             None
         };
@@ -145,7 +145,7 @@ impl EntryBody {
             proposals.push(Proposal::decode(&mut from, whole)?);
         }
         from.finish("entry")?;
-        Ok(Self { proposals, close })
+        Ok(Self { proposals, command })
     }
 }
 
@@ -270,7 +270,7 @@ impl Write {
     }
 }
 
-impl Close {
+impl InternalCommand {
     fn encode(&self, to: &mut Writer) {
         match self {
             Self::Register(registration) => {

@@ -24,11 +24,11 @@ mod standing;
 use crate::ids::{ClusterId, MemberId};
 use crate::transport::BoxFuture;
 
-pub(crate) use belong::Belong;
+pub(crate) use belong::Bootstrap;
 pub use records::{Alone, FileRecord};
-pub(crate) use settle::Settling;
-pub(crate) use standing::Standing;
-pub use standing::{Belonging, Waiting};
+pub(crate) use settle::ClusterSelector;
+pub(crate) use standing::FoundingTracker;
+pub use standing::{FoundingStatus, Waiting};
 
 /// The content of the founding record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

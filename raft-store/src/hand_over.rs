@@ -83,14 +83,14 @@ impl<'a> TransferGuard<'a> {
         if shared.under_way.swap(true, Ordering::AcqRel) {
             return None;
         }
-        shared.queue.hold(true);
+        shared.queue.set_paused(true);
         Some(Self(shared))
     }
 }
 
 impl Drop for TransferGuard<'_> {
     fn drop(&mut self) {
-        self.0.queue.hold(false);
+        self.0.queue.set_paused(false);
         self.0.under_way.store(false, Ordering::Release);
     }
 }
@@ -205,7 +205,7 @@ impl HandOver {
         let space = self.voters_with_space().await;
         // If the successor needs this member for a quorum, this member must have room for the successor's first entries.
         let is_quorum = core.membership().is_quorum(|voter| space.contains(&voter));
-        if !is_quorum && !core.takes(0) {
+        if !is_quorum && !core.has_room_for_entries(0) {
             return None;
         }
         self.most_up_to_date(&space)

@@ -27,12 +27,12 @@ pub(crate) struct Identity {
     pub(crate) member: MemberId,
     /// Whether a log has ever been opened in this directory.
     pub(crate) begun: bool,
-    pub(crate) belongs: Option<Belongs>,
+    pub(crate) choice: Option<ClusterChoice>,
 }
 
 /// The cluster that the member chose to found or join. The choice is final only once it has a log. See [`crate::founding`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Belongs {
+pub(crate) struct ClusterChoice {
     pub(crate) cluster: ClusterId,
     /// This member generated the cluster's UUID.
     pub(crate) founder: bool,
@@ -63,14 +63,14 @@ impl Identity {
         if let Some((mut identity, format)) = Self::find(disk, dir)? {
             if format == 1 && identity.begun {
                 let (cluster, founder) = (mint(random), true);
-                identity.belong(disk, dir, Belongs { cluster, founder })?;
+                identity.save_cluster(disk, dir, ClusterChoice { cluster, founder })?;
             }
             return Ok(identity);
         }
         let identity = Self {
             member: MemberId(random.u64()),
             begun: false,
-            belongs: None,
+            choice: None,
         };
         identity.write(disk, dir)?;
         Ok(identity)
@@ -109,18 +109,18 @@ impl Identity {
         }
         let member = MemberId(from.u64("member")?);
         let begun = from.bool("begun")?;
-        let mut belongs = None;
+        let mut choice = None;
         if format > 1 {
             let known = from.bool("belongs")?;
             let cluster = ClusterId(from.array("cluster")?);
             let founder = from.bool("founder")?;
-            belongs = known.then_some(Belongs { cluster, founder });
+            choice = known.then_some(ClusterChoice { cluster, founder });
         }
         from.finish("identity")?;
         let identity = Self {
             member,
             begun,
-            belongs,
+            choice,
         };
         Ok(Some((identity, format)))
     }
@@ -131,9 +131,9 @@ impl Identity {
         to.u16(FORMAT);
         to.u64(self.member.0);
         to.bool(self.begun);
-        to.bool(self.belongs.is_some());
-        to.raw(&self.belongs.map_or([0; 16], |belongs| belongs.cluster.0));
-        to.bool(self.belongs.is_some_and(|belongs| belongs.founder));
+        to.bool(self.choice.is_some());
+        to.raw(&self.choice.map_or([0; 16], |choice| choice.cluster.0));
+        to.bool(self.choice.is_some_and(|choice| choice.founder));
         let mut bytes = to.finish("identity").expect("of this length");
         let crc = crc32c::crc32c(&bytes);
         bytes.extend(crc.to_le_bytes());
@@ -166,16 +166,16 @@ impl Identity {
     }
 
     /// Durably records the chosen cluster. Returns the simulated duration of the write.
-    pub(crate) fn belong(
+    pub(crate) fn save_cluster(
         &mut self,
         disk: &dyn Disk,
         dir: &Path,
-        belongs: Belongs,
+        choice: ClusterChoice,
     ) -> Result<Duration, OpenError> {
-        if self.belongs == Some(belongs) {
+        if self.choice == Some(choice) {
             return Ok(Duration::ZERO);
         }
-        self.belongs = Some(belongs);
+        self.choice = Some(choice);
         self.write(disk, dir)
     }
 }
@@ -199,16 +199,16 @@ mod tests {
         disk.power_cut();
         assert_eq!(open().expect("read"), first);
         let cluster = mint(&*random);
-        let belongs = Belongs {
+        let choice = ClusterChoice {
             cluster,
             founder: true,
         };
-        first.belong(&disk, dir, belongs).expect("written");
+        first.save_cluster(&disk, dir, choice).expect("written");
         first.begin(&disk, dir).expect("written");
         disk.power_cut();
         let read = open().expect("read");
         assert_eq!((read, read.begun), (first, true));
-        assert_eq!(read.belongs, Some(belongs));
+        assert_eq!(read.choice, Some(choice));
         for at in 0..BYTES {
             let damaged = disk.copy();
             assert!(damaged.flip(&dir.join(NAME), at, 4));
@@ -221,7 +221,7 @@ mod tests {
 
     #[test]
     fn fuzz_identity() {
-        let belongs = Some(Belongs {
+        let choice = Some(ClusterChoice {
             cluster: ClusterId([3; 16]),
             founder: true,
         });
@@ -229,7 +229,7 @@ mod tests {
         let identity = Identity {
             member: MemberId(7),
             begun,
-            belongs,
+            choice,
         };
         let example = fuzz::without_crc(&identity.encode());
         fuzz::run("identity", &[example], fuzz::SHORT_RUN, |input| {
@@ -259,7 +259,7 @@ mod tests {
             let open = || Identity::open(&disk, dir, &*random).expect("read");
             let read = open();
             assert_eq!((read.member, read.begun), (MemberId(77), begun));
-            assert_eq!(read.belongs.map(|is| is.founder), begun.then_some(true));
+            assert_eq!(read.choice.map(|is| is.founder), begun.then_some(true));
             assert_eq!(open(), read, "once");
         }
     }

@@ -25,7 +25,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::timeout;
 
-use crate::bell::Bell;
+use crate::bell::Notifier;
 use crate::config::Settings;
 use crate::proposer::Queue;
 use crate::raft::core::Core;
@@ -48,7 +48,7 @@ struct Shared {
     holder: Mutex<Holder>,
     ledger: Mutex<Ledger>,
     /// Notified when this run's lease is first granted, and when it is lost.
-    changed: Bell,
+    changed: Notifier,
 }
 
 impl Leases {
@@ -61,7 +61,7 @@ impl Leases {
             failure_timeout,
             holder: Mutex::new(Holder::new(failure_timeout)),
             ledger: Mutex::default(),
-            changed: Bell::default(),
+            changed: Notifier::default(),
         }))
     }
 
@@ -72,10 +72,10 @@ impl Leases {
     /// The state of this run's lease.
     fn state(&self) -> Lease {
         let dead = self.0.waiters.is_dead();
-        let proven = self.proven();
-        self.change(|holder, now| match (dead, proven) {
+        let confirmed_at = self.own_confirmation();
+        self.change(|holder, now| match (dead, confirmed_at) {
             (true, _) => holder.lose(),
-            (false, Some(proven)) => holder.proven(proven, now),
+            (false, Some(confirmed_at)) => holder.confirmed_by_quorum(confirmed_at, now),
             (false, None) => {}
         })
     }
@@ -99,7 +99,7 @@ impl Leases {
         let has_changed = before.phase() != holder.phase();
         drop(holder);
         if has_changed {
-            self.0.changed.ring();
+            self.0.changed.notify_all();
         }
         after
     }

@@ -108,7 +108,7 @@ pub(crate) trait Link: Send + Sync {
         limit: Duration,
     ) -> BoxFuture<'a, Result<Hello, LinkError>>;
 
-    /// Sends a new hello to all peers. Call it when the result of [`Serve::hello`] or [`Serve::judge`] has changed.
+    /// Sends a new hello to all peers. Call it when the result of [`Serve::hello`] or [`Serve::check_hello`] has changed.
     fn renew(&self);
 
     /// Opens a channel once the peer is connected. `own` is this process's incarnation. The default, for tests, always fails.
@@ -149,7 +149,7 @@ pub(crate) trait Serve: Send + Sync {
     fn hello(&self) -> Hello;
 
     /// Decides whether to admit a peer. The link itself checks the certificate and detects duplicate runs.
-    fn judge(&self, peer: &Hello) -> Result<(), Refused>;
+    fn check_hello(&self, peer: &Hello) -> Result<(), Refused>;
 
     /// Called when a peer refuses this member.
     fn refused(&self, by: MemberId, why: Refused);

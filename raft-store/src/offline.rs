@@ -22,11 +22,11 @@ use tokio::time::{sleep, timeout};
 use crate::clock::WallClock;
 use crate::config::{Parts, Settings};
 use crate::entry::{
-    Action, Close, EntryBody, Expect, MemberInfo, Op, Proposal, Registration, Write,
+    Action, EntryBody, Expect, InternalCommand, MemberInfo, Op, Proposal, Registration, Write,
 };
 use crate::error::OpenError;
 use crate::founding::{Created, Founding, FoundingRecord, NOBODY, RecordError};
-use crate::identity::{Belongs, Identity, mint};
+use crate::identity::{ClusterChoice, Identity, mint};
 use crate::ids::{BootNonce, ClusterId, Incarnation, MemberId, ProposalId};
 use crate::raft::{core, offline};
 use crate::snapshot::file;
@@ -100,9 +100,9 @@ pub async fn recover(
     let no_member = || OfflineError::NoMember(settings.dir.clone());
     let found = Identity::find(&*parts.disk, &settings.dir)?;
     let (identity, _) = found.ok_or_else(no_member)?;
-    let belongs = identity.belongs.ok_or_else(no_member)?;
-    let replaces = Some(replaces.unwrap_or(belongs.cluster));
-    refuse_early(parts, replaces).await?;
+    let choice = identity.choice.ok_or_else(no_member)?;
+    let replaces = Some(replaces.unwrap_or(choice.cluster));
+    check_record_early(parts, replaces).await?;
     let recovered = core::recover(settings, parts, identity.member, identity.begun)?;
     if recovered.is_empty() {
         return Err(no_member());
@@ -110,7 +110,7 @@ pub async fn recover(
     let mut replayed = offline::replay(recovered)?;
     leap(&mut replayed.state, wall);
     let created = write_new_cluster(settings, parts, replayed.state, into).await?;
-    take_row(parts, created.cluster, replaces).await?;
+    claim_record(parts, created.cluster, replaces).await?;
     Ok(Anew {
         uncertain_entries: replayed.uncertain,
         ..created
@@ -126,10 +126,10 @@ pub async fn restore(
     replaces: Option<ClusterId>,
 ) -> Result<Anew, OfflineError> {
     let mut loaded = load(&*parts.disk, file, settings.limits)?;
-    refuse_early(parts, replaces).await?;
+    check_record_early(parts, replaces).await?;
     leap(&mut loaded.state, wall);
     let created = write_new_cluster(settings, parts, loaded.state, &settings.dir).await?;
-    take_row(parts, created.cluster, replaces).await?;
+    claim_record(parts, created.cluster, replaces).await?;
     Ok(created)
 }
 
@@ -151,17 +151,17 @@ pub async fn refound(
         recovered.log.close();
     }
     let minted = identity
-        .belongs
+        .choice
         .filter(|saved| saved.founder && saved.cluster != old);
     let uuid = minted.map_or_else(|| mint(&*parts.random), |saved| saved.cluster);
-    let belongs = Belongs {
+    let choice = ClusterChoice {
         cluster: uuid,
         founder: true,
     };
-    identity.belong(disk, dir, belongs)?;
+    identity.save_cluster(disk, dir, choice)?;
     let founder = identity.member;
     let new = Founding { uuid, founder };
-    match put_row(parts, new, Some(old)).await? {
+    match replace_row(parts, new, Some(old)).await? {
         Put::Done => Ok(new),
         Put::Other(found) => Err(OfflineError::Replaces(found)),
         Put::Missing => Err(OfflineError::NoRow),
@@ -199,7 +199,7 @@ async fn write_new_cluster(
     let identity = Identity {
         member,
         begun: true,
-        belongs: Some(Belongs {
+        choice: Some(ClusterChoice {
             cluster,
             founder: true,
         }),
@@ -273,7 +273,7 @@ fn verify(
 fn forget_members(state: &mut State, member: MemberId, info: &MemberInfo) -> Result<(), OpenError> {
     let known: Vec<_> = state.members().iter().map(|(id, _)| id).collect();
     for id in known {
-        close(state, Close::Remove(id))?;
+        apply_command(state, InternalCommand::Remove(id))?;
     }
     let registration = Registration {
         member,
@@ -281,7 +281,7 @@ fn forget_members(state: &mut State, member: MemberId, info: &MemberInfo) -> Res
         latest: None,
         info: info.clone(),
     };
-    close(state, Close::Register(registration))?;
+    apply_command(state, InternalCommand::Register(registration))?;
     let incarnation = Incarnation(state.applied());
     for sequence in 1.. {
         let keys = state.scan(RESERVED_PREFIX, None, REMOVED_AT_ONCE);
@@ -303,17 +303,17 @@ fn forget_members(state: &mut State, member: MemberId, info: &MemberInfo) -> Res
         };
         let body = EntryBody {
             proposals: vec![proposal],
-            close: None,
+            command: None,
         };
         state.apply(state.applied() + 1, &body)?;
     }
-    close(state, Close::Dead(incarnation))
+    apply_command(state, InternalCommand::Dead(incarnation))
 }
 
-fn close(state: &mut State, close: Close) -> Result<(), OpenError> {
+fn apply_command(state: &mut State, command: InternalCommand) -> Result<(), OpenError> {
     let body = EntryBody {
         proposals: Vec::new(),
-        close: Some(close),
+        command: Some(command),
     };
     state.apply(state.applied() + 1, &body)?;
     Ok(())
@@ -321,7 +321,10 @@ fn close(state: &mut State, close: Close) -> Result<(), OpenError> {
 
 /// Fails before writing anything if the row names another cluster, so that the directory stays empty for a retry with
 /// another `replaces`. The later compare-and-set is what decides, so an unavailable record is ignored here.
-async fn refuse_early(parts: &Parts, replaces: Option<ClusterId>) -> Result<(), OfflineError> {
+async fn check_record_early(
+    parts: &Parts,
+    replaces: Option<ClusterId>,
+) -> Result<(), OfflineError> {
     match with_timeout(parts.founding.read()).await {
         Ok(Some(row)) if Some(row.uuid) != replaces => Err(OfflineError::Replaces(row.uuid)),
         _ => Ok(()),
@@ -329,7 +332,7 @@ async fn refuse_early(parts: &Parts, replaces: Option<ClusterId>) -> Result<(), 
 }
 
 /// Makes the founding record name the new cluster `uuid`, by replacing the row of `old` or creating a missing row.
-async fn take_row(
+async fn claim_record(
     parts: &Parts,
     uuid: ClusterId,
     old: Option<ClusterId>,
@@ -337,7 +340,7 @@ async fn take_row(
     let founder = NOBODY;
     let new = Founding { uuid, founder };
     for _ in 0..RECORD_ATTEMPTS {
-        match put_row(parts, new, old).await? {
+        match replace_row(parts, new, old).await? {
             Put::Done => return Ok(()),
             Put::Other(found) => return Err(OfflineError::Replaces(found)),
             Put::Missing => {}
@@ -362,7 +365,11 @@ enum Put {
 }
 
 /// Replaces the row of `old` with `new`. Reads may be stale, so a conflict counts only if `replace` also refused.
-async fn put_row(parts: &Parts, new: Founding, old: Option<ClusterId>) -> Result<Put, RecordError> {
+async fn replace_row(
+    parts: &Parts,
+    new: Founding,
+    old: Option<ClusterId>,
+) -> Result<Put, RecordError> {
     let record: &dyn FoundingRecord = &*parts.founding;
     let mut last = None;
     for _ in 0..RECORD_ATTEMPTS {

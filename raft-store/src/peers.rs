@@ -85,7 +85,7 @@ fn changes(up: &mut BTreeMap<MemberId, Incarnation>, rows: &Members, own: Member
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::entry::{Close, EntryBody, MemberInfo, Registration};
+    use crate::entry::{EntryBody, InternalCommand, MemberInfo, Registration};
     use crate::ids::BootNonce;
     use crate::limits::Limits;
     use crate::state::State;
@@ -93,8 +93,8 @@ mod tests {
     const OWN: MemberId = MemberId(1);
     const OTHER: MemberId = MemberId(2);
 
-    fn register(member: MemberId, latest: Option<u64>, nonce: u64) -> Close {
-        Close::Register(Registration {
+    fn register(member: MemberId, latest: Option<u64>, nonce: u64) -> InternalCommand {
+        InternalCommand::Register(Registration {
             member,
             nonce: BootNonce(nonce),
             latest: latest.map(Incarnation),
@@ -110,11 +110,11 @@ mod tests {
         let mut state = State::new(Limits::format_1());
         let mut up = BTreeMap::new();
         let mut index = 0;
-        let mut events = |close| {
+        let mut events = |command| {
             index += 1;
             let body = EntryBody {
                 proposals: Vec::new(),
-                close: Some(close),
+                command: Some(command),
             };
             state.apply(index, &body).expect("it is next");
             changes(&mut up, state.members(), OWN)
@@ -131,9 +131,9 @@ mod tests {
         assert_eq!(events(register(OWN, None, 8)), []);
         assert_eq!(events(register(OTHER, None, 9)), [up(2, 9)]);
         assert_eq!(events(register(OTHER, Some(2), 10)), [gone(2), up(3, 10)]);
-        assert_eq!(events(Close::Dead(Incarnation(3))), [gone(3)]);
-        assert_eq!(events(Close::Dead(Incarnation(3))), []);
+        assert_eq!(events(InternalCommand::Dead(Incarnation(3))), [gone(3)]);
+        assert_eq!(events(InternalCommand::Dead(Incarnation(3))), []);
         assert_eq!(events(register(OTHER, Some(3), 11)), [up(6, 11)]);
-        assert_eq!(events(Close::Remove(OTHER)), [gone(6)]);
+        assert_eq!(events(InternalCommand::Remove(OTHER)), [gone(6)]);
     }
 }

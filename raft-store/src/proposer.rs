@@ -113,7 +113,7 @@ impl Proposer {
     async fn propose_batch(&self, batch: Batch) -> Option<Receiver> {
         let body = EntryBody {
             proposals: batch.proposals,
-            close: batch.command,
+            command: batch.command,
         };
         match Command::new(body) {
             Ok(command) => self.core.propose(command).await,

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 
 use crate::entry::MemberInfo;
 use crate::error::Error;
-use crate::founding::Standing;
+use crate::founding::FoundingTracker;
 use crate::ids::{BootNonce, ClusterId, MemberId};
 use crate::leases::Leases;
 use crate::limits::Limits;
@@ -46,7 +46,7 @@ pub(crate) struct Server {
     log: Log,
     /// `None` on an empty disk, until this member founds or joins a cluster.
     cluster: Mutex<Option<ClusterId>>,
-    standing: Standing,
+    tracker: FoundingTracker,
     /// Weak to avoid a cycle: the parts own the link, which owns this server.
     running: OnceLock<Weak<Running>>,
 }
@@ -56,19 +56,19 @@ impl Server {
         local: LocalMember,
         log: Log,
         cluster: Option<ClusterId>,
-        standing: Standing,
+        tracker: FoundingTracker,
     ) -> Arc<Self> {
         Arc::new(Self {
             local,
             log,
             cluster: Mutex::new(cluster),
-            standing,
+            tracker,
             running: OnceLock::new(),
         })
     }
 
     /// Records the cluster that this member has founded, joined or resumed.
-    pub(crate) fn belongs_to(&self, cluster: ClusterId) {
+    pub(crate) fn set_cluster(&self, cluster: ClusterId) {
         *self.cluster.lock() = Some(cluster);
     }
 
@@ -97,7 +97,7 @@ impl Serve for Server {
         }
     }
 
-    fn judge(&self, peer: &Hello) -> Result<(), Refused> {
+    fn check_hello(&self, peer: &Hello) -> Result<(), Refused> {
         let own = *self.cluster.lock();
         if own.is_some() && peer.cluster.is_some() && own != peer.cluster {
             return Err(Refused::Cluster);
@@ -107,13 +107,13 @@ impl Serve for Server {
             return Err(Refused::Format);
         }
         if let Some(running) = self.running() {
-            running.judge(peer)?;
+            running.check_hello(peer)?;
         }
         Ok(())
     }
 
     fn refused(&self, by: MemberId, why: Refused) {
-        self.standing.refused(by, why);
+        self.tracker.refused(by, why);
         let Some(running) = self.running().filter(|_| why == Refused::Removed) else {
             return;
         };
@@ -124,8 +124,8 @@ impl Serve for Server {
 
     fn serve(&self, from: MemberId, request: Request) -> BoxFuture<'static, Reply> {
         // A member that does not know its cluster yet serves no requests.
-        let belongs = self.cluster.lock().is_some();
-        match self.running().filter(|_| belongs) {
+        let has_cluster = self.cluster.lock().is_some();
+        match self.running().filter(|_| has_cluster) {
             Some(running) => Box::pin(running.serve(from, request)),
             None => Box::pin(std::future::ready(Reply::Unfit)),
         }
@@ -133,8 +133,8 @@ impl Serve for Server {
 }
 
 impl Running {
-    fn judge(&self, peer: &Hello) -> Result<(), Refused> {
-        self.core.judge(peer)?;
+    fn check_hello(&self, peer: &Hello) -> Result<(), Refused> {
+        self.core.check_hello(peer)?;
         match self.core.machine().read() {
             Some(state) if state.members().is_removed(peer.member) => Err(Refused::Removed),
             _ => Ok(()),
@@ -236,7 +236,7 @@ impl Running {
         }
         forwarded(
             self.queue
-                .command(crate::entry::Close::Register(registration)),
+                .command(crate::entry::InternalCommand::Register(registration)),
         )
     }
 }

@@ -16,7 +16,7 @@ pub(crate) mod test_random;
 pub(crate) mod test_world;
 mod window;
 
-pub use apply::{Answer, Applied, Closed, Event, Fate};
+pub use apply::{Answer, Applied, CommandResult, Event, Fate};
 pub use members::{Member, Members, Registered};
 pub use window::{Outcome, Window, WriteOutcome, WriteRefusal};
 
@@ -160,7 +160,7 @@ impl State {
         self.owners.keys(owner)
     }
 
-    /// Dead incarnations whose keys wait for [`crate::entry::Close::CleanUp`].
+    /// Dead incarnations whose keys wait for [`crate::entry::InternalCommand::CleanUp`].
     pub fn orphaned_owners(&self) -> impl Iterator<Item = Incarnation> {
         self.owners.orphans().map(|(owner, _)| owner)
     }

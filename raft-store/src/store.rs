@@ -11,7 +11,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::disk::Disk;
 use crate::entry::{Action, Expect, Op, Write};
 use crate::error::{Error, Fatal, Refusal};
-use crate::founding::{Belonging, Standing};
+use crate::founding::{FoundingStatus, FoundingTracker};
 use crate::hand_over::{HandOver, HandOverError};
 use crate::ids::{Incarnation, MemberId, ProposalId, Revision};
 use crate::leases::{LeaseWatch, Leases};
@@ -57,7 +57,7 @@ struct Inner {
     leaving: AtomicBool,
     limits: Limits,
     member: MemberId,
-    standing: Standing,
+    tracker: FoundingTracker,
     disk: Arc<dyn Disk>,
     spawner: Arc<dyn Spawner>,
 }
@@ -131,7 +131,7 @@ impl Store {
         let outcome = timeout_at(deadline, self.0.waiters.registered()).await;
         match outcome.map_err(|_| Error::NoQuorum)? {
             Some(Registered::As(incarnation)) => {
-                let disputed = timeout_at(deadline, self.0.standing.undisputed()).await;
+                let disputed = timeout_at(deadline, self.0.tracker.wait_no_conflict()).await;
                 match disputed.err().and(self.belonging().other) {
                     Some(other) => Err(Error::OtherCluster(other)),
                     None => Ok(incarnation),
@@ -332,8 +332,8 @@ impl Store {
     }
 
     /// Which cluster this member belongs to, what it waits for, and whether the founding record names another.
-    pub fn belonging(&self) -> Belonging {
-        self.0.standing.now()
+    pub fn belonging(&self) -> FoundingStatus {
+        self.0.tracker.now()
     }
 
     /// This run's incarnation, once it is registered.

@@ -255,8 +255,8 @@ impl Member {
             info: info.clone(),
         };
         let cluster = Some(ClusterId([7; 16]));
-        let standing = crate::founding::Standing::new(parts.clock.clone());
-        let server = Server::new(local, recovered.log.clone(), cluster, standing);
+        let tracker = crate::founding::FoundingTracker::new(parts.clock.clone());
+        let server = Server::new(local, recovered.log.clone(), cluster, tracker);
         let own = id;
         let link: Arc<dyn Link> = Arc::new(Wire {
             own,
@@ -348,8 +348,8 @@ impl Member {
                 .clone()
                 .step_down_when_full(self.waiters.clone()),
         );
-        tasks.spawn(self.leases.clone().hold());
-        tasks.spawn(self.leases.clone().rule());
+        tasks.spawn(self.leases.clone().run_renewals());
+        tasks.spawn(self.leases.clone().run_expiry());
     }
 
     pub(crate) fn lease(&self) -> LeaseWatch {

@@ -14,12 +14,12 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::bell::Bell;
-use crate::entry::{Close, EntryBody};
+use crate::bell::Notifier;
+use crate::entry::{EntryBody, InternalCommand};
 use crate::error::Error;
 use crate::ids::{BootNonce, Incarnation, ProposalId};
 use crate::limits::{Limits, PROPOSALS_IN_FLIGHT};
-use crate::state::{Applied, Closed, Event, Fate, Registered, State};
+use crate::state::{Applied, CommandResult, Event, Fate, Registered, State};
 
 mod made;
 
@@ -32,7 +32,7 @@ pub(crate) struct Waiters(Arc<Shared>);
 struct Shared {
     nonce: BootNonce,
     inner: Mutex<Inner>,
-    changed: Bell,
+    changed: Notifier,
 }
 
 struct Inner {
@@ -84,7 +84,7 @@ impl Waiters {
         Self(Arc::new(Shared {
             nonce,
             inner: Mutex::new(inner),
-            changed: Bell::default(),
+            changed: Notifier::default(),
         }))
     }
 
@@ -225,11 +225,13 @@ impl Waiters {
     /// Delivers the results of an applied entry.
     pub(crate) fn applied(&self, body: &EntryBody, applied: Applied) {
         let mut inner = self.0.inner.lock();
-        let own_registration = match &body.close {
-            Some(Close::Register(request)) if request.nonce == self.0.nonce => applied.closed,
+        let own_registration = match &body.command {
+            Some(InternalCommand::Register(request)) if request.nonce == self.0.nonce => {
+                applied.command_result
+            }
             _ => None,
         };
-        if let Some(Closed::Registered { outcome, .. }) = own_registration
+        if let Some(CommandResult::Registered { outcome, .. }) = own_registration
             && inner.incarnation().is_none()
         {
             // Once the run is registered, a repeated registration is ignored.
@@ -242,14 +244,14 @@ impl Waiters {
             }
         }
         // Only an entry's internal command can declare a run dead, which yields an `Orphaned` event.
-        let died =
-            applied.closed.is_some() && own.is_some_and(|own| declares_dead(&applied.events, own));
+        let died = applied.command_result.is_some()
+            && own.is_some_and(|own| declares_dead(&applied.events, own));
         if died {
             inner.die();
         }
         drop(inner);
         if own_registration.is_some() || died {
-            self.0.changed.ring();
+            self.0.changed.notify_all();
         }
     }
 
@@ -262,7 +264,7 @@ impl Waiters {
         let Some(window) = state.window(own) else {
             inner.die();
             drop(inner);
-            return self.0.changed.ring();
+            return self.0.changed.notify_all();
         };
         let sequences: Vec<_> = inner.waiting.keys().copied().collect();
         for sequence in sequences {
@@ -292,7 +294,7 @@ impl Waiters {
         inner.waiting.clear();
         inner.count = 0;
         drop(inner);
-        self.0.changed.ring();
+        self.0.changed.notify_all();
     }
 }
 

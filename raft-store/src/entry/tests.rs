@@ -49,9 +49,9 @@ fn proposal(random: &mut Random) -> Proposal {
     }
 }
 
-fn close(random: &mut Random) -> Option<Close> {
+fn random_command(random: &mut Random) -> Option<InternalCommand> {
     Some(match random.below(6) {
-        0 => Close::Register(Registration {
+        0 => InternalCommand::Register(Registration {
             member: MemberId(random.next()),
             nonce: BootNonce(random.next()),
             latest: (random.below(2) == 0).then_some(Incarnation(5)),
@@ -61,18 +61,18 @@ fn close(random: &mut Random) -> Option<Close> {
                 formats: (1, 3),
             },
         }),
-        1 => Close::Dead(Incarnation(1 + random.below(1 << 50))),
-        2 => Close::CleanUp(Incarnation(9)),
-        3 => Close::Remove(MemberId(random.next())),
-        4 => Close::Format(2),
+        1 => InternalCommand::Dead(Incarnation(1 + random.below(1 << 50))),
+        2 => InternalCommand::CleanUp(Incarnation(9)),
+        3 => InternalCommand::Remove(MemberId(random.next())),
+        4 => InternalCommand::Format(2),
         _ => return None,
     })
 }
 
 fn body(random: &mut Random) -> EntryBody {
     let proposals = (0..random.below(6)).map(|_| proposal(random)).collect();
-    let close = close(random);
-    EntryBody { proposals, close }
+    let command = random_command(random);
+    EntryBody { proposals, command }
 }
 
 #[test]
@@ -169,7 +169,7 @@ fn undecodable_entries_are_not_encoded() {
         let proposals = vec![proposal; count];
         EntryBody {
             proposals,
-            close: None,
+            command: None,
         }
         .encode()
     };
@@ -186,7 +186,7 @@ fn undecodable_entries_are_not_encoded() {
         addresses: vec!["a".to_owned(); MEMBER_ADDRESSES + 1],
         ..MemberInfo::default()
     };
-    register.close = Some(Close::Register(Registration {
+    register.command = Some(InternalCommand::Register(Registration {
         member: MemberId(1),
         nonce: BootNonce(1),
         latest: None,
@@ -215,7 +215,7 @@ fn the_shortest_batches_come_back() {
                     lowest_unanswered: 1,
                     op: Op::Batch(vec![write; count]),
                 }],
-                close: None,
+                command: None,
             };
             let whole = body.encode().expect("it can be read again");
             assert_eq!(EntryBody::decode(&whole), Ok(body));

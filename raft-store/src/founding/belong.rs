@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use tokio::time::sleep;
 
 use super::keep::RecordMonitor;
-use super::settle::{Settled, Settling};
+use super::settle::{ClusterSelector, Selection};
 use crate::raft::core::Core;
 use crate::serve::Server;
 use crate::waiters::Waiters;
@@ -17,14 +17,14 @@ use crate::waiters::Waiters;
 const GREET_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The task that establishes and monitors this member's place in a cluster.
-pub(crate) struct Belong {
-    pub(crate) settling: Settling,
+pub(crate) struct Bootstrap {
+    pub(crate) selector: ClusterSelector,
     pub(crate) server: Arc<Server>,
     pub(crate) core: Core,
     pub(crate) waiters: Waiters,
 }
 
-impl Belong {
+impl Bootstrap {
     /// Runs until the store has closed. Fails the store if it cannot found, join or resume a cluster.
     pub(crate) async fn run(self) {
         let waiters = self.waiters.clone();
@@ -32,7 +32,7 @@ impl Belong {
         tokio::select! {
             biased;
             () = waiters.closed() => {}
-            ended = self.belong() => match ended {
+            ended = self.bootstrap() => match ended {
                 Ok(never) => match never {},
                 Err(reason) => core.fail(reason).await,
             },
@@ -41,21 +41,21 @@ impl Belong {
 
     /// Selects the cluster and initialises it if this member is the founder. Then monitors the founding record forever, and
     /// contacts the discovered addresses until this run (this process) is registered.
-    async fn belong(self) -> Result<Infallible, String> {
-        let parts = self.settling.parts.clone();
-        let (link, standing) = (self.settling.link.clone(), self.settling.standing.clone());
-        let search = self.settling.search.clone();
-        let belongs = self.settling.identity.belongs;
-        let founder = belongs.is_some_and(|belongs| belongs.founder);
-        let settled = self.settling.run().await;
-        let settled = settled.map_err(|error| error.to_string())?;
-        let cluster = settled.cluster();
+    async fn bootstrap(self) -> Result<Infallible, String> {
+        let parts = self.selector.parts.clone();
+        let (link, tracker) = (self.selector.link.clone(), self.selector.tracker.clone());
+        let search = self.selector.search.clone();
+        let choice = self.selector.identity.choice;
+        let founder = choice.is_some_and(|choice| choice.founder);
+        let selection = self.selector.run().await;
+        let selection = selection.map_err(|error| error.to_string())?;
+        let cluster = selection.cluster();
         // The founder creates the cluster's CA. So does a founder that resumes, because a cluster created offline has no CA yet.
-        let resuming = matches!(settled, Settled::Resume(_));
-        let is_founder = match settled {
-            Settled::Found(_) => true,
-            Settled::Resume(_) => founder,
-            Settled::Join(_) => false,
+        let resuming = matches!(selection, Selection::Resume(_));
+        let is_founder = match selection {
+            Selection::Found(_) => true,
+            Selection::Resume(_) => founder,
+            Selection::Join(_) => false,
         };
         if is_founder {
             let found = parts.transport.found(resuming).await;
@@ -63,18 +63,18 @@ impl Belong {
                 format!("cannot set up the cluster's CA and certificates: {error}")
             })?;
         }
-        self.server.belongs_to(cluster);
-        if matches!(settled, Settled::Found(_)) {
+        self.server.set_cluster(cluster);
+        if matches!(selection, Selection::Found(_)) {
             self.core.found().await?;
         }
-        if !matches!(settled, Settled::Resume(_)) {
+        if !matches!(selection, Selection::Resume(_)) {
             // Send a new hello, because the first one told the peers that this member has no cluster.
             link.renew();
         }
-        let keep = RecordMonitor {
+        let monitor = RecordMonitor {
             record: parts.founding.clone(),
             clock: parts.clock.clone(),
-            standing: standing.clone(),
+            tracker: tracker.clone(),
             cluster,
         };
         let leading = || self.core.is_leading();
@@ -88,14 +88,14 @@ impl Belong {
             }
         };
         let registered = async {
-            standing.waits(format!("a majority of the members of cluster {cluster}"));
+            tracker.set_waiting(format!("a majority of the members of cluster {cluster}"));
             tokio::select! {
                 biased;
                 _ = self.waiters.registered() => {}
                 () = greets => {}
             }
-            standing.clear_waiting();
+            tracker.clear_waiting();
         };
-        Ok(tokio::join!(biased; keep.run(leading), registered).0)
+        Ok(tokio::join!(biased; monitor.run(leading), registered).0)
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use super::{Founding, NOBODY};
-use crate::identity::Belongs;
+use crate::identity::ClusterChoice;
 use crate::ids::{ClusterId, MemberId};
 
 /// What is known about the founding record, the external row that names the cluster and its founder.
@@ -24,14 +24,14 @@ pub(super) enum Row {
 pub(super) struct View {
     pub(super) member: MemberId,
     /// The cluster named in this member's identity file.
-    pub(super) belongs: Option<Belongs>,
+    pub(super) choice: Option<ClusterChoice>,
     /// Whether this member has no stored vote, log entry or snapshot, so that no cluster depends on it yet.
     pub(super) log_empty: bool,
     pub(super) row: Row,
     /// Clusters for which some peer has log entries.
-    pub(super) held: BTreeSet<ClusterId>,
+    pub(super) peer_clusters: BTreeSet<ClusterId>,
     /// Every known address was tried, and no peer refused to report its state.
-    pub(super) looked: bool,
+    pub(super) tried_all: bool,
     pub(super) may_found: bool,
 }
 
@@ -65,7 +65,7 @@ pub(super) enum Reason {
     /// Peers belong to a different cluster than the record names.
     Others {
         row: ClusterId,
-        held: BTreeSet<ClusterId>,
+        peer_clusters: BTreeSet<ClusterId>,
     },
     /// Peers belong to several clusters, and the record has no row.
     Several(BTreeSet<ClusterId>),
@@ -98,15 +98,15 @@ impl fmt::Display for Reason {
                 f,
                 "an existing cluster: this member is not allowed to found one"
             ),
-            Self::Others { row, held } => write!(
+            Self::Others { row, peer_clusters } => write!(
                 f,
                 "a member of cluster {row}, which the founding record names; the members that respond belong to {}",
-                list(held)
+                list(peer_clusters)
             ),
-            Self::Several(held) => write!(
+            Self::Several(peer_clusters) => write!(
                 f,
                 "the founding record to name one of the clusters {}",
-                list(held)
+                list(peer_clusters)
             ),
             Self::RolledBack(cluster) => write!(
                 f,
@@ -133,19 +133,19 @@ fn list(clusters: &BTreeSet<ClusterId>) -> String {
 /// cluster and every address was tried, and founds only after the claim is confirmed.
 pub(super) fn decide(view: &View) -> Decision {
     if !view.log_empty {
-        let belongs = view.belongs.ok_or(Reason::NoIdentity);
-        return belongs.map_or_else(Decision::Refuse, |saved| Decision::Resume(saved.cluster));
+        let choice = view.choice.ok_or(Reason::NoIdentity);
+        return choice.map_or_else(Decision::Refuse, |saved| Decision::Resume(saved.cluster));
     }
     match view.row {
         Row::Read(row) | Row::Confirmed(row) if row.founder == view.member => own_row(view, row),
         Row::Read(row) | Row::Confirmed(row) => others_row(view, row),
         Row::Missing => no_row(view),
-        Row::Unknown => match view.belongs {
+        Row::Unknown => match view.choice {
             // Only founding needs the record. The decision to join was made earlier.
-            Some(Belongs {
+            Some(ClusterChoice {
                 cluster,
                 founder: false,
-            }) if view.held.contains(&cluster) => Decision::Join(cluster),
+            }) if view.peer_clusters.contains(&cluster) => Decision::Join(cluster),
             _ => Decision::Wait(Reason::Record),
         },
     }
@@ -153,15 +153,15 @@ pub(super) fn decide(view: &View) -> Decision {
 
 /// The decision if the row names this member as the founder.
 fn own_row(view: &View, row: Founding) -> Decision {
-    if view.held.contains(&row.uuid) {
+    if view.peer_clusters.contains(&row.uuid) {
         return Decision::Refuse(Reason::RolledBack(row.uuid));
     }
-    if !view.held.is_empty() {
-        let (row, held) = (row.uuid, view.held.clone());
-        return Decision::Wait(Reason::Others { row, held });
+    if !view.peer_clusters.is_empty() {
+        let (row, peer_clusters) = (row.uuid, view.peer_clusters.clone());
+        return Decision::Wait(Reason::Others { row, peer_clusters });
     }
     match view.row {
-        _ if !view.looked => Decision::Wait(Reason::Looking),
+        _ if !view.tried_all => Decision::Wait(Reason::Looking),
         Row::Confirmed(_) => Decision::Found(row.uuid),
         _ => Decision::Claim(Some(row.uuid)),
     }
@@ -169,20 +169,20 @@ fn own_row(view: &View, row: Founding) -> Decision {
 
 /// The decision if the row names another founder, or none.
 fn others_row(view: &View, row: Founding) -> Decision {
-    if view.held.contains(&row.uuid) {
+    if view.peer_clusters.contains(&row.uuid) {
         return Decision::Join(row.uuid);
     }
-    if view.held.is_empty() {
+    if view.peer_clusters.is_empty() {
         return Decision::Wait(Reason::Members(row));
     }
-    let (row, held) = (row.uuid, view.held.clone());
-    Decision::Wait(Reason::Others { row, held })
+    let (row, peer_clusters) = (row.uuid, view.peer_clusters.clone());
+    Decision::Wait(Reason::Others { row, peer_clusters })
 }
 
 /// The decision if the record has no row.
 fn no_row(view: &View) -> Decision {
-    if let Some(Belongs { cluster, founder }) = view.belongs {
-        match (view.held.contains(&cluster), founder) {
+    if let Some(ClusterChoice { cluster, founder }) = view.choice {
+        match (view.peer_clusters.contains(&cluster), founder) {
             (true, true) => return Decision::Refuse(Reason::RolledBack(cluster)),
             (true, false) => return Decision::Join(cluster),
             // A cluster exists, so a lost row is no reason to found another.
@@ -190,15 +190,15 @@ fn no_row(view: &View) -> Decision {
             (false, true) => {}
         }
     }
-    let mut held = view.held.iter();
-    match (held.next(), held.next()) {
+    let mut peer_clusters = view.peer_clusters.iter();
+    match (peer_clusters.next(), peer_clusters.next()) {
         (Some(one), None) => Decision::Join(*one),
-        (Some(_), Some(_)) => Decision::Wait(Reason::Several(view.held.clone())),
+        (Some(_), Some(_)) => Decision::Wait(Reason::Several(view.peer_clusters.clone())),
         (None, _) if !view.may_found => Decision::Wait(Reason::SomeCluster),
-        (None, _) if !view.looked => Decision::Wait(Reason::Looking),
+        (None, _) if !view.tried_all => Decision::Wait(Reason::Looking),
         (None, _) => {
             let minted = view
-                .belongs
+                .choice
                 .filter(|saved| saved.founder)
                 .map(|saved| saved.cluster);
             Decision::Claim(minted)

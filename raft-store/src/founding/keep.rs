@@ -10,7 +10,7 @@ use tokio::time::{sleep, timeout};
 
 use super::decide::{Assessment, assess, completed_row};
 use super::settle::RECORD_TIMEOUT;
-use super::{Created, Founding, FoundingRecord, RecordError, Standing};
+use super::{Created, Founding, FoundingRecord, FoundingTracker, RecordError};
 use crate::clock::Clock;
 use crate::ids::ClusterId;
 
@@ -22,7 +22,7 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(5);
 pub(crate) struct RecordMonitor {
     pub(crate) record: Arc<dyn FoundingRecord>,
     pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) standing: Standing,
+    pub(crate) tracker: FoundingTracker,
     pub(crate) cluster: ClusterId,
 }
 
@@ -43,13 +43,13 @@ impl RecordMonitor {
                 Err(error) => {
                     // The cluster keeps running without the record.
                     tracing::warn!(%error, "cannot check the founding record");
-                    self.standing.looked();
+                    self.tracker.mark_checked();
                     sleep(self.clock.wait(RECHECK_INTERVAL)).await;
                     continue;
                 }
             };
             suspected = other;
-            self.standing.disputed(self.cluster, other);
+            self.tracker.record_check(self.cluster, other);
             let pause = if other.is_some() {
                 RECHECK_INTERVAL
             } else {

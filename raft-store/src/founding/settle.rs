@@ -9,11 +9,11 @@ use std::sync::Arc;
 use tokio::time::{sleep, timeout};
 
 use super::decide::{Decision, Reason, Row, View, decide};
-use super::{Created, Founding, Standing};
+use super::{Created, Founding, FoundingTracker};
 use crate::config::Parts;
 use crate::discovery::Search;
 use crate::error::OpenError;
-use crate::identity::{Belongs, Identity, mint};
+use crate::identity::{ClusterChoice, Identity, mint};
 use crate::ids::ClusterId;
 use crate::link::{Hello, Link, LinkError, Refused};
 
@@ -28,7 +28,7 @@ const PEER_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The selected cluster, and how this member enters it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Settled {
+pub(crate) enum Selection {
     /// The existing log determines the cluster.
     Resume(ClusterId),
     /// This member is the founder, and must initialise Raft.
@@ -36,7 +36,7 @@ pub(crate) enum Settled {
     Join(ClusterId),
 }
 
-impl Settled {
+impl Selection {
     pub(crate) fn cluster(self) -> ClusterId {
         let (Self::Resume(cluster) | Self::Found(cluster) | Self::Join(cluster)) = self;
         cluster
@@ -45,7 +45,7 @@ impl Settled {
 
 /// Why a member cannot start.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum SettleError {
+pub(crate) enum SelectionError {
     #[error("{0}")]
     Refused(String),
     #[error(transparent)]
@@ -53,7 +53,7 @@ pub(crate) enum SettleError {
 }
 
 /// Selects the cluster that a starting member resumes, founds or joins.
-pub(crate) struct Settling {
+pub(crate) struct ClusterSelector {
     pub(crate) parts: Parts,
     pub(crate) dir: PathBuf,
     pub(crate) identity: Identity,
@@ -62,17 +62,17 @@ pub(crate) struct Settling {
     pub(crate) may_found: bool,
     pub(crate) link: Arc<dyn Link>,
     pub(crate) search: Search,
-    pub(crate) standing: Standing,
+    pub(crate) tracker: FoundingTracker,
 }
 
 /// The peer's cluster, if the peer has log entries.
-fn held(hello: &Hello) -> Option<ClusterId> {
+fn cluster_with_log(hello: &Hello) -> Option<ClusterId> {
     hello.cluster.filter(|_| hello.last.is_some())
 }
 
-impl Settling {
+impl ClusterSelector {
     /// Repeats the decision until a cluster is selected, without a timeout. The result is stored durably in the identity file.
-    pub(crate) async fn run(mut self) -> Result<Settled, SettleError> {
+    pub(crate) async fn run(mut self) -> Result<Selection, SelectionError> {
         let begun = self.parts.clock.now();
         let mut pause = FIRST_PAUSE;
         let mut claimed = None;
@@ -82,54 +82,58 @@ impl Settling {
                 None if self.log_empty => self.read().await,
                 None => Row::Unknown,
             };
-            let (held, looked) = self.query_peers(begun).await;
-            match decide(&self.view(row, &held, looked)) {
-                Decision::Resume(cluster) => return Ok(self.settled(Settled::Resume(cluster))),
+            let (peer_clusters, tried_all) = self.query_peers(begun).await;
+            match decide(&self.view(row, &peer_clusters, tried_all)) {
+                Decision::Resume(cluster) => {
+                    return Ok(self.report_selection(Selection::Resume(cluster)));
+                }
                 Decision::Found(cluster) => {
                     self.save_cluster(cluster, true).await?;
-                    return Ok(self.settled(Settled::Found(cluster)));
+                    return Ok(self.report_selection(Selection::Found(cluster)));
                 }
                 Decision::Join(cluster) => {
                     self.save_cluster(cluster, false).await?;
-                    return Ok(self.settled(Settled::Join(cluster)));
+                    return Ok(self.report_selection(Selection::Join(cluster)));
                 }
                 Decision::Claim(uuid) => {
                     let uuid = uuid.unwrap_or_else(|| mint(&*self.parts.random));
                     self.save_cluster(uuid, true).await?;
                     match self.claim(uuid).await {
-                        Row::Unknown => self.wait(Reason::Record, &held, &mut pause).await,
+                        Row::Unknown => self.wait(Reason::Record, &peer_clusters, &mut pause).await,
                         row => claimed = Some(row),
                     }
                 }
-                Decision::Wait(reason) => self.wait(reason, &held, &mut pause).await,
-                Decision::Refuse(reason) => return Err(SettleError::Refused(reason.to_string())),
+                Decision::Wait(reason) => self.wait(reason, &peer_clusters, &mut pause).await,
+                Decision::Refuse(reason) => {
+                    return Err(SelectionError::Refused(reason.to_string()));
+                }
             }
         }
     }
 
-    fn view(&self, row: Row, held: &BTreeSet<ClusterId>, looked: bool) -> View {
+    fn view(&self, row: Row, peer_clusters: &BTreeSet<ClusterId>, tried_all: bool) -> View {
         View {
             member: self.identity.member,
-            belongs: self.identity.belongs,
+            choice: self.identity.choice,
             log_empty: self.log_empty,
             row,
-            held: held.clone(),
-            looked,
+            peer_clusters: peer_clusters.clone(),
+            tried_all,
             may_found: self.may_found,
         }
     }
 
-    fn settled(&self, settled: Settled) -> Settled {
-        let cluster = settled.cluster();
-        let does = match settled {
-            Settled::Resume(_) => "rejoins its",
-            Settled::Found(_) => "founds a",
-            Settled::Join(_) => "joins a",
+    fn report_selection(&self, selection: Selection) -> Selection {
+        let cluster = selection.cluster();
+        let does = match selection {
+            Selection::Resume(_) => "rejoins its",
+            Selection::Found(_) => "founds a",
+            Selection::Join(_) => "joins a",
         };
         tracing::info!(member = %self.identity.member, %cluster, "this member {does} cluster");
-        self.standing.belongs(cluster);
-        self.standing.clear_waiting();
-        settled
+        self.tracker.set_cluster(cluster);
+        self.tracker.clear_waiting();
+        selection
     }
 
     async fn read(&self) -> Row {
@@ -169,7 +173,7 @@ impl Settling {
         if !self.log_empty {
             return (BTreeSet::new(), false);
         }
-        let mut held = self.connected_clusters();
+        let mut peer_clusters = self.connected_clusters();
         let (addresses, answered) = self.search.found();
         // Greet concurrently, so that an unresponsive address does not delay the others.
         let greetings: Vec<_> = addresses
@@ -190,7 +194,7 @@ impl Settling {
         let (mut any_refused, mut auth_failed_at) = (false, None);
         for greeting in greetings {
             match greeting.await {
-                Ok((_, Ok(hello))) => held.extend(self::held(&hello)),
+                Ok((_, Ok(hello))) => peer_clusters.extend(cluster_with_log(&hello)),
                 // A peer exists and may have a cluster. The secret may be wrong, or its cluster may have no leader.
                 Ok((address, Err(LinkError::Refused(why)))) => {
                     any_refused = true;
@@ -200,31 +204,40 @@ impl Settling {
                 Ok((_, Err(_))) | Err(_) => {}
             }
         }
-        self.standing.auth_failed_at(auth_failed_at);
-        held.extend(self.connected_clusters());
+        self.tracker.auth_failed_at(auth_failed_at);
+        peer_clusters.extend(self.connected_clusters());
         let waited = self.parts.clock.now().saturating_sub(begun);
         (
-            held,
+            peer_clusters,
             !any_refused && (answered || waited >= DISCOVERY_TIMEOUT),
         )
     }
 
     /// The clusters for which connected peers have log entries.
     fn connected_clusters(&self) -> BTreeSet<ClusterId> {
-        self.link.peers().iter().filter_map(held).collect()
+        self.link
+            .peers()
+            .iter()
+            .filter_map(cluster_with_log)
+            .collect()
     }
 
     async fn save_cluster(&mut self, cluster: ClusterId, founder: bool) -> Result<(), OpenError> {
-        let belongs = Belongs { cluster, founder };
+        let choice = ClusterChoice { cluster, founder };
         let disk = &*self.parts.disk;
-        let took = self.identity.belong(disk, &self.dir, belongs)?;
+        let took = self.identity.save_cluster(disk, &self.dir, choice)?;
         sleep(took).await;
         Ok(())
     }
 
-    /// Waits until the pause ends, discovery completes, or a peer reports a cluster that is not in `held`.
-    async fn wait(&self, reason: Reason, held: &BTreeSet<ClusterId>, pause: &mut Duration) {
-        self.standing.waits(reason.to_string());
+    /// Waits until the pause ends, discovery completes, or a peer reports a cluster that is not in `peer_clusters`.
+    async fn wait(
+        &self,
+        reason: Reason,
+        peer_clusters: &BTreeSet<ClusterId>,
+        pause: &mut Duration,
+    ) {
+        self.tracker.set_waiting(reason.to_string());
         let clock = &self.parts.clock;
         let deadline =
             clock.now() + *pause + pause.mul_f64(self.parts.random.below(500) as f64 / 1e3);
@@ -233,7 +246,7 @@ impl Settling {
         while clock.now() < deadline {
             sleep(clock.wait(PEER_POLL_INTERVAL)).await;
             let answered = looking && self.search.found().1;
-            if answered || !self.connected_clusters().is_subset(held) {
+            if answered || !self.connected_clusters().is_subset(peer_clusters) {
                 return;
             }
         }

@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::bell::Bell;
+use crate::bell::Notifier;
 use crate::clock::Clock;
 use crate::ids::{ClusterId, MemberId};
 use crate::link::Refused;
-use crate::seldom::Seldom;
+use crate::seldom::LogThrottle;
 
 /// A member's status with respect to its cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Belonging {
+pub struct FoundingStatus {
     /// `None` until the cluster is selected.
     pub cluster: Option<ClusterId>,
     /// What is missing before this member can serve.
@@ -45,15 +45,15 @@ fn refusal_message(why: Refused) -> Option<&'static str> {
     }
 }
 
-/// Tracks the status reported as [`Belonging`]. Clones share their state.
+/// Tracks the status reported as [`FoundingStatus`]. Clones share their state.
 #[derive(Clone)]
-pub(crate) struct Standing(Arc<Shared>);
+pub(crate) struct FoundingTracker(Arc<Shared>);
 
 struct Shared {
     clock: Arc<dyn Clock>,
     now: Mutex<State>,
-    log_limit: Seldom,
-    changed: Bell,
+    log_limit: LogThrottle,
+    changed: Notifier,
 }
 
 #[derive(Default)]
@@ -66,21 +66,21 @@ struct State {
     /// The address of a member with which authentication failed.
     auth_failed_at: Option<String>,
     /// The founding record has been checked at least once, successfully or not.
-    looked: bool,
+    record_checked: bool,
 }
 
-impl Standing {
+impl FoundingTracker {
     pub(crate) fn new(clock: Arc<dyn Clock>) -> Self {
         Self(Arc::new(Shared {
             clock,
             now: Mutex::default(),
-            log_limit: Seldom::default(),
-            changed: Bell::default(),
+            log_limit: LogThrottle::default(),
+            changed: Notifier::default(),
         }))
     }
 
     /// The current status. Known refusals are appended to the description of what the member is waiting for.
-    pub(crate) fn now(&self) -> Belonging {
+    pub(crate) fn now(&self) -> FoundingStatus {
         let now = self.0.now.lock();
         let refused = now.refused.and_then(|(by, why)| {
             let why = refusal_message(why)?;
@@ -98,7 +98,7 @@ impl Standing {
             what: format!("{what}{more}"),
             time: self.0.clock.now().saturating_sub(*since),
         });
-        Belonging {
+        FoundingStatus {
             cluster: now.cluster,
             waiting,
             other: now.other,
@@ -106,26 +106,26 @@ impl Standing {
     }
 
     /// Waits until the founding record has been checked and names no other cluster.
-    pub(crate) async fn undisputed(&self) {
+    pub(crate) async fn wait_no_conflict(&self) {
         let fine = || {
             let now = self.0.now.lock();
-            (now.looked && now.other.is_none()).then_some(())
+            (now.record_checked && now.other.is_none()).then_some(())
         };
         self.0.changed.wait(fine).await;
     }
 
-    pub(super) fn looked(&self) {
-        if !std::mem::replace(&mut self.0.now.lock().looked, true) {
-            self.0.changed.ring();
+    pub(super) fn mark_checked(&self) {
+        if !std::mem::replace(&mut self.0.now.lock().record_checked, true) {
+            self.0.changed.notify_all();
         }
     }
 
-    pub(super) fn belongs(&self, cluster: ClusterId) {
+    pub(super) fn set_cluster(&self, cluster: ClusterId) {
         self.0.now.lock().cluster = Some(cluster);
     }
 
     /// Records what the member is waiting for. A new reason is logged and restarts the timer.
-    pub(super) fn waits(&self, what: String) {
+    pub(super) fn set_waiting(&self, what: String) {
         let mut now = self.0.now.lock();
         if now
             .waiting
@@ -156,16 +156,17 @@ impl Standing {
             return;
         }
         now.refused = Some((by, why));
-        if let Some(why) = refusal_message(why).filter(|_| self.0.log_limit.may(self.0.clock.now()))
+        if let Some(why) =
+            refusal_message(why).filter(|_| self.0.log_limit.allows(self.0.clock.now()))
         {
             tracing::error!(%by, why, "a peer refuses this member");
         }
     }
 
     /// Records whether the founding record names another cluster, and logs each change.
-    pub(super) fn disputed(&self, own: ClusterId, other: Option<ClusterId>) {
+    pub(super) fn record_check(&self, own: ClusterId, other: Option<ClusterId>) {
         self.set_conflict(own, other);
-        self.looked();
+        self.mark_checked();
     }
 
     fn set_conflict(&self, own: ClusterId, other: Option<ClusterId>) {
@@ -175,7 +176,7 @@ impl Standing {
         }
         now.other = other;
         drop(now);
-        self.0.changed.ring();
+        self.0.changed.notify_all();
         match other {
             Some(other) => tracing::error!(
                 cluster = %own,

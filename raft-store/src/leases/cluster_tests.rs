@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::Lease;
-use crate::entry::Close;
+use crate::entry::InternalCommand;
 use crate::error::Error;
 use crate::ids::MemberId;
 use crate::link::messages::Renewed;
@@ -145,7 +145,7 @@ async fn a_run_that_is_declared_dead_sees_it_at_once() {
     let lease = members[2].lease();
     assert!(lease.is_held());
     // Declare it dead directly, while its lease is still valid.
-    let asked = members[0].queue.command(Close::Dead(run));
+    let asked = members[0].queue.command(InternalCommand::Dead(run));
     asked.expect("there is room");
     tokio::time::timeout(ms(500), lease.lost())
         .await

@@ -62,7 +62,7 @@ impl Holder {
 
     /// Extends the leader's own lease, after a quorum acknowledged a message sent at `sent`. Unlike a grant, this also
     /// extends a lease whose expiry has not been observed yet.
-    pub(super) fn proven(&mut self, sent: Duration, now: Duration) {
+    pub(super) fn confirmed_by_quorum(&mut self, sent: Duration, now: Duration) {
         match self.lease {
             Lease::Awaited => self.granted(sent, now),
             _ => self.extend(sent + LEASE - LEASE_MARGIN),
@@ -123,7 +123,7 @@ mod tests {
         // The process was paused, so the expiry was not observed. The grant is still too late.
         assert_eq!(granted(&mut holder, 5000, 5500), Lease::Lost);
         assert_eq!(granted(&mut holder, 6000, 6001), Lease::Lost);
-        holder.proven(ms(6001), ms(6001));
+        holder.confirmed_by_quorum(ms(6001), ms(6001));
         assert_eq!(holder.at(ms(6001)), Lease::Lost);
         let mut dead = Holder::new(None);
         dead.lose();
@@ -155,7 +155,7 @@ mod tests {
     fn a_quorum_response_extends_the_lease_retroactively() {
         let mut holder = Holder::new(None);
         let mut proven = |sent, now| {
-            holder.proven(ms(sent), ms(now));
+            holder.confirmed_by_quorum(ms(sent), ms(now));
             holder.at(ms(now))
         };
         assert_eq!(proven(0, 5500), Lease::Awaited);

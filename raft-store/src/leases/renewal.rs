@@ -26,7 +26,7 @@ const LEADER_SILENT: Duration = Duration::from_secs(1);
 
 impl Leases {
     /// Keeps renewing this run's lease, until the store closes or the lease is lost.
-    pub(crate) async fn hold(self) {
+    pub(crate) async fn run_renewals(self) {
         tokio::select! {
             biased;
             () = self.0.waiters.ended() => {}

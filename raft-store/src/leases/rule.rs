@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::Leases;
 use super::failure_timeout::announced;
 use super::ledger::{Receipt, RunTimeout};
-use crate::entry::Close;
+use crate::entry::InternalCommand;
 use crate::ids::{Incarnation, MemberId};
 use crate::link::messages::{NotServed, Renewed};
 use crate::raft::core::Leadership;
@@ -80,7 +80,7 @@ impl Leases {
 
     /// The time from which the leader's own lease counts: the send time of the latest message that a quorum acknowledged. A sole
     /// voter therefore keeps its lease even after a long pause, which is safe because no other member can take over.
-    pub(super) fn proven(&self) -> Option<Duration> {
+    pub(super) fn own_confirmation(&self) -> Option<Duration> {
         let core = &self.0.core;
         let observed = core.leadership();
         let run = self.0.waiters.incarnation().filter(|_| observed.leading)?;
@@ -108,7 +108,7 @@ impl Leases {
     }
 
     /// Expires leases whenever this member is the leader. Runs until the store has closed.
-    pub(crate) async fn rule(self) {
+    pub(crate) async fn run_expiry(self) {
         let waiters = &self.0.waiters;
         tokio::select! {
             biased;
@@ -155,18 +155,18 @@ impl Leases {
         drop(ledger);
         dead.extend(timed_out);
         for incarnation in dead {
-            self.command(Close::Dead(incarnation), term);
+            self.command(InternalCommand::Dead(incarnation), term);
         }
         if let Some(owner) = orphaned {
-            self.command(Close::CleanUp(owner), term);
+            self.command(InternalCommand::CleanUp(owner), term);
             return CLEAN_UP_INTERVAL;
         }
         next.clamp(CLEAN_UP_INTERVAL, EXPIRY_POLL_INTERVAL)
     }
 
     /// Queues an internal command. Commands are idempotent and may be lost when the leader changes, so every check repeats them.
-    fn command(&self, close: Close, term: u64) {
+    fn command(&self, command: InternalCommand, term: u64) {
         // If the queue is full, the next check retries.
-        let _ = self.0.queue.command_of(term, close);
+        let _ = self.0.queue.command_of(term, command);
     }
 }

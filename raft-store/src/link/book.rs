@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::bell::Bell;
+use crate::bell::Notifier;
 use crate::ids::MemberId;
 use crate::limits::{ADDRESS_BYTES, MEMBER_ADDRESSES};
 
@@ -22,7 +22,7 @@ pub(crate) struct AddressBook(Arc<Inner>);
 #[derive(Default)]
 struct Inner {
     entries: Mutex<Entries>,
-    changed: Bell,
+    changed: Notifier,
 }
 
 #[derive(Default)]
@@ -121,7 +121,7 @@ impl AddressBook {
         if change(&mut entries) {
             entries.version += 1;
             drop(entries);
-            self.0.changed.ring();
+            self.0.changed.notify_all();
         }
     }
 }

@@ -16,7 +16,7 @@ use tokio::sync::Notify;
 use super::connection::Connection;
 use super::frame::{self, Control, HEAD_BYTES};
 use super::outbox::Put;
-use crate::bell::Bell;
+use crate::bell::Notifier;
 use crate::ids::{Incarnation, MemberId};
 use crate::limits::{CHANNEL_BYTES, CHANNELS, FRAME_BYTES};
 
@@ -106,7 +106,7 @@ pub struct ChannelReceiver {
 struct Outgoing {
     number: u16,
     credit: Mutex<usize>,
-    changed: Bell,
+    changed: Notifier,
 }
 
 /// The receiving end.
@@ -198,7 +198,7 @@ impl Channels {
             Arc::new(Outgoing {
                 number,
                 credit: Mutex::new(credit),
-                changed: Bell::default(),
+                changed: Notifier::default(),
             })
         });
         let sender = ChannelSender {
@@ -239,7 +239,7 @@ impl Channels {
         }
         if let Some(outgoing) = endpoint.outgoing.as_ref().filter(|_| !ended) {
             *outgoing.credit.lock() = CHANNEL_BYTES;
-            outgoing.changed.ring();
+            outgoing.changed.notify_all();
         }
         let stale = token < floor;
         table.receiving.push(inbox);
@@ -273,7 +273,7 @@ impl Channels {
             .filter(|sum| *sum <= CHANNEL_BYTES)
             .ok_or(ProtocolViolation)?;
         drop(credit);
-        outgoing.changed.ring();
+        outgoing.changed.notify_all();
         Ok(())
     }
 
@@ -292,7 +292,7 @@ impl Channels {
             endpoint.inbox.arrived.notify_one();
             if let Some(outgoing) = &endpoint.outgoing {
                 *outgoing.credit.lock() = 0;
-                outgoing.changed.ring();
+                outgoing.changed.notify_all();
             }
         }
     }

@@ -19,7 +19,7 @@ use super::frame::{self, CONTROL, Control, FIRST_CHANNEL, REPLY, REQUEST};
 use super::messages::{Lane, Reply, Request};
 use super::outbox::Outbox;
 use super::{Hello, LinkError, Serve, wire};
-use crate::bell::Bell;
+use crate::bell::Notifier;
 use crate::clock::Clock;
 use crate::codec;
 use crate::ids::{BootNonce, Incarnation, MemberId};
@@ -73,12 +73,12 @@ pub(super) struct Connection {
     pub(super) channels: Channels,
     calls: Mutex<Calls>,
     /// Notified when a reply arrives or the connection closes.
-    freed: Bell,
+    freed: Notifier,
     /// Stops the reader, which is the only waiter.
     end: Notify,
     pings: AtomicU64,
     pongs: AtomicU64,
-    ponged: Bell,
+    ponged: Notifier,
 }
 
 #[derive(Default)]
@@ -106,11 +106,11 @@ impl Connection {
             out: Outbox::default(),
             channels: Channels::default(),
             calls: Mutex::default(),
-            freed: Bell::default(),
+            freed: Notifier::default(),
             end: Notify::new(),
             pings: AtomicU64::new(0),
             pongs: AtomicU64::new(0),
-            ponged: Bell::default(),
+            ponged: Notifier::default(),
         })
     }
 
@@ -191,8 +191,8 @@ impl Connection {
         self.out.close();
         self.channels.end();
         self.end.notify_one();
-        self.freed.ring();
-        self.ponged.ring();
+        self.freed.notify_all();
+        self.ponged.notify_all();
     }
 
     /// Sends the reason and closes the connection.
@@ -390,7 +390,7 @@ impl Reader<'_> {
                 let waiting = waiting.ok_or(CloseReason::ProtocolViolation)?;
                 // The caller may have timed out.
                 let _ = waiting.send(reply);
-                self.connection.freed.ring();
+                self.connection.freed.notify_all();
                 Ok(())
             }
             _ => Err(CloseReason::ProtocolViolation),
@@ -406,7 +406,7 @@ impl Reader<'_> {
             }
             Control::Pong(number) => {
                 connection.pongs.fetch_max(number, Ordering::AcqRel);
-                connection.ponged.ring();
+                connection.ponged.notify_all();
             }
             Control::Refused(reason) => {
                 connection.calls.lock().refused = Some(reason);

@@ -114,7 +114,7 @@ impl Shared {
             _ => return Err(Failed::NoHello),
         };
         let connection = Connection::new(peer.id, hello.nonce, lane);
-        let verdict = self.judge(peer, &hello).await;
+        let verdict = self.check_hello(peer, &hello).await;
         let installed = verdict.and_then(|()| peer.install(&connection, hello.clone(), None));
         if let Err(reason) = installed {
             self.send_refusal(peer, stream, reason).await;
@@ -139,7 +139,7 @@ impl Shared {
         let connection = Connection::new(member, hello.nonce, lane);
         // Queued now, so that it is the first frame sent.
         connection.send_control(&Control::Hello(lane, self.serve.hello()));
-        let verdict = self.judge(&peer, &hello).await;
+        let verdict = self.check_hello(&peer, &hello).await;
         let accepted = Some((self.me, self.clock().now()));
         let installed = verdict.and_then(|()| peer.install(&connection, hello.clone(), accepted));
         if let Err(reason) = installed {
@@ -151,12 +151,12 @@ impl Shared {
     }
 
     /// Decides whether to admit a peer's run. The error is the reason byte.
-    async fn judge(&self, peer: &Peer, hello: &Hello) -> Result<(), u8> {
+    async fn check_hello(&self, peer: &Peer, hello: &Hello) -> Result<(), u8> {
         let refuse = |reason| Err(wire::reason_byte(reason));
         if hello.member != peer.id {
             return refuse(Refused::Certificate);
         }
-        if let Err(reason) = self.serve.judge(hello) {
+        if let Err(reason) = self.serve.check_hello(hello) {
             return refuse(reason);
         }
         if hello.member == self.me {
@@ -196,7 +196,7 @@ impl Shared {
 
     /// Sends the reason for a refusal, and logs it at most once a minute.
     async fn send_refusal(&self, peer: &Peer, mut stream: Box<dyn Stream>, reason: u8) {
-        if reason != CROSSED && peer.refusal_log.may(self.clock().now()) {
+        if reason != CROSSED && peer.refusal_log.allows(self.clock().now()) {
             let reason = wire::reason(reason);
             tracing::warn!(peer = %peer.id, ?reason, "refused a connection from a peer");
         }

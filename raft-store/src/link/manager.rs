@@ -16,7 +16,7 @@ use super::frame::Control;
 use super::messages::{Lane, Reply, Request};
 use super::peer::{Peer, PeerGuard, ToDial};
 use super::{AddressBook, Hello, Link, LinkError, Refused, Serve, wire};
-use crate::bell::Bell;
+use crate::bell::Notifier;
 use crate::clock::Clock;
 use crate::config::Parts;
 use crate::ids::{Incarnation, MemberId};
@@ -35,7 +35,7 @@ pub(super) fn start(parts: &Parts, serve: Arc<dyn Serve>, book: AddressBook) -> 
         peers: Mutex::default(),
         pending_hellos: Mutex::default(),
         closed: AtomicBool::new(false),
-        closing: Bell::default(),
+        closing: Notifier::default(),
         dropped: Dropped::default(),
         traffic_runtime: OnceLock::new(),
     });
@@ -66,7 +66,7 @@ pub(super) struct Shared {
     /// Number of connections awaiting a hello, per member.
     pending_hellos: Mutex<BTreeMap<MemberId, usize>>,
     closed: AtomicBool,
-    closing: Bell,
+    closing: Notifier,
     dropped: Dropped,
     /// Runs the connections of [`Lane::Traffic`].
     pub(super) traffic_runtime: OnceLock<Handle>,
@@ -182,10 +182,10 @@ impl Shared {
 
     fn close(&self) {
         self.closed.store(true, Ordering::Release);
-        self.closing.ring();
+        self.closing.notify_all();
         for peer in self.all_peers() {
             peer.connections().iter().for_each(|one| one.close());
-            peer.changed.ring();
+            peer.changed.notify_all();
         }
     }
 
@@ -280,7 +280,7 @@ fn refusal_of(error: &io::Error) -> Option<Refused> {
 
 impl ConnectionEvents for Shared {
     fn hello_again(&self, connection: &Connection, hello: Hello) -> Result<(), u8> {
-        self.serve.judge(&hello).map_err(wire::reason_byte)?;
+        self.serve.check_hello(&hello).map_err(wire::reason_byte)?;
         self.book.note_hello(connection.peer, &hello.addresses);
         if let Some(peer) = self.peers.lock().get(&connection.peer) {
             peer.renew(connection, hello);
@@ -396,7 +396,7 @@ impl Link for Manager {
     fn renew(&self) {
         let hello = self.0.serve.hello();
         for peer in self.0.all_peers() {
-            let verdict = peer.hello().map(|theirs| self.0.serve.judge(&theirs));
+            let verdict = peer.hello().map(|theirs| self.0.serve.check_hello(&theirs));
             for connection in peer.connections() {
                 match verdict {
                     Some(Err(reason)) => connection.refuse(wire::reason_byte(reason)),

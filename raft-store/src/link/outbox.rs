@@ -4,7 +4,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::frame::{self, HEAD_BYTES};
-use crate::bell::Bell;
+use crate::bell::Notifier;
 use crate::limits::{OUTBOX_BYTES, OUTBOX_CEILING_BYTES, OUTBOX_CHANNELS_BYTES};
 
 /// A buffer with up to this capacity is reused.
@@ -16,7 +16,7 @@ pub(super) struct Outbox {
     waiting: Mutex<Waiting>,
     /// Only the writer waits on this.
     filled: Notify,
-    drained: Bell,
+    drained: Notifier,
 }
 
 #[derive(Default)]
@@ -107,7 +107,7 @@ impl Outbox {
                     let has_waiter = std::mem::take(&mut waiting.has_waiter);
                     drop(waiting);
                     if has_waiter {
-                        self.drained.ring();
+                        self.drained.notify_all();
                     }
                     return true;
                 }
@@ -123,6 +123,6 @@ impl Outbox {
     pub(super) fn close(&self) {
         self.waiting.lock().closed = true;
         self.filled.notify_one();
-        self.drained.ring();
+        self.drained.notify_all();
     }
 }

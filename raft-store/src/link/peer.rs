@@ -11,9 +11,9 @@ use super::connection::Connection;
 use super::frame::CROSSED;
 use super::messages::Lane;
 use super::{Hello, LinkError, Refused, wire};
-use crate::bell::Bell;
+use crate::bell::Notifier;
 use crate::ids::{BootNonce, Incarnation, MemberId};
-use crate::seldom::Seldom;
+use crate::seldom::LogThrottle;
 
 /// A dial whose hello is unanswered for this long yields to the peer's dial.
 const CROSSED_DIAL_TIMEOUT: Duration = Duration::from_secs(1);
@@ -27,11 +27,11 @@ pub(super) struct Peer {
     pub(super) id: MemberId,
     state: Mutex<State>,
     /// Notified when a connection, dial or hello changes.
-    pub(super) changed: Bell,
+    pub(super) changed: Notifier,
     /// Wakes the dialler, which is the only waiter.
     pub(super) wake_dialler: Notify,
     /// Rate limit for logging refusals.
-    pub(super) refusal_log: Seldom,
+    pub(super) refusal_log: LogThrottle,
 }
 
 #[derive(Default)]
@@ -113,9 +113,9 @@ impl Peer {
         Arc::new(Self {
             id,
             state: Mutex::default(),
-            changed: Bell::default(),
+            changed: Notifier::default(),
             wake_dialler: Notify::new(),
-            refusal_log: Seldom::default(),
+            refusal_log: LogThrottle::default(),
         })
     }
 
@@ -201,7 +201,7 @@ impl Peer {
             state.dials.why = failed;
         }
         drop(state);
-        self.changed.ring();
+        self.changed.notify_all();
     }
 
     /// Records that our hello is being sent to the peer.
@@ -246,7 +246,7 @@ impl Peer {
         state.hello = Some(hello);
         drop(state);
         old.iter().for_each(|one| one.close());
-        self.changed.ring();
+        self.changed.notify_all();
         Ok(())
     }
 
@@ -259,7 +259,7 @@ impl Peer {
         }
         state.hello = Some(hello);
         drop(state);
-        self.changed.ring();
+        self.changed.notify_all();
     }
 
     /// Removes a closed connection from its lane, and wakes the dialling task.
@@ -281,7 +281,7 @@ impl Peer {
         if let Some(traffic) = traffic.filter(|_| connection.lane == Lane::Calls) {
             traffic.close();
         }
-        self.changed.ring();
+        self.changed.notify_all();
         self.wake_dialler.notify_one();
     }
 
@@ -319,7 +319,7 @@ impl Peer {
         drop(state);
         let reason = wire::reason_byte(Refused::TwoRuns);
         all.iter().for_each(|one| one.refuse(reason));
-        self.changed.ring();
+        self.changed.notify_all();
     }
 
     /// Marks the runs before `floor` as over. Returns the resulting floor, which never decreases.

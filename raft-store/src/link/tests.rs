@@ -71,7 +71,7 @@ impl Serve for Fake {
         self.hello.lock().clone()
     }
 
-    fn judge(&self, peer: &Hello) -> Result<(), Refused> {
+    fn check_hello(&self, peer: &Hello) -> Result<(), Refused> {
         let own = self.hello.lock().cluster;
         if own.is_some() && peer.cluster.is_some() && own != peer.cluster {
             return Err(Refused::Cluster);

@@ -230,7 +230,7 @@ impl Log {
         }
         let after = since.checked_sub(1).and_then(|index| state.id_at(index));
         state.last = after;
-        state.voided += 1;
+        state.truncations += 1;
         state.tail.truncate(since);
         self.queue(
             &mut state,
@@ -259,7 +259,7 @@ impl Log {
             state.tail.forget_below(upto.index + 1);
         } else {
             state.last = Some(upto);
-            state.voided += 1;
+            state.truncations += 1;
             state.tail.restart(upto.index + 1);
             state.pending_reset = Some(upto);
         }
@@ -298,17 +298,17 @@ impl Log {
     }
 
     /// Non-blocking [`Log::read`]. Cached entries are sent at once, and others by the reader job, which sends nothing once the
-    /// log has stopped. The result is empty if [`Log::voided`] no longer equals `voided`, because the entries may have been
-    /// replaced.
+    /// log has stopped. The result is empty if [`Log::truncations`] no longer equals `truncations`, because the entries may have
+    /// been replaced.
     pub fn ask(
         &self,
         range: Range<u64>,
         limit_bytes: usize,
-        voided: Option<u64>,
+        truncations: Option<u64>,
     ) -> oneshot::Receiver<Result<Vec<Entry>, Error>> {
         let (sender, receiver) = oneshot::channel();
         let mut state = self.owner.shared.lock();
-        if let Some(entries) = in_memory(&state, &range, limit_bytes, voided) {
+        if let Some(entries) = in_memory(&state, &range, limit_bytes, truncations) {
             // Cannot fail: the receiver is still in scope.
             let _ = sender.send(Ok(entries));
         } else if let Some(pending_reads) = &mut state.pending_reads {
@@ -316,7 +316,7 @@ impl Log {
             pending_reads.push_back(ReadRequest {
                 range,
                 limit_bytes,
-                voided,
+                truncations,
                 sender,
             });
             drop(state);
@@ -326,7 +326,7 @@ impl Log {
     }
 
     /// Number of truncations and resets since the log was opened.
-    pub fn voided(&self) -> u64 {
-        self.owner.shared.lock().voided
+    pub fn truncations(&self) -> u64 {
+        self.owner.shared.lock().truncations
     }
 }

@@ -89,9 +89,9 @@ pub fn in_memory(
     state: &State,
     range: &Range<u64>,
     limit_bytes: usize,
-    voided: Option<u64>,
+    truncations: Option<u64>,
 ) -> Option<Vec<Entry>> {
-    if voided.is_some_and(|voided| voided != state.voided) {
+    if truncations.is_some_and(|truncations| truncations != state.truncations) {
         return Some(Vec::new());
     }
     match place(state, range.clone(), false, limit_bytes) {
@@ -101,20 +101,20 @@ pub fn in_memory(
     }
 }
 
-/// Reads entries, stopping if the truncation count changes or differs from `voided`, so that all returned entries were in the
+/// Reads entries, stopping if the truncation count changes or differs from `truncations`, so that all returned entries were in the
 /// log at the same time.
 pub fn read(
     shared: &Shared,
     range: Range<u64>,
     limit_bytes: usize,
-    voided: Option<u64>,
+    truncations: Option<u64>,
 ) -> Result<Vec<Entry>, Error> {
     let mut out = Output::new(limit_bytes);
     let mut start = range.start;
-    let mut truncations = voided;
+    let mut expected_count = truncations;
     loop {
         let state = shared.lock();
-        if *truncations.get_or_insert(state.voided) != state.voided {
+        if *expected_count.get_or_insert(state.truncations) != state.truncations {
             return Ok(out.entries);
         }
         let is_continuation = !out.entries.is_empty();

@@ -12,8 +12,8 @@ use tokio::sync::oneshot;
 pub struct ReadRequest {
     pub range: Range<u64>,
     pub limit_bytes: usize,
-    /// See [`super::Log::voided`].
-    pub voided: Option<u64>,
+    /// See [`super::Log::truncations`].
+    pub truncations: Option<u64>,
     pub sender: oneshot::Sender<Result<Vec<Entry>, Error>>,
 }
 
@@ -35,7 +35,12 @@ impl Job for Reader {
         };
         // Skip cancelled reads. The caller may have queued a new one.
         if !request.sender.is_closed() {
-            let entries = read(&self.0, request.range, request.limit_bytes, request.voided);
+            let entries = read(
+                &self.0,
+                request.range,
+                request.limit_bytes,
+                request.truncations,
+            );
             let _ = request.sender.send(entries);
         }
         Next::Again

@@ -372,7 +372,7 @@ fn state(
         published: None,
         pending_reset: None,
         tail: replay.tail,
-        voided: 0,
+        truncations: 0,
         pending_reads: Some(VecDeque::new()),
         marks: replay.marks,
         segments,

@@ -57,7 +57,7 @@ pub struct State {
     pub pending_reset: Option<LogId>,
     pub tail: Tail,
     /// Number of truncations and resets since startup.
-    pub voided: u64,
+    pub truncations: u64,
     /// Queued reads, at most one per waiting caller. `None` once the reader has stopped.
     pub pending_reads: Option<VecDeque<ReadRequest>>,
     /// Sparse index of the entries on disk.

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use super::sight::{Observation, ViewBuilder};
 use super::step::{Next, Step, may_vote, next_step};
 use super::view::{Rules, View};
-use crate::entry::Close;
+use crate::entry::InternalCommand;
 use crate::hand_over::HandOver;
 use crate::ids::MemberId;
 use crate::leases::Leases;
@@ -248,8 +248,8 @@ impl Reconciler {
                 let done = self.0.hand_over.run(Some(*to), deadline).await;
                 done.map(|_| ()).map_err(text)
             }
-            Step::Remove(id) => self.command(term, Close::Remove(*id)),
-            Step::Format(to) => self.command(term, Close::Format(*to)),
+            Step::Remove(id) => self.command(term, InternalCommand::Remove(*id)),
+            Step::Format(to) => self.command(term, InternalCommand::Format(*to)),
         };
         match result {
             Ok(()) => tracing::info!(%step, "the membership has changed"),
@@ -260,8 +260,8 @@ impl Reconciler {
         }
     }
 
-    fn command(&self, term: u64, close: Close) -> Result<(), String> {
-        self.0.queue.command_of(term, close).map_err(text)
+    fn command(&self, term: u64, command: InternalCommand) -> Result<(), String> {
+        self.0.queue.command_of(term, command).map_err(text)
     }
 
     /// Updates the view, and returns the current term and the next step. Returns `None` if this member is not the leader.
@@ -280,8 +280,8 @@ impl Reconciler {
         let sample = self.observe(term, now, leaving);
         let view = state.sight.view(&sample, &self.0.rules);
         let next = next_step(&view, &self.0.rules);
-        for ending in view.ending(&self.0.rules) {
-            if let Some(row) = sample.rows.get(ending) {
+        for member in view.runs_to_end(&self.0.rules) {
+            if let Some(row) = sample.rows.get(member) {
                 self.0.leases.condemn(term, row.incarnation);
             }
         }

@@ -151,7 +151,7 @@ impl ViewBuilder {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::entry::{Close, EntryBody, MemberInfo, Registration};
+    use crate::entry::{EntryBody, InternalCommand, MemberInfo, Registration};
     use crate::ids::BootNonce;
     use crate::limits::Limits;
     use crate::state::State;
@@ -171,7 +171,7 @@ mod tests {
             };
             let body = EntryBody {
                 proposals: Vec::new(),
-                close: Some(Close::Register(asked)),
+                command: Some(InternalCommand::Register(asked)),
             };
             state.apply(at as u64 + 1, &body).expect("in order");
         }

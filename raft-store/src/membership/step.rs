@@ -112,7 +112,7 @@ pub(crate) fn next_step(view: &View, rules: &Rules) -> Next {
     if let Some((step, reason)) = others.or_else(|| format_step(view)) {
         return Next::Do(step, reason);
     }
-    match (voters, view.ending(rules).next()) {
+    match (voters, view.runs_to_end(rules).next()) {
         (Next::Idle, Some(_)) => Next::Waits("the process of a removed member must stop first"),
         (voters, _) => voters,
     }
@@ -138,7 +138,7 @@ fn fitness(view: &View, rules: &Rules, id: MemberId) -> Option<Fitness> {
     Some(match () {
         () if seen.removed || seen.barred => Fitness::Removed,
         () if id != view.leader && seen.silent >= rules.lost => Fitness::Lost,
-        () if view.is_going(id, rules) => Fitness::Leaves,
+        () if view.must_not_vote(id, rules) => Fitness::Leaves,
         () => Fitness::Fit,
     })
 }
@@ -152,7 +152,7 @@ pub(super) fn may_vote(view: &View, rules: &Rules, id: MemberId) -> bool {
         && seen.live == Some(true)
         && seen.reads_format
         && seen.answering
-        && !view.is_going(id, rules)
+        && !view.must_not_vote(id, rules)
 }
 
 /// A learner that may vote and has been steady for long enough. A stopping voter cannot wait, so then it need only be caught up.
@@ -234,7 +234,7 @@ fn voter_step(view: &View, rules: &Rules) -> Next {
     let (size, mut reason) = target_voter_count(view, rules);
     let mut next = pick(view, rules, size, None);
     let is_unfit = |id: &&MemberId| fitness(view, rules, **id) != Some(Fitness::Fit);
-    let successor = |id: &&MemberId| view.is_alive(**id) && !view.is_going(**id, rules);
+    let successor = |id: &&MemberId| view.is_alive(**id) && !view.must_not_vote(**id, rules);
     // Prefer the voter that has been steady longest, because it will catch up soonest.
     let steady = |id: &&MemberId| view.members.get(id).map(|seen| seen.steady);
     let successors = current.intersection(&next).filter(successor);

@@ -116,7 +116,7 @@ impl View {
         let here = |(id, seen): &(&MemberId, &Seen)| {
             let id = **id;
             let here = self.is_in_membership(id) && self.is_alive(id) && seen.steady >= steady;
-            here && !self.is_going(id, rules)
+            here && !self.must_not_vote(id, rules)
         };
         self.members.iter().filter(here).count()
     }
@@ -130,13 +130,13 @@ impl View {
     }
 
     /// Whether the member should have no vote, because it is stopping or being removed.
-    pub(crate) fn is_going(&self, id: MemberId, rules: &Rules) -> bool {
+    pub(crate) fn must_not_vote(&self, id: MemberId, rules: &Rules) -> bool {
         self.members.get(&id).is_some_and(|seen| seen.stopping) || self.is_departing(id, rules)
     }
 
     /// Members being removed that have left the Raft membership but whose run is live. The run must end first, or it
     /// would still rely on its lease while others take over what it owns.
-    pub(crate) fn ending(&self, rules: &Rules) -> impl Iterator<Item = MemberId> {
+    pub(crate) fn runs_to_end(&self, rules: &Rules) -> impl Iterator<Item = MemberId> {
         let ends = |(id, seen): &(&MemberId, &Seen)| {
             seen.live == Some(true)
                 && !self.is_in_membership(**id)

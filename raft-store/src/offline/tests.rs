@@ -29,7 +29,7 @@ fn put(state: &mut State, incarnation: Incarnation, sequence: u64, key: Vec<u8>)
     };
     let body = EntryBody {
         proposals: vec![proposal],
-        close: None,
+        command: None,
     };
     let index = state.applied() + 1;
     state.apply(index, &body).expect("in order");
@@ -45,7 +45,7 @@ fn recovery_drops_members_incarnations_and_reserved_keys() {
             latest: None,
             info: info(),
         };
-        close(&mut state, Close::Register(registration)).expect("in order");
+        apply_command(&mut state, InternalCommand::Register(registration)).expect("in order");
         let incarnation = Incarnation(state.applied());
         for sequence in 1..=100 {
             let own = [RESERVED_PREFIX, format!("{member}/{sequence}").as_bytes()].concat();

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::entry::{Close, Op, Proposal};
+use crate::entry::{InternalCommand, Op, Proposal};
 use crate::error::Error;
 use crate::ids::ProposalId;
 use crate::limits::{COMMANDS_WAITING, ENTRY_BYTES, ENTRY_PROPOSALS, PROPOSALS_IN_FLIGHT};
@@ -35,7 +35,7 @@ struct Inner {
     /// The number of forwarded proposals in `waiting`.
     forwarded: usize,
     /// A command with a term is proposed only in that term.
-    commands: VecDeque<(Option<u64>, Close)>,
+    commands: VecDeque<(Option<u64>, InternalCommand)>,
     /// The number of the next [`Place`].
     next_place: u64,
     paused: bool,
@@ -61,7 +61,7 @@ enum Waiting {
 #[derive(Default)]
 pub(crate) struct Batch {
     pub(crate) proposals: Vec<Proposal>,
-    pub(crate) command: Option<Close>,
+    pub(crate) command: Option<InternalCommand>,
     /// The sequence numbers of this run's proposals in the batch.
     own: Vec<u64>,
 }
@@ -170,16 +170,16 @@ impl Queue {
 
     /// Queues an internal command, unless it is queued already. It may be lost when the leader changes, so the caller
     /// retries until it is applied. Fails with `Busy` if the queue is full.
-    pub(crate) fn command(&self, command: Close) -> Result<(), Error> {
+    pub(crate) fn command(&self, command: InternalCommand) -> Result<(), Error> {
         self.add_command((None, command))
     }
 
     /// Like [`Queue::command`], but the command is dropped unless this member still leads `term`.
-    pub(crate) fn command_of(&self, term: u64, command: Close) -> Result<(), Error> {
+    pub(crate) fn command_of(&self, term: u64, command: InternalCommand) -> Result<(), Error> {
         self.add_command((Some(term), command))
     }
 
-    fn add_command(&self, command: (Option<u64>, Close)) -> Result<(), Error> {
+    fn add_command(&self, command: (Option<u64>, InternalCommand)) -> Result<(), Error> {
         let mut inner = self.0.inner.lock();
         if inner.commands.contains(&command) {
             return Ok(());
@@ -194,7 +194,7 @@ impl Queue {
     }
 
     /// Pauses or resumes the queue for a leadership transfer. A paused queue yields no batches and rejects forwards.
-    pub(crate) fn hold(&self, paused: bool) {
+    pub(crate) fn set_paused(&self, paused: bool) {
         self.0.inner.lock().paused = paused;
         self.0.added.notify_one();
     }
@@ -241,7 +241,7 @@ impl Queue {
         }
         if term.is_some() {
             // Drop the commands that were decided in another term.
-            let waits = |(command_term, _): &(Option<u64>, Close)| {
+            let waits = |(command_term, _): &(Option<u64>, InternalCommand)| {
                 command_term.is_none() || *command_term == term
             };
             inner.commands.retain(waits);

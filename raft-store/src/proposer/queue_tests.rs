@@ -84,7 +84,7 @@ fn forwarded_proposals_are_dropped_with_the_leadership() {
     queue
         .push_forwarded(vec![foreign(7), foreign(8)])
         .expect("room");
-    let dead = Close::Dead(Incarnation(3));
+    let dead = InternalCommand::Dead(Incarnation(3));
     queue.command(dead.clone()).expect("room");
     queue.command(dead.clone()).expect("the same");
     assert_eq!(queue.lengths(), (1, 2, 1));
@@ -107,16 +107,16 @@ fn the_queue_is_limited() {
     assert!(matches!(more, Err(Error::Busy)));
     for number in 0..COMMANDS_WAITING as u64 {
         queue
-            .command(Close::Dead(Incarnation(1 + number)))
+            .command(InternalCommand::Dead(Incarnation(1 + number)))
             .expect("room");
     }
-    let more = queue.command(Close::Format(2));
+    let more = queue.command(InternalCommand::Format(2));
     assert!(matches!(more, Err(Error::Busy)));
     let batch = queue.take(&waiters, Some(1)).expect("full");
     assert_eq!(batch.proposals.len(), ENTRY_PROPOSALS);
-    queue.hold(true);
+    queue.set_paused(true);
     assert!(queue.take(&waiters, Some(1)).is_none());
     assert!(queue.push_forwarded(vec![foreign(1)]).is_err());
-    queue.hold(false);
+    queue.set_paused(false);
     assert!(queue.take(&waiters, Some(1)).is_some());
 }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use tokio::time::{Duration, Instant, timeout};
 
-use crate::entry::{Close, MemberInfo, Registration};
+use crate::entry::{InternalCommand, MemberInfo, Registration};
 use crate::ids::{Incarnation, MemberId};
 use crate::link::Link;
 use crate::link::messages::{Forwarded, NotServed, Reply, Request};
@@ -125,7 +125,10 @@ impl Registrar {
             info: self.info.clone(),
         };
         if self.core.is_leading() {
-            return self.queue.command(Close::Register(registration)).is_ok();
+            return self
+                .queue
+                .command(InternalCommand::Register(registration))
+                .is_ok();
         }
         let mut hint = self.core.leader();
         let mut others = self.link.peers().into_iter();

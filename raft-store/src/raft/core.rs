@@ -19,7 +19,7 @@ use super::pacing::Pacing;
 use super::peers::Peers;
 pub(crate) use super::recovered::{Recovered, recover};
 use super::types::{Command, Raft, Types, decode_meta, to_log_id};
-use crate::bell::Bell;
+use crate::bell::Notifier;
 use crate::clock::Clock;
 use crate::config::{Parts, Settings};
 use crate::elections;
@@ -49,7 +49,7 @@ struct Shared {
     startup_vote: log::Vote,
     leading: AtomicBool,
     leader: Mutex<Leadership>,
-    leadership: Bell,
+    leadership: Notifier,
     /// Held while answering a vote request, and while deciding whether to start an election.
     voting: tokio::sync::Mutex<()>,
     /// [`Core::shutdown`] was called.
@@ -150,7 +150,7 @@ pub(crate) async fn start(
     link: Arc<dyn Link>,
     waiters: Waiters,
 ) -> Result<(Core, oneshot::Receiver<Fatal>), OpenError> {
-    recovered.show(&settings.observer);
+    recovered.report_to(&settings.observer);
     let Recovered {
         log,
         snapshots,
@@ -202,7 +202,7 @@ pub(crate) async fn start(
         startup_vote,
         leading: AtomicBool::new(false),
         leader: Mutex::default(),
-        leadership: Bell::default(),
+        leadership: Notifier::default(),
         voting: tokio::sync::Mutex::default(),
         stopping: AtomicBool::new(false),
         failure: Mutex::new(None),
@@ -265,7 +265,7 @@ impl Core {
             };
             let peers = &self.0.deps.peers;
             peers.set_voters(members::configurations(membership.membership()));
-            self.0.leadership.ring();
+            self.0.leadership.notify_all();
             if metrics.changed().await.is_err() {
                 break;
             }
@@ -273,7 +273,7 @@ impl Core {
         self.0.leading.store(false, Ordering::Release);
         *self.0.leader.lock() = Leadership::default();
         self.0.machine.close();
-        self.0.leadership.ring();
+        self.0.leadership.notify_all();
         if self.0.stopping.load(Ordering::Acquire) {
             return None;
         }

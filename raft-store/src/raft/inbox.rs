@@ -185,7 +185,7 @@ impl Inbox {
             return Reply::Append(Appended::Superseded);
         };
         let bytes = append.entries.iter().map(log::entry_bytes).sum();
-        let full = !append.entries.is_empty() && !core.takes(bytes);
+        let full = !append.entries.is_empty() && !core.has_room_for_entries(bytes);
         if full {
             append.entries.clear();
         }

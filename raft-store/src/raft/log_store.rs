@@ -73,7 +73,7 @@ pub(super) struct LogStore {
     observer: Observer,
     /// For a replication stream: the log's truncation count when its leadership began. openraft does not wait for a deposed
     /// leader's streams to stop (`core/raft_core.rs:860`), so they could send a later leader's entries under the old vote.
-    voided: Option<u64>,
+    truncations: Option<u64>,
     /// Reads in a row that took longer than [`READ_TIMEOUT`].
     read_timeouts: u32,
 }
@@ -90,7 +90,7 @@ impl LogStore {
             pacing,
             read_gate,
             observer,
-            voided: None,
+            truncations: None,
             read_timeouts: 0,
         }
     }
@@ -101,7 +101,7 @@ impl LogStore {
         range: Range<u64>,
         limit_bytes: usize,
     ) -> Result<Vec<log::Entry>, AnyError> {
-        let receiver = self.log.ask(range, limit_bytes, self.voided);
+        let receiver = self.log.ask(range, limit_bytes, self.truncations);
         receiver.await.map_err(|_| error(ended()))?.map_err(error)
     }
 }
@@ -217,9 +217,9 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn get_log_reader(&mut self) -> Self {
-        let voided = Some(self.log.voided());
+        let truncations = Some(self.log.truncations());
         Self {
-            voided,
+            truncations,
             ..self.clone()
         }
     }

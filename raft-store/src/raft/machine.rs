@@ -16,7 +16,7 @@ use super::types::{
     Entry, Error, LogId, Snapshot, SnapshotFile, SnapshotMeta, StorageError, StoredMembership,
     Types, decode_meta, encode_meta, to_log_id,
 };
-use crate::bell::Bell;
+use crate::bell::Notifier;
 use crate::entry::EntryBody;
 use crate::limits::DIFFERENCE_CHANGES;
 use crate::log;
@@ -66,10 +66,10 @@ struct Shared {
     read_gate: Arc<ReadGate>,
     observer: Observer,
     spawner: Arc<dyn Spawner>,
-    applied: Bell,
+    applied: Notifier,
     known: Mutex<Option<Published>>,
     /// Notified when the table of members may have changed.
-    members: Bell,
+    members: Notifier,
 }
 
 /// The state machine's dependencies.
@@ -121,9 +121,9 @@ impl Machine {
             read_gate,
             observer,
             spawner,
-            applied: Bell::default(),
+            applied: Notifier::default(),
             known: Mutex::default(),
-            members: Bell::default(),
+            members: Notifier::default(),
         })))
     }
 
@@ -237,8 +237,8 @@ impl Machine {
         self.0.pacing.fail();
         self.0.waiters.close();
         self.0.hub.close();
-        self.0.applied.ring();
-        self.0.members.ring();
+        self.0.applied.notify_all();
+        self.0.members.notify_all();
     }
 
     /// Applies one entry, then notifies watches and waiting callers. After an error or a panic, the state is unusable.
@@ -274,9 +274,9 @@ impl Machine {
         self.0.hub.publish(&applied.events);
         self.0.waiters.applied(body, applied);
         self.0.pacing.applied(index);
-        self.0.applied.ring();
-        if body.close.is_some() {
-            self.0.members.ring();
+        self.0.applied.notify_all();
+        if body.command.is_some() {
+            self.0.members.notify_all();
         }
         Ok(())
     }
@@ -300,8 +300,8 @@ impl Machine {
             let (id, hash) = (to_log_id(last), state.hash());
             self.0.observer.see(|| Seen::Installed { id, hash });
         }
-        self.0.applied.ring();
-        self.0.members.ring();
+        self.0.applied.notify_all();
+        self.0.members.notify_all();
     }
 
     /// The newest published snapshot that may be reported to openraft. A received snapshot is published before it is installed,

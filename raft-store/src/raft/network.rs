@@ -208,7 +208,7 @@ impl Client {
                 Ok(AppendEntriesResponse::PartialSuccess(upto.map(from_log_id)))
             }
             Appended::Conflict => {
-                self.judge_conflict(previous, vote)?;
+                self.bar_if_data_lost(previous, vote)?;
                 answered(None);
                 Ok(AppendEntriesResponse::Conflict)
             }
@@ -223,7 +223,7 @@ impl Client {
     }
 
     /// Bars a peer that reports a conflict at an entry that it acknowledged under this vote, because it has lost data.
-    fn judge_conflict(&self, at: Option<log::LogId>, vote: log::Vote) -> Result<(), Failure> {
+    fn bar_if_data_lost(&self, at: Option<log::LogId>, vote: log::Vote) -> Result<(), Failure> {
         let at = at.ok_or(Failure::Unfit("a conflict with nothing"))?;
         let matched = self.network.peers.matched(self.to, vote);
         if matched.is_none_or(|matched| matched < at.index) {

@@ -58,7 +58,7 @@ impl Promises {
     }
 
     /// Checks a hello against the votes and entries that its sender has acknowledged before.
-    pub(super) fn judge(&self, hello: &Hello) -> Verdict {
+    pub(super) fn check_hello(&self, hello: &Hello) -> Verdict {
         let mut promises = self.0.lock();
         let promise = promises.entry(hello.member).or_default();
         let vote = hello.vote.map_or((0, 0), |vote| (vote.term, vote.node));
@@ -108,8 +108,8 @@ mod tests {
     #[test]
     fn a_run_with_less_than_was_promised_is_found_at_its_second_hello() {
         let promises = Promises::default();
-        let judge = |nonce, vote, last| promises.judge(&hello(nonce, vote, last));
-        assert_eq!(judge(1, (0, 0), None), Verdict::Good);
+        let check_hello = |nonce, vote, last| promises.check_hello(&hello(nonce, vote, last));
+        assert_eq!(check_hello(1, (0, 0), None), Verdict::Good);
         promises.acknowledged(PEER, 8);
         let vote = Vote {
             term: 3,
@@ -118,16 +118,20 @@ mod tests {
         };
         promises.record_vote(PEER, vote);
         // A delayed hello from the same run.
-        assert_eq!(judge(1, (0, 0), None), Verdict::Good);
-        assert_eq!(judge(2, (3, 1), Some(7)), Verdict::Good, "all of it");
-        assert_eq!(judge(3, (3, 1), Some(6)), Verdict::Again);
-        assert_eq!(judge(2, (3, 1), Some(9)), Verdict::Good, "another run");
-        assert_eq!(judge(3, (3, 1), Some(6)), Verdict::Reverted);
-        assert_eq!(judge(4, (2, 9), Some(20)), Verdict::Again, "its vote");
-        assert_eq!(judge(4, (2, 9), Some(20)), Verdict::Reverted);
-        assert_eq!(judge(5, (4, 2), Some(7)), Verdict::Good);
+        assert_eq!(check_hello(1, (0, 0), None), Verdict::Good);
+        assert_eq!(check_hello(2, (3, 1), Some(7)), Verdict::Good, "all of it");
+        assert_eq!(check_hello(3, (3, 1), Some(6)), Verdict::Again);
         assert_eq!(
-            judge(6, (3, 1), Some(7)),
+            check_hello(2, (3, 1), Some(9)),
+            Verdict::Good,
+            "another run"
+        );
+        assert_eq!(check_hello(3, (3, 1), Some(6)), Verdict::Reverted);
+        assert_eq!(check_hello(4, (2, 9), Some(20)), Verdict::Again, "its vote");
+        assert_eq!(check_hello(4, (2, 9), Some(20)), Verdict::Reverted);
+        assert_eq!(check_hello(5, (4, 2), Some(7)), Verdict::Good);
+        assert_eq!(
+            check_hello(6, (3, 1), Some(7)),
             Verdict::Again,
             "a hello's vote counts"
         );

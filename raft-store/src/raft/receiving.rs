@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use super::core::Core;
 use super::types::{Snapshot, SnapshotFile, SnapshotMeta, decode_meta, exact_vote, to_log_id};
-use crate::bell::Bell;
+use crate::bell::Notifier;
 use crate::link::messages::{Reply, Request};
 use crate::log::Vote;
 use crate::snapshot::receive::{Incoming, Received};
@@ -31,7 +31,7 @@ struct Transfer {
     begun: OnceLock<()>,
     /// Whether it was installed.
     outcome: OnceLock<bool>,
-    ended: Bell,
+    ended: Notifier,
 }
 
 impl Receiving {
@@ -89,7 +89,7 @@ impl Receiving {
                     incoming,
                     begun: OnceLock::new(),
                     outcome: OnceLock::new(),
-                    ended: Bell::default(),
+                    ended: Notifier::default(),
                 }));
                 Reply::SnapshotHave { offset: 0 }
             }
@@ -140,7 +140,7 @@ impl Receiving {
                 let done = transfer.install(&core, vote).await;
                 // Cannot fail: only this task sets the outcome.
                 let _ = transfer.outcome.set(done);
-                transfer.ended.ring();
+                transfer.ended.notify_all();
             });
         }
         let outcome = transfer.ended.wait(|| transfer.outcome.get().copied());

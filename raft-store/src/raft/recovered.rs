@@ -29,7 +29,7 @@ impl Recovered {
     }
 
     /// Reports the recovered log and state to a test's observer.
-    pub(super) fn show(&self, observer: &Observer) {
+    pub(super) fn report_to(&self, observer: &Observer) {
         let log = &self.log;
         let meta = self.meta.as_deref();
         let applied = meta.and_then(|meta| decode_meta(meta).ok()?.0);

@@ -27,14 +27,14 @@ use crate::log::{LogId, Vote};
 
 /// The core's vote and role, after it has processed all earlier commands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Standing {
+pub(crate) struct VoteState {
     pub(crate) leading: bool,
     pub(crate) vote: Vote,
     /// The time since the vote was last changed or confirmed.
     pub(crate) vote_age: Duration,
 }
 
-impl Standing {
+impl VoteState {
     /// Whether this member has recently voted for a candidate other than `member` (possibly itself), who may be about to win.
     pub(crate) fn has_promised(&self, member: MemberId, within: Duration) -> bool {
         !self.vote.committed && self.vote.node != member.0 && self.vote_age < within
@@ -78,7 +78,7 @@ impl Core {
     }
 
     /// Whether `bytes` of a leader's entries fit in the log, leaving a reserve in case this member becomes the leader.
-    pub(crate) fn takes(&self, bytes: usize) -> bool {
+    pub(crate) fn has_room_for_entries(&self, bytes: usize) -> bool {
         let log = self.log();
         log.has_room(bytes + 2 * log.append_bytes())
     }
@@ -94,10 +94,10 @@ impl Core {
     }
 
     /// Returns the core's state once it has processed all earlier commands, or `None` if it has stopped.
-    pub(crate) async fn standing(&self) -> Option<Standing> {
+    pub(crate) async fn vote_state(&self) -> Option<VoteState> {
         let query = self.raft().with_raft_state(|state| {
             let changed = state.vote_last_modified();
-            Standing {
+            VoteState {
                 leading: state.server_state == ServerState::Leader,
                 vote: to_vote(state.vote_ref()),
                 vote_age: changed.map_or(Duration::MAX, |at| at.elapsed()),
@@ -111,10 +111,10 @@ impl Core {
     /// learners start no election.
     pub(crate) async fn elect_if(
         &self,
-        precondition: impl FnOnce(&Standing) -> bool,
+        precondition: impl FnOnce(&VoteState) -> bool,
     ) -> Option<bool> {
         let _voting = self.voting().await;
-        if !precondition(&self.standing().await?) {
+        if !precondition(&self.vote_state().await?) {
             return Some(false);
         }
         self.peers().electing();
@@ -134,14 +134,14 @@ impl Core {
         if self.raft().trigger().heartbeat().await.is_err() {
             return false;
         }
-        let Some(standing) = self.standing().await else {
+        let Some(vote_state) = self.vote_state().await else {
             return false;
         };
-        if !standing.leading {
+        if !vote_state.leading {
             return true;
         }
         let members = self.membership().members().into_iter();
-        if let Some(stuck) = self.peers().beat(members, standing.vote) {
+        if let Some(stuck) = self.peers().beat(members, vote_state.vote) {
             let reason = format!("the stream to member {stuck} is stuck");
             self.fail(reason).await;
             return false;
@@ -152,7 +152,7 @@ impl Core {
     /// Leadership transfer: stores the uncommitted `vote` if this member still follows `leader`. Returns whether it is durable.
     pub(crate) async fn take_vote(&self, leader: Vote, vote: Vote) -> bool {
         let follows = self
-            .standing()
+            .vote_state()
             .await
             .is_some_and(|now| now.vote == leader && leader.committed);
         if !follows || vote.committed || vote <= leader {
@@ -185,12 +185,12 @@ impl Core {
     }
 
     /// Decides whether to admit the run that sent `hello`. Bars a member that has lost acknowledged data.
-    pub(crate) fn judge(&self, hello: &Hello) -> Result<(), Refused> {
+    pub(crate) fn check_hello(&self, hello: &Hello) -> Result<(), Refused> {
         let member = hello.member;
         if self.is_barred(member) {
             return Err(Refused::Reverted);
         }
-        match self.peers().promises.judge(hello) {
+        match self.peers().promises.check_hello(hello) {
             Verdict::Good => Ok(()),
             Verdict::Again => Err(Refused::Busy),
             Verdict::Reverted => {

@@ -14,7 +14,7 @@ use std::time::Duration;
 use super::core::{self, Receipt};
 use crate::config::Settings;
 use crate::disk::SimDisk;
-use crate::entry::{Close, EntryBody};
+use crate::entry::{EntryBody, InternalCommand};
 use crate::gate::{Gate, Tasks};
 use crate::ids::{BootNonce, MemberId};
 use crate::limits::Limits;
@@ -41,7 +41,7 @@ async fn an_entry_that_cannot_be_applied_stops_the_member() {
     assert!(core.wait_leading(&waiters).await);
     let body = EntryBody {
         proposals: Vec::new(),
-        close: Some(Close::Format(u16::MAX)),
+        command: Some(InternalCommand::Format(u16::MAX)),
     };
     let command = Command::new(body).expect("small");
     let mut receiver = core.propose(command).await.expect("it runs");

@@ -1,11 +1,11 @@
-//! Applies a log entry to the state: first its proposals (writes) in order, then its internal command ([`Close`]), if any.
+//! Applies a log entry to the state: first its proposals (writes) in order, then its [`InternalCommand`], if any.
 
 use super::map::Map;
 use super::members::{Member, Registered};
 use super::record::Record;
 use super::window::{Known, Outcome, Window, WriteOutcome, WriteRefusal};
 use super::{Error, State};
-use crate::entry::{Action, Close, EntryBody, Expect, Op, Proposal, Registration, Write};
+use crate::entry::{Action, EntryBody, Expect, InternalCommand, Op, Proposal, Registration, Write};
 use crate::ids::{Incarnation, MemberId, ProposalId, Revision};
 use crate::limits::RECORD_OVERHEAD_BYTES;
 use bytes::Bytes;
@@ -17,7 +17,7 @@ pub struct Applied {
     /// One answer for each proposal, in order.
     pub answers: Vec<Answer>,
     /// The result of the entry's internal command.
-    pub closed: Option<Closed>,
+    pub command_result: Option<CommandResult>,
     /// The events, with consecutive revisions.
     pub events: Vec<Event>,
 }
@@ -42,7 +42,7 @@ pub enum Fate {
 
 /// The result of an internal command.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Closed {
+pub enum CommandResult {
     Registered {
         member: MemberId,
         outcome: Registered,
@@ -113,13 +113,13 @@ impl State {
         let mut events = Vec::new();
         let propose = |proposal| self.propose(proposal, &mut events);
         let answers = body.proposals.iter().map(propose).collect();
-        let closed = match &body.close {
-            Some(close) => Some(self.close(index, close, &mut events)?),
+        let command_result = match &body.command {
+            Some(command) => Some(self.apply_command(index, command, &mut events)?),
             None => None,
         };
         Ok(Applied {
             answers,
-            closed,
+            command_result,
             events,
         })
     }
@@ -149,7 +149,7 @@ impl State {
         let outcome = self.apply_op(&proposal.op, events);
         let window = self.windows.get_mut(&incarnation);
         let window = Arc::make_mut(window.expect("no proposal ends an incarnation"));
-        window.keep(incarnation, sequence, outcome.clone(), &self.limits);
+        window.insert(incarnation, sequence, outcome.clone(), &self.limits);
         Fate::Known(outcome)
     }
 
@@ -237,29 +237,33 @@ impl State {
         Event::Removed { key, revision }
     }
 
-    fn close(
+    fn apply_command(
         &mut self,
         index: u64,
-        close: &Close,
+        command: &InternalCommand,
         events: &mut Vec<Event>,
-    ) -> Result<Closed, Error> {
-        Ok(match close {
-            Close::Register(registration) => self.register(index, registration, events)?,
-            Close::Dead(incarnation) => Closed::Dead(self.mark_dead(*incarnation, events)),
-            Close::CleanUp(incarnation) => self.clean_up(*incarnation, events),
-            Close::Remove(member) => {
+    ) -> Result<CommandResult, Error> {
+        Ok(match command {
+            InternalCommand::Register(registration) => {
+                self.register(index, registration, events)?
+            }
+            InternalCommand::Dead(incarnation) => {
+                CommandResult::Dead(self.mark_dead(*incarnation, events))
+            }
+            InternalCommand::CleanUp(incarnation) => self.clean_up(*incarnation, events),
+            InternalCommand::Remove(member) => {
                 let row = self.members.get(*member);
                 if let Some(incarnation) = row.map(|row| row.incarnation) {
                     self.mark_dead(incarnation, events);
                 }
-                Closed::Removed(Arc::make_mut(&mut self.members).remove(*member))
+                CommandResult::Removed(Arc::make_mut(&mut self.members).remove(*member))
             }
-            Close::Format(format) => self.raise(*format)?,
+            InternalCommand::Format(format) => self.raise(*format)?,
         })
     }
 
     /// Raises the cluster format if all members support it, including any that registered after this was proposed.
-    fn raise(&mut self, format: u16) -> Result<Closed, Error> {
+    fn raise(&mut self, format: u16) -> Result<CommandResult, Error> {
         let read = self.members.iter();
         let read = read.map(|(_, member)| member.info.formats);
         if format > self.cluster_format && read.into_iter().all(|formats| formats.1 >= format) {
@@ -271,7 +275,7 @@ impl State {
             }
             self.cluster_format = format;
         }
-        Ok(Closed::Format(self.cluster_format))
+        Ok(CommandResult::Format(self.cluster_format))
     }
 
     /// Registers a process of a member. If it is accepted, `index` becomes its incarnation, and the previous one is declared dead.
@@ -280,13 +284,15 @@ impl State {
         index: u64,
         registration: &Registration,
         events: &mut Vec<Event>,
-    ) -> Result<Closed, Error> {
+    ) -> Result<CommandResult, Error> {
         if index == 0 || index > Incarnation::CEILING {
             return Err(Error::Index { index });
         }
         let (incarnation, member) = (Incarnation(index), registration.member);
         let limits = (self.limits.members, self.cluster_format);
-        let outcome = self.members.judge(registration, incarnation, limits);
+        let outcome = self
+            .members
+            .registration_outcome(registration, incarnation, limits);
         if outcome == Registered::As(incarnation) {
             // The previous run must have ended, because only one process can use a data directory.
             if let Some(latest) = registration.latest {
@@ -302,7 +308,7 @@ impl State {
             let window = Arc::new(Window::new(member, 1));
             self.windows.insert(incarnation, window);
         }
-        Ok(Closed::Registered { member, outcome })
+        Ok(CommandResult::Registered { member, outcome })
     }
 
     /// Declares an incarnation dead, with one event for all its keys. Returns `false` if it was not live.
@@ -318,9 +324,9 @@ impl State {
     }
 
     /// Removes the next `clean_up_keys` keys of a dead owner.
-    fn clean_up(&mut self, owner: Incarnation, events: &mut Vec<Event>) -> Closed {
+    fn clean_up(&mut self, owner: Incarnation, events: &mut Vec<Event>) -> CommandResult {
         let Some(upto) = self.owners.removed_upto(owner) else {
-            return Closed::CleanedUp {
+            return CommandResult::CleanedUp {
                 removed: 0,
                 left: 0,
             };
@@ -333,7 +339,7 @@ impl State {
         if let Some(last) = records.last() {
             self.owners.remove_upto(owner, last.key());
         }
-        Closed::CleanedUp {
+        CommandResult::CleanedUp {
             removed: records.len(),
             left: self.owners.keys(owner),
         }

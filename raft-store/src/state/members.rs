@@ -81,7 +81,7 @@ impl Members {
 
     /// Determines the outcome of a registration in entry `at` without changing anything. `limit` is the maximum number
     /// of members, and `format` the cluster format.
-    pub(crate) fn judge(
+    pub(crate) fn registration_outcome(
         &self,
         registration: &Registration,
         at: Incarnation,

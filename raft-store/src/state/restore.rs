@@ -111,7 +111,7 @@ impl Restore {
         check(window.result(sequence).is_none(), "a result twice")?;
         let room = limits.window_writes - window.writes();
         check(outcome.writes() <= room, "a window over its limit")?;
-        window.keep(incarnation, sequence, outcome, limits);
+        window.insert(incarnation, sequence, outcome, limits);
         Ok(())
     }
 

@@ -3,7 +3,7 @@
 use super::test_random::Random;
 use super::{Applied, State};
 use crate::entry::{
-    Action, Close, EntryBody, Expect, MemberInfo, Op, Proposal, Registration, Write,
+    Action, EntryBody, Expect, InternalCommand, MemberInfo, Op, Proposal, Registration, Write,
 };
 use crate::ids::{BootNonce, Incarnation, MemberId, ProposalId, Revision};
 use crate::limits::Limits;
@@ -144,16 +144,18 @@ impl World {
         }
     }
 
-    fn close(&mut self) -> Option<Close> {
+    fn random_command(&mut self) -> Option<InternalCommand> {
         Some(match self.random.below(24) {
-            0 | 1 => Close::Register(self.registration()),
-            2 => Close::Dead(self.run()),
+            0 | 1 => InternalCommand::Register(self.registration()),
+            2 => InternalCommand::Dead(self.run()),
             3..=6 => {
                 let orphaned = self.state.orphaned_owners().next();
-                Close::CleanUp(orphaned.unwrap_or(Incarnation(2)))
+                InternalCommand::CleanUp(orphaned.unwrap_or(Incarnation(2)))
             }
-            7 if self.random.below(40) == 0 => Close::Remove(MemberId(1 + self.random.below(8))),
-            8 => Close::Format(1 + self.random.below(2) as u16),
+            7 if self.random.below(40) == 0 => {
+                InternalCommand::Remove(MemberId(1 + self.random.below(8)))
+            }
+            8 => InternalCommand::Format(1 + self.random.below(2) as u16),
             _ => return None,
         })
     }
@@ -163,12 +165,12 @@ impl World {
         self.index += 1 + self.random.below(2);
         let count = self.random.below(5);
         let proposals = (0..count).map(|_| self.proposal()).collect();
-        let close = if self.index < 6 {
-            Some(Close::Register(self.registration()))
+        let command = if self.index < 6 {
+            Some(InternalCommand::Register(self.registration()))
         } else {
-            self.close()
+            self.random_command()
         };
-        (self.index, EntryBody { proposals, close })
+        (self.index, EntryBody { proposals, command })
     }
 
     /// Makes an entry and applies it.

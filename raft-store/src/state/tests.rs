@@ -3,14 +3,14 @@
 use super::test_world::{World, small_limits};
 use super::*;
 use crate::entry::{
-    Action, Close, EntryBody, Expect, MemberInfo, Op, Proposal, Registration, Write,
+    Action, EntryBody, Expect, InternalCommand, MemberInfo, Op, Proposal, Registration, Write,
 };
 use crate::ids::{BootNonce, MemberId, ProposalId};
 use std::collections::BTreeMap;
 
 mod model;
 
-fn register(state: &mut State, index: u64, member: u64, nonce: u64) -> Closed {
+fn register(state: &mut State, index: u64, member: u64, nonce: u64) -> CommandResult {
     let latest = state
         .members()
         .get(MemberId(member))
@@ -24,19 +24,21 @@ fn register_knowing(
     member: u64,
     nonce: u64,
     latest: Option<Incarnation>,
-) -> Closed {
-    let close = Close::Register(Registration {
+) -> CommandResult {
+    let command = InternalCommand::Register(Registration {
         member: MemberId(member),
         nonce: BootNonce(nonce),
         latest,
         info: MemberInfo::default(),
     });
-    closing(state, index, close).closed.expect("a registration")
+    closing(state, index, command)
+        .command_result
+        .expect("a registration")
 }
 
 fn register_reading(state: &mut State, index: u64, member: u64, formats: (u16, u16)) -> Registered {
     let row = state.members().get(MemberId(member));
-    let close = Close::Register(Registration {
+    let command = InternalCommand::Register(Registration {
         member: MemberId(member),
         nonce: BootNonce(index),
         latest: row.map(|row| row.incarnation),
@@ -45,16 +47,16 @@ fn register_reading(state: &mut State, index: u64, member: u64, formats: (u16, u
             ..MemberInfo::default()
         },
     });
-    match closing(state, index, close).closed {
-        Some(Closed::Registered { outcome, .. }) => outcome,
+    match closing(state, index, command).command_result {
+        Some(CommandResult::Registered { outcome, .. }) => outcome,
         other => panic!("{other:?}"),
     }
 }
 
-fn closing(state: &mut State, index: u64, close: Close) -> Applied {
+fn closing(state: &mut State, index: u64, command: InternalCommand) -> Applied {
     let body = EntryBody {
         proposals: Vec::new(),
-        close: Some(close),
+        command: Some(command),
     };
     state.apply(index, &body).expect("in order")
 }
@@ -83,8 +85,8 @@ fn put(key: &str, value: &str, expect: Expect, owner: Option<u64>) -> Write {
 }
 
 fn apply(state: &mut State, index: u64, proposals: Vec<Proposal>) -> Applied {
-    let close = None;
-    let body = EntryBody { proposals, close };
+    let command = None;
+    let body = EntryBody { proposals, command };
     state.apply(index, &body).expect("in order")
 }
 
@@ -206,14 +208,14 @@ fn dead_and_unknown_incarnations_cannot_write() {
     };
     assert_eq!(fates(&apply(&mut state, 3, write(3))), [Fate::Dead]);
     assert_eq!(
-        closing(&mut state, 4, Close::Dead(Incarnation(2))).closed,
-        Some(Closed::Dead(true))
+        closing(&mut state, 4, InternalCommand::Dead(Incarnation(2))).command_result,
+        Some(CommandResult::Dead(true))
     );
     assert_eq!(fates(&apply(&mut state, 5, write(2))), [Fate::Dead]);
-    let again = closing(&mut state, 6, Close::Dead(Incarnation(2)));
+    let again = closing(&mut state, 6, InternalCommand::Dead(Incarnation(2)));
     assert_eq!(
-        (again.closed, again.events.len()),
-        (Some(Closed::Dead(false)), 0)
+        (again.command_result, again.events.len()),
+        (Some(CommandResult::Dead(false)), 0)
     );
     // A dead incarnation cannot be made the owner of a key either.
     let owned = Op::Write(put("k", "a", Expect::Any, Some(2)));
@@ -226,7 +228,7 @@ fn dead_and_unknown_incarnations_cannot_write() {
 #[test]
 fn registrations() {
     let mut state = State::new(small_limits());
-    let registered = |run, member| Closed::Registered {
+    let registered = |run, member| CommandResult::Registered {
         member: MemberId(member),
         outcome: Registered::As(Incarnation(run)),
     };
@@ -243,25 +245,25 @@ fn registrations() {
     let superseded = Registered::Superseded(Some(Incarnation(5)));
     assert_eq!(
         late,
-        Closed::Registered {
+        CommandResult::Registered {
             member: MemberId(1),
             outcome: superseded
         }
     );
     assert!(state.window(Incarnation(5)).is_some());
     // A process that was declared dead can register again with the same nonce.
-    closing(&mut state, 7, Close::Dead(Incarnation(5)));
+    closing(&mut state, 7, InternalCommand::Dead(Incarnation(5)));
     assert_eq!(register(&mut state, 8, 1, 11), registered(8, 1));
     for member in 2..=5 {
         register(&mut state, 10 + member, member, 1);
     }
-    let outcome = |closed| match closed {
-        Closed::Registered { outcome, .. } => outcome,
+    let outcome = |command_result| match command_result {
+        CommandResult::Registered { outcome, .. } => outcome,
         other => panic!("{other:?}"),
     };
     assert_eq!(outcome(register(&mut state, 20, 6, 1)), Registered::Full);
-    let removed = closing(&mut state, 21, Close::Remove(MemberId(1)));
-    assert_eq!(removed.closed, Some(Closed::Removed(true)));
+    let removed = closing(&mut state, 21, InternalCommand::Remove(MemberId(1)));
+    assert_eq!(removed.command_result, Some(CommandResult::Removed(true)));
     assert_eq!(removed.events.len(), 1, "its run died");
     assert_eq!(
         outcome(register(&mut state, 22, 1, 12)),
@@ -284,7 +286,7 @@ fn a_death_is_one_event_and_orphans_at_once() {
         apply(&mut state, 3 + at, vec![proposal(1, at + 1, at, write)]);
     }
     assert_eq!(state.owned_keys(Incarnation(2)), many / 2);
-    let dead = closing(&mut state, 5000, Close::Dead(Incarnation(2)));
+    let dead = closing(&mut state, 5000, InternalCommand::Dead(Incarnation(2)));
     assert_eq!(dead.events.len(), 1);
     assert!(state.get(b"k/00000").expect("there").orphaned);
     assert!(!state.get(b"k/00001").expect("there").orphaned);
@@ -293,11 +295,11 @@ fn a_death_is_one_event_and_orphans_at_once() {
     apply(&mut state, 5001, vec![proposal(1, 9000, 9000, taken)]);
     let mut removed = Vec::new();
     for index in 5002.. {
-        let cleaned = closing(&mut state, index, Close::CleanUp(Incarnation(2)));
-        let Some(Closed::CleanedUp {
+        let cleaned = closing(&mut state, index, InternalCommand::CleanUp(Incarnation(2)));
+        let Some(CommandResult::CleanedUp {
             removed: count,
             left,
-        }) = cleaned.closed
+        }) = cleaned.command_result
         else {
             panic!("a clean-up");
         };
@@ -310,10 +312,10 @@ fn a_death_is_one_event_and_orphans_at_once() {
     assert_eq!(removed, [1000, 249]);
     assert_eq!(state.orphaned_owners().count(), 0);
     assert_eq!(state.map().len() as u64, many / 2 + 1);
-    let nothing = closing(&mut state, 6000, Close::CleanUp(Incarnation(1)));
+    let nothing = closing(&mut state, 6000, InternalCommand::CleanUp(Incarnation(1)));
     assert_eq!(
-        nothing.closed,
-        Some(Closed::CleanedUp {
+        nothing.command_result,
+        Some(CommandResult::CleanedUp {
             removed: 0,
             left: 0
         }),
@@ -385,14 +387,14 @@ fn entries_out_of_order_and_formats_unknown_stop_it() {
     );
     assert_eq!(state.pass(5), Ok(()));
     // No member supports format 2, so the format stays.
-    let raised = closing(&mut state, 6, Close::Format(2)).closed;
-    assert_eq!(raised, Some(Closed::Format(1)));
+    let raised = closing(&mut state, 6, InternalCommand::Format(2)).command_result;
+    assert_eq!(raised, Some(CommandResult::Format(1)));
     // All registered members support it, but this build does not.
     let mut state = State::new(Limits::format_1());
     register_reading(&mut state, 1, 1, (1, 2));
-    let close = Some(Close::Format(2));
+    let command = Some(InternalCommand::Format(2));
     let proposals = Vec::new();
-    let raised = state.apply(2, &EntryBody { proposals, close });
+    let raised = state.apply(2, &EntryBody { proposals, command });
     assert_eq!(raised, Err(Error::Format { found: 2, known: 1 }));
 }
 
@@ -402,19 +404,20 @@ fn the_format_rises_when_all_read_it_and_shuts_out_who_does_not() {
     let registered = |run| Registered::As(Incarnation(run));
     assert_eq!(register_reading(&mut state, 1, 1, (1, 2)), registered(1));
     assert_eq!(register_reading(&mut state, 2, 2, (1, 1)), registered(2));
-    let raise = |state: &mut State, index| closing(state, index, Close::Format(2)).closed;
-    assert_eq!(raise(&mut state, 3), Some(Closed::Format(1)));
+    let raise =
+        |state: &mut State, index| closing(state, index, InternalCommand::Format(2)).command_result;
+    assert_eq!(raise(&mut state, 3), Some(CommandResult::Format(1)));
     let hash = state.hash();
     assert_eq!(register_reading(&mut state, 4, 2, (1, 2)), registered(4));
-    assert_eq!(raise(&mut state, 5), Some(Closed::Format(2)));
+    assert_eq!(raise(&mut state, 5), Some(CommandResult::Format(2)));
     assert_ne!(state.hash(), hash);
     let refused = Registered::Format(2);
     assert_eq!(register_reading(&mut state, 6, 2, (1, 1)), refused);
     assert_eq!(register_reading(&mut state, 7, 3, (1, 1)), refused);
     assert_eq!(register_reading(&mut state, 8, 3, (2, 3)), registered(8));
     // It never falls.
-    let lower = closing(&mut state, 9, Close::Format(1)).closed;
-    assert_eq!(lower, Some(Closed::Format(2)));
+    let lower = closing(&mut state, 9, InternalCommand::Format(1)).command_result;
+    assert_eq!(lower, Some(CommandResult::Format(2)));
 }
 
 #[test]

@@ -125,7 +125,7 @@ impl Window {
 
     /// Stores the result of a [`Known::New`] sequence. Above `window_results` or `window_writes`, the results with the
     /// lowest sequences are dropped, possibly including this one.
-    pub(crate) fn keep(
+    pub(crate) fn insert(
         &mut self,
         incarnation: Incarnation,
         sequence: u64,

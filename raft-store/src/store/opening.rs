@@ -7,7 +7,7 @@ use super::{FatalWatch, Inner, Store, trust};
 use crate::config::{Parts, Settings};
 use crate::discovery::Search;
 use crate::error::Error;
-use crate::founding::{Belong, Settling, Standing};
+use crate::founding::{Bootstrap, ClusterSelector, FoundingTracker};
 use crate::hand_over::HandOver;
 use crate::identity::Identity;
 use crate::ids::{BootNonce, Incarnation, MemberId};
@@ -43,10 +43,10 @@ pub async fn open(mut settings: Settings, parts: Parts) -> Result<(Store, FatalW
         info: settings.info.clone(),
     };
     // An empty directory belongs to no cluster yet, even if its identity names one.
-    let belongs = identity.belongs.filter(|_| !log_empty);
-    let cluster = belongs.map(|belongs| belongs.cluster);
-    let standing = Standing::new(parts.clock.clone());
-    let server = Server::new(local, recovered.log.clone(), cluster, standing.clone());
+    let choice = identity.choice.filter(|_| !log_empty);
+    let cluster = choice.map(|choice| choice.cluster);
+    let tracker = FoundingTracker::new(parts.clock.clone());
+    let server = Server::new(local, recovered.log.clone(), cluster, tracker.clone());
     // The core needs the link, and the link's hello needs the log.
     let book = AddressBook::default();
     let link = link::start(&parts, server.clone(), book.clone());
@@ -58,7 +58,7 @@ pub async fn open(mut settings: Settings, parts: Parts) -> Result<(Store, FatalW
     let stepping_down = hand_over.clone().step_down_when_full(waiters.clone());
     parts.tasks.spawn(stepping_down);
     run(&settings, &parts, &running, &waiters, &link, member);
-    let settling = Settling {
+    let selector = ClusterSelector {
         search: Search::start(&parts, &book),
         parts: parts.clone(),
         dir: settings.dir.clone(),
@@ -66,15 +66,15 @@ pub async fn open(mut settings: Settings, parts: Parts) -> Result<(Store, FatalW
         log_empty,
         may_found: settings.may_found,
         link: link.clone(),
-        standing: standing.clone(),
+        tracker: tracker.clone(),
     };
-    let belong = Belong {
-        settling,
+    let bootstrap = Bootstrap {
+        selector,
         server,
         core: running.core.clone(),
         waiters: waiters.clone(),
     };
-    parts.tasks.spawn(belong.run());
+    parts.tasks.spawn(bootstrap.run());
     let book = update_address_book(running.core.clone(), book, link);
     parts.tasks.spawn(book);
     let store = Store(Arc::new(Inner {
@@ -89,7 +89,7 @@ pub async fn open(mut settings: Settings, parts: Parts) -> Result<(Store, FatalW
         leaving: AtomicBool::default(),
         limits: running.limits,
         member,
-        standing,
+        tracker,
         disk,
         spawner: parts.spawner,
     }));
@@ -173,8 +173,8 @@ fn run(
         info: settings.info.clone(),
     };
     tasks.spawn(registrar.run());
-    tasks.spawn(running.leases.clone().hold());
-    tasks.spawn(running.leases.clone().rule());
+    tasks.spawn(running.leases.clone().run_renewals());
+    tasks.spawn(running.leases.clone().run_expiry());
     tasks.spawn(
         running
             .rounds

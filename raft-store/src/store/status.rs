@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::Store;
 use crate::error::Error;
-use crate::founding::Belonging;
+use crate::founding::FoundingStatus;
 use crate::ids::{Incarnation, MemberId, Revision};
 use crate::leases::Lease;
 use crate::log;
@@ -21,7 +21,7 @@ pub struct Status {
     pub member: MemberId,
     pub incarnation: Option<Incarnation>,
     pub lease: Lease,
-    pub belonging: Belonging,
+    pub belonging: FoundingStatus,
     pub leading: bool,
     pub term: u64,
     /// The leader, as far as this member knows.

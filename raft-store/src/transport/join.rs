@@ -81,33 +81,33 @@ pub enum Error {
     Certificate(#[from] certificate::Error),
 }
 
-pub(crate) trait Wire: AsyncRead + AsyncWrite + Unpin + Send {}
+pub(crate) trait JoinStream: AsyncRead + AsyncWrite + Unpin + Send {}
 
-impl<T: AsyncRead + AsyncWrite + Unpin + Send> Wire for T {}
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> JoinStream for T {}
 
-async fn send(wire: &mut impl Wire, body: &[u8]) -> Result<(), Error> {
+async fn send(stream: &mut impl JoinStream, body: &[u8]) -> Result<(), Error> {
     if body.len() > MESSAGE_BYTES {
         return Err(Error::Length(body.len()));
     }
     let mut message = (body.len() as u16).to_be_bytes().to_vec();
     message.extend(body);
-    wire.write_all(&message).await?;
-    Ok(wire.flush().await?)
+    stream.write_all(&message).await?;
+    Ok(stream.flush().await?)
 }
 
-pub(crate) async fn receive(wire: &mut impl Wire) -> Result<Vec<u8>, Error> {
-    let length = usize::from(wire.read_u16().await?);
+pub(crate) async fn receive(stream: &mut impl JoinStream) -> Result<Vec<u8>, Error> {
+    let length = usize::from(stream.read_u16().await?);
     if length > MESSAGE_BYTES {
         return Err(Error::Length(length));
     }
     let mut body = vec![0; length];
-    wire.read_exact(&mut body).await?;
+    stream.read_exact(&mut body).await?;
     Ok(body)
 }
 
 /// Sends a refusal and returns it as the error.
-pub(crate) async fn refuse(wire: &mut impl Wire, reason: Refusal) -> Result<(), Error> {
-    send(wire, &[1, reason.byte()]).await?;
+pub(crate) async fn refuse(stream: &mut impl JoinStream, reason: Refusal) -> Result<(), Error> {
+    send(stream, &[1, reason.byte()]).await?;
     Err(reason.into())
 }
 
@@ -127,7 +127,7 @@ fn read_answer(body: &[u8]) -> Result<Reader<'_>, Error> {
 
 /// Proves to the contacted member that this joiner knows a join secret, and verifies the member's proof.
 pub(crate) async fn prove(
-    wire: &mut impl Wire,
+    stream: &mut impl JoinStream,
     exporter: &[u8; 32],
     secrets: &[JoinSecret],
 ) -> Result<(), Error> {
@@ -138,8 +138,8 @@ pub(crate) async fn prove(
     for secret in secrets {
         to.raw(&secret.prove(Side::Joiner, exporter));
     }
-    send(wire, &to.finish("proofs")?).await?;
-    let body = receive(wire).await?;
+    send(stream, &to.finish("proofs")?).await?;
+    let body = receive(stream).await?;
     let mut from = read_answer(&body)?;
     let proof: [u8; PROOF_BYTES] = from.array("proof")?;
     from.finish("proof")?;
@@ -168,11 +168,11 @@ pub(crate) fn read_proofs(body: &[u8]) -> Result<Vec<[u8; PROOF_BYTES]>, Error> 
 
 /// Verifies that a joiner knows a join secret, and replies with this member's proof.
 pub(crate) async fn check_proofs(
-    wire: &mut impl Wire,
+    stream: &mut impl JoinStream,
     exporter: &[u8; 32],
     secrets: &[JoinSecret],
 ) -> Result<(), Error> {
-    let proofs = read_proofs(&receive(wire).await?)?;
+    let proofs = read_proofs(&receive(stream).await?)?;
     let mut known = None;
     for secret in secrets.iter().take(MAX_SECRETS) {
         for proof in &proofs {
@@ -182,20 +182,20 @@ pub(crate) async fn check_proofs(
         }
     }
     let Some(secret) = known else {
-        return refuse(wire, Refusal::Secret).await;
+        return refuse(stream, Refusal::Secret).await;
     };
     let proof = secret.prove(Side::Member, exporter);
-    send(wire, &[&[0], &proof[..]].concat()).await
+    send(stream, &[&[0], &proof[..]].concat()).await
 }
 
 /// Sends a certificate request, and checks that the issued certificate names the id and key in `owner`.
 pub(crate) async fn ask(
-    wire: &mut impl Wire,
+    stream: &mut impl JoinStream,
     request: &[u8],
     owner: (MemberId, [u8; 32]),
 ) -> Result<Granted, Error> {
-    send(wire, request).await?;
-    let body = receive(wire).await?;
+    send(stream, request).await?;
+    let body = receive(stream).await?;
     let mut from = read_answer(&body)?;
     let authority = Authority::parse(from.bytes(CERTIFICATE_BYTES, "authority")?)?;
     let certificate = from.bytes(CERTIFICATE_BYTES, "certificate")?;
@@ -252,18 +252,18 @@ impl CertificateIssuer<'_> {
 }
 
 pub(crate) async fn answer(
-    wire: &mut impl Wire,
+    stream: &mut impl JoinStream,
     granted: Result<Granted, Refusal>,
 ) -> Result<(), Error> {
     let granted = match granted {
         Ok(granted) => granted,
-        Err(reason) => return refuse(wire, reason).await,
+        Err(reason) => return refuse(stream, reason).await,
     };
     let mut to = Writer::new(MESSAGE_BYTES);
     to.u8(0);
     to.bytes(&granted.authority.der);
     to.bytes(&granted.certificate);
-    send(wire, &to.finish("certificate")?).await
+    send(stream, &to.finish("certificate")?).await
 }
 
 #[cfg(test)]

@@ -24,7 +24,7 @@ use super::authority::{self, Signer};
 use super::credentials::{self, Credentials, Granted};
 use super::registry::Registry;
 use super::tls::{CertificateChecker, Setup, Stats};
-use super::unfinished::Unfinished;
+use super::unfinished::Unauthenticated;
 use super::{BoxFuture, Connected, JoinSecret, Transport, certificate};
 use crate::clock::{Clock, WallClock};
 use crate::disk::Disk;
@@ -128,7 +128,7 @@ struct Shared {
     registry: OnceLock<Arc<dyn Registry>>,
     /// Stored here so that the port can be closed at once, without waiting for the accept task.
     listener: parking_lot::Mutex<Option<TcpListener>>,
-    unfinished: Unfinished,
+    unauthenticated: Unauthenticated,
     joiners: Semaphore,
     accepted: mpsc::Sender<Connected>,
     /// Wakes the maintenance task.
@@ -172,7 +172,7 @@ impl TcpTransport {
             setup: RwLock::new(Arc::new(setup)),
             registry: OnceLock::new(),
             listener: parking_lot::Mutex::new(Some(listener)),
-            unfinished: Unfinished::default(),
+            unauthenticated: Unauthenticated::default(),
             joiners: Semaphore::new(JOINERS),
             accepted: sender,
             wake_upkeep: tokio::sync::Notify::new(),
@@ -236,7 +236,7 @@ impl Drop for TcpTransport {
     fn drop(&mut self) {
         self.shared.listener.lock().take();
         self.listening.abort();
-        self.shared.unfinished.close();
+        self.shared.unauthenticated.close();
         if let Some(upkeep) = self.upkeep.get() {
             upkeep.abort();
         }

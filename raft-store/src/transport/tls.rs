@@ -21,13 +21,13 @@ use super::certificate::{self, Authority, CertificateInfo};
 use super::credentials::Credentials;
 use crate::clock::{Clock, WallClock};
 use crate::random::Random;
-use crate::seldom::Seldom;
+use crate::seldom::LogThrottle;
 
 /// The purpose of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
     /// Normal traffic between members.
-    Talk,
+    Peer,
     /// A member renews its certificate.
     Renew,
     /// A server joins, or a member whose certificate expired too long ago rejoins.
@@ -35,11 +35,11 @@ pub(crate) enum Purpose {
 }
 
 impl Purpose {
-    pub(crate) const ALL: [Purpose; 3] = [Purpose::Talk, Purpose::Renew, Purpose::Join];
+    pub(crate) const ALL: [Purpose; 3] = [Purpose::Peer, Purpose::Renew, Purpose::Join];
 
     pub(crate) fn protocol(self) -> &'static [u8] {
         match self {
-            Self::Talk => b"raft-store/1",
+            Self::Peer => b"raft-store/1",
             Self::Renew => b"raft-store-renew/1",
             Self::Join => b"raft-store-join/1",
         }
@@ -74,12 +74,12 @@ pub(crate) struct Stats {
 /// Rate limits for log messages that a peer can trigger.
 #[derive(Default)]
 pub(crate) struct LogLimits {
-    pub(crate) no_socket: Seldom,
-    pub(crate) wrong_secret: Seldom,
-    pub(crate) no_certificate: Seldom,
-    pub(crate) other_cluster: Seldom,
-    dates_tolerated: Seldom,
-    dates_refused: Seldom,
+    pub(crate) no_socket: LogThrottle,
+    pub(crate) wrong_secret: LogThrottle,
+    pub(crate) no_certificate: LogThrottle,
+    pub(crate) other_cluster: LogThrottle,
+    dates_tolerated: LogThrottle,
+    dates_refused: LogThrottle,
 }
 
 pub(crate) fn count(counter: &AtomicU64) {
@@ -108,7 +108,12 @@ impl CertificateChecker {
             Ok((info, 0)) => Ok(info),
             Ok((info, seconds)) => {
                 count(&self.stats.dates_tolerated);
-                if self.stats.log_limits.dates_tolerated.may(self.clock.now()) {
+                if self
+                    .stats
+                    .log_limits
+                    .dates_tolerated
+                    .allows(self.clock.now())
+                {
                     let days = seconds / certificate::DAY_SECONDS;
                     tracing::warn!(
                         member = %info.member, days,
@@ -119,7 +124,7 @@ impl CertificateChecker {
             }
             Err(error @ certificate::Error::ClockOrCertificate { .. }) => {
                 count(&self.stats.dates_refused);
-                if self.stats.log_limits.dates_refused.may(self.clock.now()) {
+                if self.stats.log_limits.dates_refused.allows(self.clock.now()) {
                     tracing::error!(%error, "refused the certificate of a member");
                 }
                 Err(error)
@@ -292,7 +297,7 @@ impl Setup {
             None => None,
             Some(granted) => {
                 let trust = || Trust::Members(granted.authority.clone());
-                let purposes = [Purpose::Talk, Purpose::Renew];
+                let purposes = [Purpose::Peer, Purpose::Renew];
                 Some(Pair {
                     server: server(&provider, checker, trust(), presented, key, &purposes)?,
                     client: client(&provider, checker, trust(), presented, key)?,
@@ -321,7 +326,7 @@ impl Setup {
 
     fn pair(&self, purpose: Purpose) -> Option<&Pair> {
         match purpose {
-            Purpose::Talk | Purpose::Renew => self.members.as_ref(),
+            Purpose::Peer | Purpose::Renew => self.members.as_ref(),
             Purpose::Join => Some(&self.joining),
         }
     }

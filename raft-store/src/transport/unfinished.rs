@@ -29,7 +29,7 @@ const MAX_MEMBER_ADDRESSES: usize = 256;
 
 /// Limits the number and rate of connections whose peer has not authenticated yet.
 #[derive(Default)]
-pub(crate) struct Unfinished(Mutex<Table>);
+pub(crate) struct Unauthenticated(Mutex<Table>);
 
 #[derive(Default)]
 struct Table {
@@ -79,7 +79,7 @@ fn origin(address: IpAddr) -> IpAddr {
     }
 }
 
-impl Unfinished {
+impl Unauthenticated {
     /// Calls `start` with the connection's number to spawn its task. Returns how many connections were displaced.
     ///
     /// Tasks are spawned and aborted without the lock: a runtime that is shutting down drops a task immediately, and the task
@@ -230,7 +230,10 @@ mod tests {
     use super::*;
 
     /// Registers a connection whose task never finishes.
-    fn begin(unfinished: &Unfinished, address: &str) -> (u64, tokio::task::JoinHandle<()>, usize) {
+    fn begin(
+        unfinished: &Unauthenticated,
+        address: &str,
+    ) -> (u64, tokio::task::JoinHandle<()>, usize) {
         let mut begun = None;
         let displaced = unfinished.begin(address.parse().expect("an address"), |number| {
             let task = tokio::spawn(std::future::pending());
@@ -244,7 +247,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_flood_displaces_silent_connections_from_its_own_address() {
-        let unfinished = Unfinished::default();
+        let unfinished = Unauthenticated::default();
         let speaker = begin(&unfinished, "10.0.0.1:1");
         unfinished.sent_hello(speaker.0);
         let other = begin(&unfinished, "10.0.0.2:1");
@@ -269,7 +272,7 @@ mod tests {
 
     #[test]
     fn handshakes_of_an_address_take_turns() {
-        let unfinished = Unfinished::default();
+        let unfinished = Unauthenticated::default();
         let (flood, other) = ("10.0.0.1:1", "10.0.0.2:1");
         let turn = |address: &str, now| unfinished.turn(address.parse().expect("an address"), now);
         let (mut admitted, mut refused) = (Vec::new(), 0);
@@ -304,7 +307,7 @@ mod tests {
 
     #[test]
     fn unknown_addresses_share_a_rate_limit_that_spares_members() {
-        let unfinished = Unfinished::default();
+        let unfinished = Unauthenticated::default();
         let member: SocketAddr = "192.0.2.1:1".parse().expect("an address");
         let (mut admitted, mut turns_of_member) = (0, 0);
         for number in 0..100_000_u32 {
@@ -332,7 +335,7 @@ mod tests {
 
     #[tokio::test]
     async fn unknown_addresses_do_not_displace_a_member() {
-        let unfinished = Unfinished::default();
+        let unfinished = Unauthenticated::default();
         let member = "192.0.2.1:1";
         unfinished.add_member_address(member.parse::<SocketAddr>().expect("an address").ip());
         let kept = begin(&unfinished, member);
@@ -352,7 +355,7 @@ mod tests {
     }
 
     /// Unregisters a connection when dropped, as the real task does.
-    struct ConnectionGuard(std::sync::Arc<Unfinished>, u64);
+    struct ConnectionGuard(std::sync::Arc<Unauthenticated>, u64);
 
     impl Drop for ConnectionGuard {
         fn drop(&mut self) {
@@ -369,7 +372,7 @@ mod tests {
             let runtime = runtime.worker_threads(1).build().expect("a runtime");
             let handle = runtime.handle().clone();
             drop(runtime);
-            let unfinished = std::sync::Arc::new(Unfinished::default());
+            let unfinished = std::sync::Arc::new(Unauthenticated::default());
             let address = "10.0.0.1:1".parse().expect("an address");
             unfinished.begin(address, |number| {
                 let place = ConnectionGuard(unfinished.clone(), number);
@@ -387,7 +390,7 @@ mod tests {
 
     #[tokio::test]
     async fn many_addresses_share_one_bound() {
-        let unfinished = Unfinished::default();
+        let unfinished = Unauthenticated::default();
         for host in 0..1000 {
             begin(
                 &unfinished,
@@ -395,7 +398,7 @@ mod tests {
             );
         }
         assert_eq!(unfinished.len(), UNFINISHED);
-        let unfinished = Unfinished::default();
+        let unfinished = Unauthenticated::default();
         for host in 0..100 {
             begin(&unfinished, &format!("[2001:db8::{host}]:1"));
         }

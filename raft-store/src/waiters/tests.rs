@@ -24,7 +24,7 @@ fn registered_with(limits: Limits) -> (Waiters, State) {
     };
     let body = EntryBody {
         proposals: Vec::new(),
-        close: Some(Close::Register(request)),
+        command: Some(InternalCommand::Register(request)),
     };
     let applied = state.apply(4, &body).expect("applied");
     waiters.applied(&body, applied);
@@ -97,7 +97,7 @@ async fn a_result_is_kept_after_resolving_fails_without_a_quorum() {
 async fn installing_a_snapshot_delivers_its_stored_results() {
     let (waiters, mut state) = registered_with(Limits::format_1());
     let mut tickets: Vec<_> = (0..4).map(|_| waiters.begin(1).expect("a place")).collect();
-    let mut apply = |index, sequence, lowest_unanswered, close| {
+    let mut apply = |index, sequence, lowest_unanswered, command| {
         let id = ProposalId {
             incarnation: Incarnation(4),
             sequence,
@@ -109,7 +109,7 @@ async fn installing_a_snapshot_delivers_its_stored_results() {
         };
         let body = EntryBody {
             proposals: vec![proposal],
-            close,
+            command,
         };
         state.apply(index, &body).expect("in order");
         state.clone()
@@ -123,7 +123,7 @@ async fn installing_a_snapshot_delivers_its_stored_results() {
     assert_eq!(notice(&mut tickets[1]), Some(Notice::Fate(Fate::Stale)));
     assert_eq!(notice(&mut tickets[2]), nop);
     assert!(!waiters.is_dead() && notice(&mut tickets[3]).is_none());
-    let dead = Some(Close::Dead(Incarnation(4)));
+    let dead = Some(InternalCommand::Dead(Incarnation(4)));
     waiters.installed(&apply(7, 9, 3, dead));
     assert!(waiters.is_dead());
     assert_eq!(notice(&mut tickets[3]), Some(Notice::Fate(Fate::Dead)));
@@ -256,7 +256,7 @@ impl Calls {
         let sequence = proposals.id.sequence;
         let body = EntryBody {
             proposals: vec![proposals],
-            close: None,
+            command: None,
         };
         let index = self.state.applied() + 1;
         let applied = self.state.apply(index, &body).expect("in order");

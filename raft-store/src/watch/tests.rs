@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::entry::{
-    Action, Close, EntryBody, Expect, MemberInfo, Op, Proposal, Registration, Write,
+    Action, EntryBody, Expect, InternalCommand, MemberInfo, Op, Proposal, Registration, Write,
 };
 use crate::ids::{BootNonce, MemberId, ProposalId};
 use crate::limits::Limits;
@@ -246,17 +246,17 @@ fn watching_from_before_an_install_needs_a_resync() {
     assert_eq!(from(9), [10]);
 }
 
-fn closing(close: Close, proposals: Vec<Proposal>) -> EntryBody {
+fn closing(command: InternalCommand, proposals: Vec<Proposal>) -> EntryBody {
     EntryBody {
         proposals,
-        close: Some(close),
+        command: Some(command),
     }
 }
 
 #[test]
 fn an_install_tells_of_owners_that_came_and_went() {
     let registration = |latest| {
-        Close::Register(Registration {
+        InternalCommand::Register(Registration {
             member: MemberId(1),
             nonce: BootNonce(latest),
             latest: (latest > 0).then_some(Incarnation(latest)),

@@ -17,11 +17,11 @@ fn rows() -> Vec<Row> {
     rows
 }
 
-fn directories() -> Vec<Option<Belongs>> {
+fn directories() -> Vec<Option<ClusterChoice>> {
     let mut all = vec![None];
     for cluster in CLUSTERS {
         for founder in [false, true] {
-            all.push(Some(Belongs { cluster, founder }));
+            all.push(Some(ClusterChoice { cluster, founder }));
         }
     }
     all
@@ -41,16 +41,16 @@ fn subsets() -> impl Iterator<Item = BTreeSet<ClusterId>> {
 fn views() -> Vec<View> {
     let mut views = Vec::new();
     for row in rows() {
-        for belongs in directories() {
-            for held in subsets() {
+        for choice in directories() {
+            for peer_clusters in subsets() {
                 for flags in 0..8 {
                     views.push(View {
                         member: ME,
-                        belongs,
+                        choice,
                         log_empty: flags & 1 == 1,
                         row,
-                        held: held.clone(),
-                        looked: flags & 2 == 2,
+                        peer_clusters: peer_clusters.clone(),
+                        tried_all: flags & 2 == 2,
                         may_found: flags & 4 == 4,
                     });
                 }
@@ -71,36 +71,38 @@ fn is_safe(view: &View, decision: &Decision) -> bool {
     let row = row_of(view);
     match decision {
         Decision::Resume(cluster) => {
-            !view.log_empty && view.belongs.map(|saved| saved.cluster) == Some(*cluster)
+            !view.log_empty && view.choice.map(|saved| saved.cluster) == Some(*cluster)
         }
         Decision::Found(uuid) => {
             let named = Row::Confirmed(Founding {
                 uuid: *uuid,
                 founder: ME,
             });
-            view.log_empty && view.row == named && view.held.is_empty() && view.looked
+            view.log_empty && view.row == named && view.peer_clusters.is_empty() && view.tried_all
         }
         Decision::Claim(uuid) => {
             let allowed = match row {
                 Some(row) => row.founder == ME && *uuid == Some(row.uuid),
                 None => {
-                    let mut belongs = view.belongs.iter();
+                    let mut choice = view.choice.iter();
                     view.row == Row::Missing
                         && view.may_found
-                        && belongs.all(|saved| saved.founder && *uuid == Some(saved.cluster))
+                        && choice.all(|saved| saved.founder && *uuid == Some(saved.cluster))
                 }
             };
-            view.log_empty && view.held.is_empty() && view.looked && allowed
+            view.log_empty && view.peer_clusters.is_empty() && view.tried_all && allowed
         }
         Decision::Join(uuid) => {
             let named = row.is_none_or(|row| row.uuid == *uuid && row.founder != ME);
-            let meant = view.belongs.map(|saved| saved.cluster) == Some(*uuid);
+            let meant = view.choice.map(|saved| saved.cluster) == Some(*uuid);
             let sure = view.row != Row::Unknown || meant;
-            view.log_empty && view.held.contains(uuid) && named && sure
+            view.log_empty && view.peer_clusters.contains(uuid) && named && sure
         }
         Decision::Wait(_) => view.log_empty,
-        Decision::Refuse(Reason::NoIdentity) => !view.log_empty && view.belongs.is_none(),
-        Decision::Refuse(Reason::RolledBack(uuid)) => view.log_empty && view.held.contains(uuid),
+        Decision::Refuse(Reason::NoIdentity) => !view.log_empty && view.choice.is_none(),
+        Decision::Refuse(Reason::RolledBack(uuid)) => {
+            view.log_empty && view.peer_clusters.contains(uuid)
+        }
         Decision::Refuse(_) => false,
     }
 }
@@ -118,11 +120,11 @@ fn no_view_leads_to_a_second_cluster() {
 fn empty() -> View {
     View {
         member: ME,
-        belongs: None,
+        choice: None,
         log_empty: true,
         row: Row::Missing,
-        held: BTreeSet::new(),
-        looked: true,
+        peer_clusters: BTreeSet::new(),
+        tried_all: true,
         may_found: true,
     }
 }
@@ -132,7 +134,7 @@ fn an_empty_directory_founds_through_a_claim() {
     let uuid = CLUSTERS[0];
     let mut view = empty();
     assert_eq!(decide(&view), Decision::Claim(None));
-    view.belongs = Some(Belongs {
+    view.choice = Some(ClusterChoice {
         cluster: uuid,
         founder: true,
     });
@@ -144,7 +146,7 @@ fn an_empty_directory_founds_through_a_claim() {
     assert_eq!(decide(&view), Decision::Found(uuid));
     view.log_empty = false;
     assert_eq!(decide(&view), Decision::Resume(uuid));
-    view.belongs = None;
+    view.choice = None;
     assert_eq!(decide(&view), Decision::Refuse(Reason::NoIdentity));
 }
 
@@ -156,23 +158,23 @@ fn the_loser_of_a_claim_joins_when_the_founder_responds() {
         founder: OTHER,
     };
     let mut view = empty();
-    view.belongs = Some(Belongs {
+    view.choice = Some(ClusterChoice {
         cluster: mine,
         founder: true,
     });
     view.row = Row::Confirmed(row);
     assert_eq!(decide(&view), Decision::Wait(Reason::Members(row)));
-    view.held.insert(uuid);
+    view.peer_clusters.insert(uuid);
     assert_eq!(decide(&view), Decision::Join(uuid));
 }
 
 #[test]
 fn a_lost_row_does_not_cause_a_second_cluster() {
     let mut view = empty();
-    view.held.insert(CLUSTERS[0]);
+    view.peer_clusters.insert(CLUSTERS[0]);
     assert_eq!(decide(&view), Decision::Join(CLUSTERS[0]));
-    view.held.clear();
-    view.belongs = Some(Belongs {
+    view.peer_clusters.clear();
+    view.choice = Some(ClusterChoice {
         cluster: CLUSTERS[0],
         founder: false,
     });
@@ -185,7 +187,7 @@ fn a_log_never_changes_its_cluster() {
     let [uuid, other, _] = CLUSTERS;
     let mut view = empty();
     view.log_empty = false;
-    view.belongs = Some(Belongs {
+    view.choice = Some(ClusterChoice {
         cluster: uuid,
         founder: true,
     });
@@ -215,11 +217,11 @@ fn a_log_never_changes_its_cluster() {
 #[test]
 fn a_directory_set_back_founds_nothing_again() {
     let mut view = empty();
-    view.belongs = Some(Belongs {
+    view.choice = Some(ClusterChoice {
         cluster: CLUSTERS[0],
         founder: true,
     });
-    view.held.insert(CLUSTERS[0]);
+    view.peer_clusters.insert(CLUSTERS[0]);
     for row in rows() {
         view.row = row;
         if row_of(&view).is_none_or(|row| row.uuid == CLUSTERS[0] && row.founder == ME) {

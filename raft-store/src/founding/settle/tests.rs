@@ -190,7 +190,7 @@ impl Machine {
         }
     }
 
-    fn settling(&self) -> Settling {
+    fn selector(&self) -> ClusterSelector {
         let gate = Gate::new(Box::new(Seeded::new(self.random.u64(), "gate")));
         let tasks = Tasks::gated(gate);
         let sources: Vec<Box<dyn Discovery>> = vec![Box::new(Fixed(addresses()))];
@@ -206,9 +206,9 @@ impl Machine {
         };
         let dir = PathBuf::from(DIR);
         let identity = Identity::open(&self.disk, &dir, &*self.random).expect("it opens");
-        Settling {
+        ClusterSelector {
             search: Search::start(&parts, &AddressBook::default()),
-            standing: Standing::new(parts.clock.clone()),
+            tracker: FoundingTracker::new(parts.clock.clone()),
             parts,
             dir,
             identity,
@@ -226,11 +226,11 @@ impl Machine {
                 1..=3 => Duration::from_millis(self.random.below(400)),
                 _ => Duration::from_secs(3600),
             };
-            let settling = self.settling();
-            let member = settling.identity.member;
-            match timeout(limit, settling.run()).await {
-                Ok(Ok(settled)) => {
-                    let cluster = settled.cluster();
+            let selector = self.selector();
+            let member = selector.identity.member;
+            match timeout(limit, selector.run()).await {
+                Ok(Ok(selection)) => {
+                    let cluster = selection.cluster();
                     // Killed before the first entry, now and then.
                     if self.lives < 4 && self.random.below(2) == 0 {
                         self.disk.power_cut();
@@ -238,7 +238,7 @@ impl Machine {
                     }
                     self.log = Some(cluster);
                     self.answer(member, cluster);
-                    return (cluster, matches!(settled, Settled::Found(_)));
+                    return (cluster, matches!(selection, Selection::Found(_)));
                 }
                 Ok(Err(error)) => panic!("{error}"),
                 Err(_) => self.disk.power_cut(),
@@ -346,12 +346,12 @@ async fn a_refusing_peer_prevents_founding_after_the_row_is_lost() {
         faulty.put(None);
         *net.1.lock() = Some(refused);
         let joiner = Machine::new(2, 1, &net, &record);
-        let waits = timeout(Duration::from_secs(600), joiner.settling().run()).await;
+        let waits = timeout(Duration::from_secs(600), joiner.selector().run()).await;
         assert!(waits.is_err(), "{refused:?}: {waits:?}");
         assert_eq!(faulty.now(), None);
         *net.1.lock() = None;
-        let settled = joiner.settling().run().await;
-        assert_eq!(settled.expect("it joins"), Settled::Join(cluster));
+        let selection = joiner.selector().run().await;
+        assert_eq!(selection.expect("it joins"), Selection::Join(cluster));
     }
 }
 
@@ -367,11 +367,11 @@ async fn a_wiped_disk_joins_and_a_lone_one_waits_until_it_is_replaced() {
     assert_eq!(joins, (cluster, false), "its row names who it was");
     net.0.lock().clear();
     let alone = Machine::new(3, 0, &net, &record);
-    let settling = alone.settling();
-    let standing = settling.standing.clone();
-    let waits = timeout(Duration::from_secs(600), settling.run()).await;
+    let selector = alone.selector();
+    let tracker = selector.tracker.clone();
+    let waits = timeout(Duration::from_secs(600), selector.run()).await;
     assert!(waits.is_err(), "nobody founds in a lost founder's place");
-    let waiting = standing.now().waiting.expect("it says what for");
+    let waiting = tracker.now().waiting.expect("it says what for");
     assert!(waiting.what.contains(&cluster.to_string()), "{waiting:?}");
     assert!(waiting.time > Duration::from_secs(500), "{waiting:?}");
 }
@@ -384,10 +384,10 @@ async fn a_founder_set_back_to_before_its_first_entry_is_refused() {
     );
     let record: Arc<dyn FoundingRecord> = faulty.clone();
     let machine = Machine::new(1, 0, &net, &record);
-    let settled = machine.settling().run().await.expect("it founds");
+    let selection = machine.selector().run().await.expect("it founds");
     let backup = machine.disk.copy();
-    let Settled::Found(cluster) = settled else {
-        panic!("{settled:?}");
+    let Selection::Found(cluster) = selection else {
+        panic!("{selection:?}");
     };
     // Another member keeps running the founded cluster.
     let other = Machine::new(2, 1, &net, &record);
@@ -396,14 +396,14 @@ async fn a_founder_set_back_to_before_its_first_entry_is_refused() {
         disk: backup.copy(),
         ..Machine::new(3, 0, &net, &record)
     };
-    let refused = restored.settling().run().await;
+    let refused = restored.selector().run().await;
     assert!(
-        matches!(refused, Err(SettleError::Refused(_))),
+        matches!(refused, Err(SelectionError::Refused(_))),
         "{refused:?}"
     );
     // If no peer responds and the row no longer names a founder, the restored member waits.
     net.0.lock().clear();
     faulty.put(Some(super::super::decide::completed_row(cluster)));
-    let waits = timeout(Duration::from_secs(600), restored.settling().run()).await;
+    let waits = timeout(Duration::from_secs(600), restored.selector().run()).await;
     assert!(waits.is_err());
 }

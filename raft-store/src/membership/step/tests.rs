@@ -113,7 +113,7 @@ impl View {
                 }
             }
             Step::HandOver(to) => {
-                let going = |id: &MemberId| self.is_going(*id, &rules);
+                let going = |id: &MemberId| self.must_not_vote(*id, &rules);
                 assert!(going(&self.leader) && !going(to) && self.is_alive(*to));
                 assert!(now.contains(to), "{self:?}");
             }
@@ -138,7 +138,7 @@ impl View {
                     view = view.after(&step);
                 }
                 Next::Waits(_) | Next::Idle => {
-                    let ending: Vec<_> = view.ending(&Rules::default()).collect();
+                    let ending: Vec<_> = view.runs_to_end(&Rules::default()).collect();
                     if ending.is_empty() {
                         return view;
                     }

@@ -62,7 +62,7 @@ async fn no_vote_is_granted_between_the_check_and_the_election() {
     (1..=3).for_each(|id| world.cut_off(id));
     pass(950).await;
     let core = world.member(follower).core.clone();
-    let before = core.standing().await.expect("it runs").vote;
+    let before = core.vote_state().await.expect("it runs").vote;
     let vote = Vote {
         term: before.term + 1,
         node: other,
@@ -76,7 +76,7 @@ async fn no_vote_is_granted_between_the_check_and_the_election() {
         inbox.serve(MemberId(other), Request::Vote { vote, last })
     );
     assert_eq!(began, Some(true));
-    let now = core.standing().await.expect("it runs").vote;
+    let now = core.vote_state().await.expect("it runs").vote;
     assert_eq!(now.term, before.term + 1, "{now:?} {reply:?}");
     let again = core.elect_if(|now| now.vote == before).await;
     assert_eq!(again, Some(false));

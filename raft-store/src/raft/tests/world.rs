@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::config::Settings;
 use crate::disk::SimDisk;
 use crate::entry::{
-    Action, Close, EntryBody, Expect, MemberInfo, Op, Proposal, Registration, Write,
+    Action, EntryBody, Expect, InternalCommand, MemberInfo, Op, Proposal, Registration, Write,
 };
 use crate::error::Fatal;
 use crate::gate::{Gate, Tasks};
@@ -376,7 +376,7 @@ impl World {
         };
         let body = EntryBody {
             proposals: vec![proposal],
-            close: None,
+            command: None,
         };
         self.propose(body).await;
         self.puts.insert(key, value);
@@ -394,7 +394,7 @@ impl World {
         };
         let body = EntryBody {
             proposals: Vec::new(),
-            close: Some(Close::Register(registration)),
+            command: Some(InternalCommand::Register(registration)),
         };
         self.propose(body).await;
         let leader = self.leader(Duration::from_secs(1)).await;

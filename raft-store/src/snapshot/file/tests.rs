@@ -78,8 +78,8 @@ fn many_blocks() {
             lowest_unanswered: 1,
             op: Op::Write(write),
         }];
-        let close = None;
-        let body = EntryBody { proposals, close };
+        let command = None;
+        let body = EntryBody { proposals, command };
         state.apply(sequence, &body).expect("in order");
     }
     let meta = vec![9; META_BYTES];

@@ -48,13 +48,13 @@ impl Model {
             let id = proposal.id;
             answers.push(Answer { id, fate });
         }
-        let closed = body
-            .close
+        let command_result = body
+            .command
             .as_ref()
-            .map(|close| self.close(index, close, &mut events));
+            .map(|command| self.apply_command(index, command, &mut events));
         Applied {
             answers,
-            closed,
+            command_result,
             events,
         }
     }
@@ -161,18 +161,25 @@ impl Model {
         was
     }
 
-    fn close(&mut self, index: u64, close: &Close, events: &mut Vec<Event>) -> Closed {
-        match close {
-            Close::Register(registration) => Closed::Registered {
+    fn apply_command(
+        &mut self,
+        index: u64,
+        command: &InternalCommand,
+        events: &mut Vec<Event>,
+    ) -> CommandResult {
+        match command {
+            InternalCommand::Register(registration) => CommandResult::Registered {
                 member: registration.member,
                 outcome: self.register(index, registration, events),
             },
-            Close::Dead(run) => Closed::Dead(self.die(*run, events)),
-            Close::CleanUp(run) if self.live.contains_key(run) => Closed::CleanedUp {
-                removed: 0,
-                left: 0,
-            },
-            Close::CleanUp(run) => {
+            InternalCommand::Dead(run) => CommandResult::Dead(self.die(*run, events)),
+            InternalCommand::CleanUp(run) if self.live.contains_key(run) => {
+                CommandResult::CleanedUp {
+                    removed: 0,
+                    left: 0,
+                }
+            }
+            InternalCommand::CleanUp(run) => {
                 let owned = self.rows.iter().filter(|(_, row)| row.owner == Some(*run));
                 let owned: Vec<_> = owned.map(|(key, _)| key.clone()).collect();
                 let removed = owned.len().min(self.limits.clean_up_keys);
@@ -182,21 +189,21 @@ impl Model {
                     events.push(Event::Removed { key, revision });
                 }
                 let left = (owned.len() - removed) as u64;
-                Closed::CleanedUp { removed, left }
+                CommandResult::CleanedUp { removed, left }
             }
-            Close::Remove(member) => {
+            InternalCommand::Remove(member) => {
                 if let Some((run, ..)) = self.members.remove(member) {
                     self.die(run, events);
                 }
                 let new = !self.removed.contains(member);
                 self.removed.push(*member);
-                Closed::Removed(new)
+                CommandResult::Removed(new)
             }
-            Close::Format(format) => {
+            InternalCommand::Format(format) => {
                 if self.members.values().all(|(.., reads)| reads >= format) {
                     self.format = self.format.max(*format);
                 }
-                Closed::Format(self.format)
+                CommandResult::Format(self.format)
             }
         }
     }
@@ -295,26 +302,30 @@ impl Seen {
                 Fate::Known(Outcome::Batch(outcomes)) => seen.extend(outcomes.iter().map(write)),
             }
         }
-        seen.extend(applied.closed.map(|closed| match closed {
-            Closed::Registered { outcome, .. } => match outcome {
-                Registered::As(_) => "registered",
-                Registered::Superseded(_) => "superseded",
-                Registered::Removed => "refused as removed",
-                Registered::Full => "full",
-                Registered::Format(_) => "refused by its formats",
-            },
-            Closed::Dead(true) => "died",
-            Closed::Dead(false) => "died twice",
-            Closed::CleanedUp {
-                left: 0,
-                removed: 1..,
-            } => "cleaned up",
-            Closed::CleanedUp { removed: 1.., .. } => "cleaned up in part",
-            Closed::CleanedUp { .. } => "nothing to clean up",
-            Closed::Removed(_) => "removed",
-            Closed::Format(1) => "format",
-            Closed::Format(_) => "format raised",
-        }));
+        seen.extend(
+            applied
+                .command_result
+                .map(|command_result| match command_result {
+                    CommandResult::Registered { outcome, .. } => match outcome {
+                        Registered::As(_) => "registered",
+                        Registered::Superseded(_) => "superseded",
+                        Registered::Removed => "refused as removed",
+                        Registered::Full => "full",
+                        Registered::Format(_) => "refused by its formats",
+                    },
+                    CommandResult::Dead(true) => "died",
+                    CommandResult::Dead(false) => "died twice",
+                    CommandResult::CleanedUp {
+                        left: 0,
+                        removed: 1..,
+                    } => "cleaned up",
+                    CommandResult::CleanedUp { removed: 1.., .. } => "cleaned up in part",
+                    CommandResult::CleanedUp { .. } => "nothing to clean up",
+                    CommandResult::Removed(_) => "removed",
+                    CommandResult::Format(1) => "format",
+                    CommandResult::Format(_) => "format raised",
+                }),
+        );
         for what in seen {
             *self.0.entry(what).or_default() += 1;
         }

@@ -19,7 +19,7 @@ fn batch(revision: u64, writes: usize) -> Outcome {
 fn rebuilt(window: &Window, limits: &Limits) -> Window {
     let mut other = Window::new(window.member, window.floor);
     for (sequence, outcome) in window.results() {
-        other.keep(RUN, sequence, outcome.clone(), limits);
+        other.insert(RUN, sequence, outcome.clone(), limits);
     }
     other
 }
@@ -49,7 +49,7 @@ fn a_window_keeps_the_results_from_its_floor_on() {
                 assert_eq!(window.known(sequence), known);
                 if known == Known::New {
                     let outcome = batch(at, random.below(6) as usize);
-                    window.keep(RUN, sequence, outcome.clone(), &limits);
+                    window.insert(RUN, sequence, outcome.clone(), &limits);
                     model.insert(sequence, outcome);
                     let results = limits.window_results as u64;
                     floor = floor.max((sequence + 1).saturating_sub(results));
@@ -75,8 +75,8 @@ fn a_window_keeps_the_results_from_its_floor_on() {
 fn far_jumps_are_cheap_and_right() {
     let mut window = Window::new(MemberId(1), 1);
     let limits = Limits::format_1();
-    window.keep(RUN, 5, written(1), &limits);
-    window.keep(RUN, u64::MAX - 1, written(2), &limits);
+    window.insert(RUN, 5, written(1), &limits);
+    window.insert(RUN, u64::MAX - 1, written(2), &limits);
     assert_eq!(window.known(5), Known::Stale);
     assert_eq!(window.known(u64::MAX - 1), Known::Stored(&written(2)));
     assert_eq!(window.results.len(), 4096);
@@ -85,7 +85,7 @@ fn far_jumps_are_cheap_and_right() {
     assert_eq!(window.known(u64::MAX), Known::New);
     let empty = Window::new(MemberId(1), u64::MAX);
     assert_eq!(window, empty);
-    window.keep(RUN, u64::MAX, written(3), &limits);
+    window.insert(RUN, u64::MAX, written(3), &limits);
     assert!(window.results().eq([(u64::MAX, &written(3))]));
 }
 
@@ -95,7 +95,7 @@ fn results_of_large_batches_are_few() {
     let limits = Limits::format_1();
     let mut window = Window::new(MemberId(1), 1);
     for sequence in 1..=limits.window_results as u64 {
-        window.keep(RUN, sequence, batch(sequence, limits.batch_writes), &limits);
+        window.insert(RUN, sequence, batch(sequence, limits.batch_writes), &limits);
     }
     let kept = limits.window_writes / limits.batch_writes;
     assert_eq!(window.results().count(), kept);
@@ -104,15 +104,15 @@ fn results_of_large_batches_are_few() {
     let late = window.floor();
     let mut behind = Window::new(MemberId(1), late);
     for (sequence, outcome) in window.results().skip(1) {
-        behind.keep(RUN, sequence, outcome.clone(), &limits);
+        behind.insert(RUN, sequence, outcome.clone(), &limits);
     }
-    behind.keep(
+    behind.insert(
         RUN,
         late + limits.window_results as u64 / 2,
         written(1),
         &limits,
     );
-    behind.keep(RUN, late, batch(1, limits.batch_writes), &limits);
+    behind.insert(RUN, late, batch(1, limits.batch_writes), &limits);
     assert_eq!(behind.known(late), Known::Stale);
     assert_eq!(
         behind.writes(),

@@ -146,12 +146,12 @@ impl SimTransport {
             host.acceptor = Some(context.waker().clone());
             return Poll::Pending;
         };
-        let Some(wire) = world.wires.get(&id) else {
+        let Some(connection) = world.connections.get(&id) else {
             // The stream was closed before it was accepted.
             context.waker().wake_by_ref();
             return Poll::Pending;
         };
-        let (member, address) = (wire.ends[0].member, wire.ends[0].host.clone());
+        let (member, address) = (connection.ends[0].member, connection.ends[0].host.clone());
         drop(world);
         Poll::Ready(Ok(self.connected(id, 1, member, &address)))
     }
@@ -189,7 +189,10 @@ fn wait(timer: &mut Option<Pin<Box<Sleep>>>, at: Instant, context: &mut Context<
 impl SimStream {
     /// Fails if this end is reset or released. Otherwise returns the time of a pending reset, if any.
     fn check(&self, world: &mut World) -> io::Result<Option<Instant>> {
-        let end = world.wires.get(&self.id).map(|wire| &wire.ends[self.side]);
+        let end = world
+            .connections
+            .get(&self.id)
+            .map(|connection| &connection.ends[self.side]);
         let Some(end) = end.filter(|end| end.held) else {
             return Err(io::ErrorKind::ConnectionReset.into());
         };
@@ -212,16 +215,16 @@ impl SimStream {
         let reset_at = self.check(&mut world)?;
         let cut = world.random.below(CUT_SHORT) == 0;
         let cut = cut.then(|| world.random.below(4096) as usize + 1);
-        let wire = world.wires.get_mut(&self.id).expect("checked");
-        let [to, from] = [self.side, 1 - self.side].map(|side| wire.ends[side].member);
-        let pipe = &mut wire.ends[1 - self.side].sent;
+        let connection = world.connections.get_mut(&self.id).expect("checked");
+        let [to, from] = [self.side, 1 - self.side].map(|side| connection.ends[side].member);
+        let pipe = &mut connection.ends[1 - self.side].sent;
         let Some(chunk) = pipe.queue.front_mut() else {
-            wire.ends[self.side].reader = Some(context.waker().clone());
+            connection.ends[self.side].reader = Some(context.waker().clone());
             return Ok(Err(reset_at));
         };
         if chunk.at.is_none_or(|at| at > Instant::now()) {
             let retry_at = chunk.at.into_iter().chain(reset_at).min();
-            wire.ends[self.side].reader = Some(context.waker().clone());
+            connection.ends[self.side].reader = Some(context.waker().clone());
             return Ok(Err(retry_at));
         }
         if chunk.bytes.is_empty() {
@@ -234,7 +237,7 @@ impl SimStream {
         }
         pipe.bytes -= bytes.len();
         into.put_slice(&bytes);
-        wire.ends[1 - self.side].wake();
+        connection.ends[1 - self.side].wake();
         let (stream, bytes) = (self.id, &*bytes);
         world.emit(&Seen::Delivered {
             from,
@@ -256,8 +259,8 @@ impl SimStream {
         if bytes.is_empty() {
             return Ok(Ok(0));
         }
-        let wire = world.wires.get_mut(&self.id).expect("checked");
-        let end = &mut wire.ends[self.side];
+        let connection = world.connections.get_mut(&self.id).expect("checked");
+        let end = &mut connection.ends[self.side];
         let room = BUFFER_BYTES.saturating_sub(end.sent.bytes);
         if room == 0 {
             end.writer = Some(context.waker().clone());

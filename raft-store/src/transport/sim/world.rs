@@ -28,8 +28,8 @@ pub(super) struct World {
     pub(super) addresses: BTreeMap<String, Arc<str>>,
     pub(super) hosts: BTreeMap<Arc<str>, Host>,
     routes: BTreeMap<(MemberId, MemberId), Route>,
-    pub(super) wires: BTreeMap<u64, Wire>,
-    next_wire: u64,
+    pub(super) connections: BTreeMap<u64, Connection>,
+    next_connection: u64,
     pub(super) dials: BTreeMap<(MemberId, MemberId), u64>,
 }
 
@@ -71,7 +71,7 @@ impl Route {
 }
 
 /// A stream: two ends, and a pipe from each.
-pub(super) struct Wire {
+pub(super) struct Connection {
     pub(super) ends: [End; 2],
 }
 
@@ -133,8 +133,8 @@ impl World {
             addresses: BTreeMap::new(),
             hosts: BTreeMap::new(),
             routes: BTreeMap::new(),
-            wires: BTreeMap::new(),
-            next_wire: 0,
+            connections: BTreeMap::new(),
+            next_connection: 0,
             dials: BTreeMap::new(),
         }
     }
@@ -202,10 +202,13 @@ impl World {
         };
         host.condition = condition;
         host.backlog.clear();
-        for id in self.wires.keys().copied().collect::<Vec<_>>() {
+        for id in self.connections.keys().copied().collect::<Vec<_>>() {
             for side in 0..2 {
-                let wire = self.wires.get_mut(&id).expect("nothing removes wires here");
-                let end = &mut wire.ends[side];
+                let connection = self
+                    .connections
+                    .get_mut(&id)
+                    .expect("nothing removes wires here");
+                let end = &mut connection.ends[side];
                 if end.host != *key || !end.held {
                     continue;
                 }
@@ -216,22 +219,25 @@ impl World {
                 }
             }
         }
-        self.wires
-            .retain(|_, wire| wire.ends.iter().any(|end| end.held));
+        self.connections
+            .retain(|_, connection| connection.ends.iter().any(|end| end.held));
     }
 
     /// Sends a reset to one end, unless traffic from the other end is being dropped.
     fn reset_end(&mut self, id: u64, side: usize) {
-        let Some(wire) = self.wires.get(&id) else {
+        let Some(connection) = self.connections.get(&id) else {
             return;
         };
-        let (from, to) = (wire.ends[1 - side].member, wire.ends[side].member);
-        let dead = wire.ends[1 - side].sent.dead;
+        let (from, to) = (
+            connection.ends[1 - side].member,
+            connection.ends[side].member,
+        );
+        let dead = connection.ends[1 - side].sent.dead;
         if dead || self.route(from, to).hole {
             return;
         }
         let at = self.arrival(from, to);
-        let end = &mut self.wires.get_mut(&id).expect("seen above").ends[side];
+        let end = &mut self.connections.get_mut(&id).expect("seen above").ends[side];
         end.reset_at = Some(end.reset_at.map_or(at, |known| known.min(at)));
         end.wake();
     }
@@ -240,10 +246,10 @@ impl World {
         let now = Instant::now();
         self.route(one, other).faults += 1;
         self.route(other, one).faults += 1;
-        for wire in self.wires.values_mut() {
-            let members = wire.ends.each_ref().map(|end| end.member);
+        for connection in self.connections.values_mut() {
+            let members = connection.ends.each_ref().map(|end| end.member);
             if members == [one, other] || members == [other, one] {
-                wire.ends.iter_mut().for_each(|end| {
+                connection.ends.iter_mut().for_each(|end| {
                     end.reset_at = Some(now);
                     end.wake();
                 });
@@ -252,15 +258,15 @@ impl World {
     }
 
     pub(super) fn streams_between(&self, one: MemberId, other: MemberId) -> usize {
-        let is_between = |wire: &&Wire| {
-            let members = wire.ends.each_ref().map(|end| end.member);
-            let whole = wire
+        let is_between = |connection: &&Connection| {
+            let members = connection.ends.each_ref().map(|end| end.member);
+            let whole = connection
                 .ends
                 .iter()
                 .all(|end| end.held && end.reset_at.is_none());
             whole && (members == [one, other] || members == [other, one])
         };
-        self.wires.values().filter(is_between).count()
+        self.connections.values().filter(is_between).count()
     }
 
     pub(super) fn hold(&mut self, from: MemberId, to: MemberId, time: Duration) {
@@ -278,11 +284,11 @@ impl World {
 
     /// The sending ends of one direction.
     fn ends_on(&mut self, from: MemberId, to: MemberId) -> impl Iterator<Item = &mut End> {
-        self.wires.values_mut().filter_map(move |wire| {
-            let members = wire.ends.each_ref().map(|end| end.member);
+        self.connections.values_mut().filter_map(move |connection| {
+            let members = connection.ends.each_ref().map(|end| end.member);
             match members {
-                [one, other] if (one, other) == (from, to) => Some(&mut wire.ends[0]),
-                [one, other] if (other, one) == (from, to) => Some(&mut wire.ends[1]),
+                [one, other] if (one, other) == (from, to) => Some(&mut connection.ends[0]),
+                [one, other] if (other, one) == (from, to) => Some(&mut connection.ends[1]),
                 _ => None,
             }
         })
@@ -295,7 +301,7 @@ impl World {
         if !was_hole {
             return;
         }
-        for id in self.wires.keys().copied().collect::<Vec<_>>() {
+        for id in self.connections.keys().copied().collect::<Vec<_>>() {
             for side in 0..2 {
                 self.retransmit(id, side, from, to);
             }
@@ -305,7 +311,7 @@ impl World {
 
     /// Retransmits the data that one end lost in a black hole.
     fn retransmit(&mut self, id: u64, side: usize, from: MemberId, to: MemberId) {
-        let ends = &self.wires[&id].ends;
+        let ends = &self.connections[&id].ends;
         let here = (ends[side].member, ends[1 - side].member) == (from, to);
         if !here || ends[side].sent.queue.iter().all(|chunk| chunk.at.is_some()) {
             return;
@@ -313,8 +319,8 @@ impl World {
         let dead = self.random.below(STAYS_DEAD) == 0;
         let pause = Duration::from_millis(self.random.below(RETRANSMIT_MS));
         let at = self.arrival(from, to) + pause;
-        let wire = self.wires.get_mut(&id).expect("seen above");
-        let pipe = &mut wire.ends[side].sent;
+        let connection = self.connections.get_mut(&id).expect("seen above");
+        let pipe = &mut connection.ends[side].sent;
         if dead {
             pipe.dead = true;
             return;
@@ -324,18 +330,18 @@ impl World {
         for chunk in &mut pipe.queue {
             chunk.at = chunk.at.or(Some(at));
         }
-        wire.ends[1 - side].wake();
+        connection.ends[1 - side].wake();
     }
 
     /// Resets ends that have sent data to a closed end whose machine is still on.
     fn answer_strays(&mut self) {
-        for id in self.wires.keys().copied().collect::<Vec<_>>() {
+        for id in self.connections.keys().copied().collect::<Vec<_>>() {
             (0..2).for_each(|side| self.answer_stray(id, side));
         }
     }
 
     fn answer_stray(&mut self, id: u64, side: usize) {
-        let ends = &self.wires[&id].ends;
+        let ends = &self.connections[&id].ends;
         let (here, there) = (&ends[side], &ends[1 - side]);
         let answers = self.hosts.get(&there.host);
         let answers = answers.is_some_and(|host| host.condition != Condition::Off);
@@ -348,13 +354,13 @@ impl World {
 
     /// Sends bytes. Empty `bytes` mark the end of the stream.
     pub(super) fn send(&mut self, id: u64, side: usize, bytes: bytes::Bytes) {
-        let ends = &self.wires[&id].ends;
+        let ends = &self.connections[&id].ends;
         let (from, to) = (ends[side].member, ends[1 - side].member);
         let at = self.arrival(from, to);
         let route = self.route(from, to);
         let (lost, loss) = (route.hole, u64::from(route.loss));
-        let wire = self.wires.get_mut(&id).expect("seen above");
-        let pipe = &mut wire.ends[side].sent;
+        let connection = self.connections.get_mut(&id).expect("seen above");
+        let pipe = &mut connection.ends[side].sent;
         let at = pipe.last.map_or(at, |last| last.max(at));
         // Data that follows a lost chunk cannot be delivered either.
         let lost = lost || pipe.dead || pipe.queue.iter().any(|chunk| chunk.at.is_none());
@@ -364,28 +370,29 @@ impl World {
         }
         let at = (!lost).then_some(at);
         pipe.queue.push_back(Chunk { at, bytes });
-        wire.ends[1 - side].wake();
+        connection.ends[1 - side].wake();
         self.answer_stray(id, side);
         if loss > 0 && self.random.below(1_000_000) < loss {
-            self.wires.get_mut(&id).expect("seen above").ends[side].reset_at = Some(Instant::now());
+            self.connections.get_mut(&id).expect("seen above").ends[side].reset_at =
+                Some(Instant::now());
             self.reset_end(id, 1 - side);
         }
     }
 
     /// Closes one end of a stream after its process has dropped it.
     pub(super) fn release(&mut self, id: u64, side: usize) {
-        let Some(wire) = self.wires.get_mut(&id) else {
+        let Some(connection) = self.connections.get_mut(&id) else {
             return;
         };
-        if !wire.ends[side].held {
+        if !connection.ends[side].held {
             return;
         }
-        wire.ends[side].held = false;
-        if !wire.ends[1 - side].held {
-            self.wires.remove(&id);
+        connection.ends[side].held = false;
+        if !connection.ends[1 - side].held {
+            self.connections.remove(&id);
             return;
         }
-        let unread = wire.ends[1 - side].sent.bytes > 0;
+        let unread = connection.ends[1 - side].sent.bytes > 0;
         if unread {
             // TCP also sends a reset if a socket is closed with unread data.
             self.reset_end(id, 1 - side);
@@ -401,15 +408,15 @@ impl World {
         if host.backlog.len() >= BACKLOG {
             return None;
         }
-        let id = self.next_wire;
-        self.next_wire += 1;
+        let id = self.next_connection;
+        self.next_connection += 1;
         host.backlog.push_back(id);
         host.acceptor.take().into_iter().for_each(Waker::wake);
         let ends = [
             End::new(from_member, from.clone()),
             End::new(to_member, to.clone()),
         ];
-        self.wires.insert(id, Wire { ends });
+        self.connections.insert(id, Connection { ends });
         let (from, to, stream) = (from_member, to_member, id);
         self.emit(&Seen::Opened { from, to, stream });
         Some(id)

@@ -68,7 +68,7 @@ impl Shared {
     }
 
     async fn connect_as_member(&self, address: &str) -> Result<Connected, Error> {
-        let mut stream = self.open(address, Purpose::Talk).await?;
+        let mut stream = self.open(address, Purpose::Peer).await?;
         let setup = self.setup();
         let authority = setup
             .authority
@@ -78,7 +78,7 @@ impl Shared {
         let presented = presented.first().ok_or(certificate::Error::Foreign)?;
         let info = authority.check(presented)?;
         let address = stream.get_mut().0.stream()?.peer_addr()?;
-        self.unfinished.add_member_address(address.ip());
+        self.unauthenticated.add_member_address(address.ip());
         Ok(Connected {
             stream: Box::new(stream),
             member: info.member,
@@ -119,7 +119,7 @@ impl Shared {
                 .stats
                 .log_limits
                 .no_certificate
-                .may(self.parts.clock.now())
+                .allows(self.parts.clock.now())
         {
             tracing::warn!(address, %error, "this member has no certificate and cannot get one from this address");
         }
@@ -133,7 +133,7 @@ impl Shared {
                 .stats
                 .log_limits
                 .other_cluster
-                .may(self.parts.clock.now())
+                .allows(self.parts.clock.now())
         {
             tracing::warn!(
                 address,

@@ -38,11 +38,11 @@ pub(super) async fn run(shared: Arc<Shared>) {
                     .stats
                     .log_limits
                     .no_socket
-                    .may(shared.parts.clock.now())
+                    .allows(shared.parts.clock.now())
                 {
                     tracing::warn!(%error, "cannot accept a connection on the cluster port");
                 }
-                shared.unfinished.displace_one();
+                shared.unauthenticated.displace_one();
                 tokio::time::sleep(shared.limit(PAUSE_MS)).await;
             }
         }
@@ -68,9 +68,9 @@ fn is_connection_error(error: &io::Error) -> bool {
 }
 
 fn begin(shared: &Arc<Shared>, stream: TcpStream, address: SocketAddr) {
-    let displaced = shared.unfinished.begin(address, |number| {
+    let displaced = shared.unauthenticated.begin(address, |number| {
         let tasks = &shared.parts.tasks;
-        let serving = Serving {
+        let serving = Incoming {
             shared: shared.clone(),
             number,
             address,
@@ -83,7 +83,7 @@ fn begin(shared: &Arc<Shared>, stream: TcpStream, address: SocketAddr) {
 }
 
 /// An incoming connection that has not authenticated yet.
-struct Serving {
+struct Incoming {
     shared: Arc<Shared>,
     number: u64,
     address: SocketAddr,
@@ -91,9 +91,9 @@ struct Serving {
 
 type Stream = TlsStream<Metered>;
 
-impl Drop for Serving {
+impl Drop for Incoming {
     fn drop(&mut self) {
-        self.shared.unfinished.end(self.number);
+        self.shared.unauthenticated.end(self.number);
     }
 }
 
@@ -114,7 +114,7 @@ enum Failure {
     Busy,
 }
 
-impl Serving {
+impl Incoming {
     async fn run(self, stream: TcpStream) {
         if let Err(error) = self.serve(stream).await {
             count(&self.shared.stats.failed);
@@ -127,7 +127,7 @@ impl Serving {
         let greeted = timeout(limit, self.handshake(stream)).await;
         let (purpose, stream) = greeted.map_err(|_| Failure::Late)??;
         match purpose {
-            Purpose::Talk => self.queue_accepted(stream),
+            Purpose::Peer => self.queue_accepted(stream),
             Purpose::Renew => timeout(limit, self.renew(stream))
                 .await
                 .map_err(|_| Failure::Late)?,
@@ -151,10 +151,10 @@ impl Serving {
             left: UNAUTHENTICATED_BYTES,
         };
         let start = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
-        self.shared.unfinished.sent_hello(self.number);
+        self.shared.unauthenticated.sent_hello(self.number);
         // Apply the rate limit here, because the rest of the handshake costs a signature and a key exchange.
         let now = self.shared.parts.clock.now();
-        let turn = self.shared.unfinished.turn(self.address, now);
+        let turn = self.shared.unauthenticated.turn(self.address, now);
         let wait = turn.ok_or(Failure::Busy)?;
         if !wait.is_zero() {
             tokio::time::sleep(self.shared.parts.clock.wait(wait)).await;
@@ -179,7 +179,9 @@ impl Serving {
         let setup = self.shared.setup();
         let authority = setup.authority.as_ref().ok_or(Failure::Protocol)?;
         let info = authority.check(presented(&stream)?)?;
-        self.shared.unfinished.add_member_address(self.address.ip());
+        self.shared
+            .unauthenticated
+            .add_member_address(self.address.ip());
         stream.get_mut().0.left = usize::MAX;
         let connected = Connected {
             stream: Box::new(stream),
@@ -202,7 +204,7 @@ impl Serving {
                 .stats
                 .log_limits
                 .wrong_secret
-                .may(self.shared.parts.clock.now())
+                .allows(self.shared.parts.clock.now())
             {
                 tracing::warn!(address = %self.address, "refused a join request with a wrong join secret");
             }
@@ -234,7 +236,7 @@ impl Serving {
         let request = join::receive(stream).await?;
         // From here on, a flood cannot displace this connection. Until it sends a request, even an authenticated peer can be
         // displaced.
-        self.shared.unfinished.end(self.number);
+        self.shared.unauthenticated.end(self.number);
         let secrets = self.shared.secrets();
         // Without a certificate of its own this member belongs to no cluster, even if its store is open already.
         let registry = self.shared.registry.get();

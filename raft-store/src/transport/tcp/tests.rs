@@ -125,7 +125,7 @@ fn name(uri: &str) -> rcgen::CertificateParams {
 #[tokio::test]
 async fn only_the_authority_s_certificates_with_a_member_s_name_are_let_in() {
     let cluster = cluster().await;
-    let talk = |setup: &Setup| setup.client(Purpose::Talk).expect("certified");
+    let talk = |setup: &Setup| setup.client(Purpose::Peer).expect("certified");
     let good = "raft-store:member:0000000000000007";
     let setup = cluster.setup(|key| cluster.sign(&name(good), key));
     assert!(cluster.lets_in(talk(&setup)).await);
@@ -172,7 +172,7 @@ async fn without_a_certificate_or_the_protocol_nobody_is_let_in() {
     let cluster = cluster().await;
     let good = "raft-store:member:0000000000000007";
     let setup = cluster.setup(|key| cluster.sign(&name(good), key));
-    let talk = || setup.client(Purpose::Talk).expect("certified");
+    let talk = || setup.client(Purpose::Peer).expect("certified");
     let mut bare = talk();
     bare.client_auth_cert_resolver = Arc::new(NoCertificate);
     assert!(!cluster.lets_in(bare).await);
@@ -240,7 +240,7 @@ async fn a_flood_from_many_addresses_keeps_no_member_out() {
         let cluster = cluster().await;
         let good = name("raft-store:member:0000000000000007");
         let setup = cluster.setup(|key| cluster.sign(&good, key));
-        let talk = || setup.client(Purpose::Talk).expect("certified");
+        let talk = || setup.client(Purpose::Peer).expect("certified");
         if known_from == "its own proof" {
             assert!(cluster.lets_in(talk()).await);
         }
@@ -249,7 +249,7 @@ async fn a_flood_from_many_addresses_keeps_no_member_out() {
         let now = shared.parts.clock.now() + Duration::from_secs(10);
         for host in 0..3_000_u32 {
             let host = std::net::Ipv4Addr::from(0x0a00_0000 + host);
-            shared.unfinished.turn((host, 1).into(), now);
+            shared.unauthenticated.turn((host, 1).into(), now);
         }
         let let_in = cluster.lets_in(talk()).await;
         assert_eq!(let_in, known_from == "its own proof", "{known_from}");

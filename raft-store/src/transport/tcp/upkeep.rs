@@ -54,7 +54,7 @@ impl Shared {
         // recognised only once they authenticate.
         for address in registry.addresses() {
             if let Ok(address) = address.parse::<SocketAddr>() {
-                self.unfinished.add_member_address(address.ip());
+                self.unauthenticated.add_member_address(address.ip());
             }
         }
         self.store_authority(&*registry).await?;
