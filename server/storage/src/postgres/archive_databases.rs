@@ -1,7 +1,8 @@
-//! Archive databases: additional PostgreSQL databases that hold the older rows of each owner.
+//! Archive databases: additional PostgreSQL databases that hold the older archive rows of each *owner* (an account or a room).
 //!
-//! The main database decides where a row is (`placement`). No transaction spans two databases: the `mover` copies rows, waits,
-//! verifies the copy, and only then deletes the original. `docs/internals/archive.md` explains why each step can be interrupted.
+//! An owner's *placement*, a row in the main database, says where its rows are. No transaction spans two databases: the `mover`
+//! copies rows, waits for a *grace time*, verifies the copy, and only then deletes the originals. `docs/internals/archive.md`
+//! explains why each step can be interrupted.
 
 mod amendments;
 mod database;
@@ -38,11 +39,11 @@ const MAIN_DEADLINE: Duration = Duration::from_secs(600);
 pub struct ArchiveDatabaseStatus {
     pub name: String,
     pub is_draining: bool,
-    /// Whether it holds anything, or a copy still has to be deleted from it.
+    /// Whether any owner is assigned to the database, or an obsolete copy still has to be deleted from it.
     pub is_used: bool,
     /// Why some or all of its messages cannot be read.
     pub problem: Option<String>,
-    /// The owners that it holds or receives.
+    /// The number of owners whose rows are in the database, or are being moved to it.
     pub owners: u64,
     /// The owners with work that is due now.
     pub moving: u64,
@@ -51,7 +52,8 @@ pub struct ArchiveDatabaseStatus {
     pub size_bytes: Option<u64>,
 }
 
-/// A row of `archive_database`.
+/// The main database's record of an archive database: a row of `archive_database`. `generation` counts the mover's steps. The
+/// archive database counts them too, so a lower count there shows that it was restored from a backup.
 #[derive(Clone)]
 struct Registration {
     name: String,
@@ -65,7 +67,7 @@ struct Registration {
 /// The configured archive databases of a main database.
 pub struct ArchiveDatabases {
     config: PostgresConfig,
-    /// Two pools of the main database.
+    /// The main database's pool for short queries. `mover` is its pool for long ones.
     login: Arc<Pool>,
     mover: Arc<Pool>,
     all: Mutex<Vec<Arc<Database>>>,
@@ -117,6 +119,7 @@ impl ArchiveDatabases {
         found.ok_or_else(|| database::unusable(name, database::NOT_CONFIGURED))
     }
 
+    /// Takes a connection to the main database from the mover's pool.
     async fn main(&self) -> Result<Lease, Error> {
         self.mover
             .acquire_until(Instant::now() + MAIN_DEADLINE)
@@ -167,8 +170,8 @@ impl ArchiveDatabases {
         self.registrations().await
     }
 
-    /// Checks each database that is configured or used, without counting. Until the next check, requests to one that does not
-    /// answer fail at once.
+    /// Checks each database that is configured or used, and returns its status without the counts and the size. If a database fails
+    /// the check, requests to it fail at once until the next check.
     pub fn check(&self) -> BoxFuture<'_, Result<Vec<ArchiveDatabaseStatus>, Error>> {
         Box::pin(async move {
             let mut checks = Vec::new();
@@ -235,8 +238,8 @@ impl ArchiveDatabases {
         })
     }
 
-    /// Declares that the messages which a database lacks are lost, so that it is used again. Returns the number of owners that
-    /// were affected, or `None` if the name is unknown.
+    /// Accepts that the messages which a database lacks are lost, and marks its copies as complete so that it is used again.
+    /// Returns the number of affected owners, or `None` if the name is unknown.
     pub fn accept_loss<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Option<u64>, Error>> {
         Box::pin(async move {
             let all = self.register().await?;

@@ -1,4 +1,5 @@
-//! Changes to rows in archive databases. They are committed to the main database, and applied before the rows are next read.
+//! An *amendment* is a change to a row that may have been copied to an archive database: a tombstone, or a new peer. Amendments are
+//! numbered per owner, committed to the main database, and applied to the copy before it is next read.
 
 use super::ArchiveDatabases;
 use super::placement::Placement;
@@ -10,7 +11,8 @@ use crate::{AccountId, ArchiveFilter, Direction, Error, Position};
 const STEP_AMENDMENTS: i64 = 50;
 
 impl ArchiveDatabases {
-    /// Begins a snapshot of the owner's database that has all moved rows and their amendments. End it with [`Lease::end`].
+    /// Begins a snapshot of the owner's archive database, after applying any pending amendments. Fails if the database lacks moved
+    /// rows. End the snapshot with [`Lease::end`].
     pub(super) async fn open(&self, placement: &Placement) -> Result<Lease, Error> {
         let database = self.named(&placement.current.name)?;
         let mut archive = database.for_reads(&placement.current.id).await?;
@@ -28,7 +30,7 @@ impl ArchiveDatabases {
         }
     }
 
-    /// Applies the next amendments after the number `applied`, unless another connection has done so.
+    /// Applies the next batch of amendments after the number `applied` to the copy, unless another connection has done so.
     pub(super) async fn amend(
         &self,
         archive: &mut Lease,

@@ -1,4 +1,5 @@
-//! The connections to one archive database. Each use first checks that it is the database that the main one knows by this name.
+//! The connections to one archive database. Each use first checks that the id stored in that database is the id that the main
+//! database has registered for its name, so that a wrong URL cannot mix up archives.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +26,8 @@ pub(super) const SET_BACK: &str =
 const EMPTY: &str = "it is empty, although messages were moved to it";
 const FOREIGN: &str = "its dsn leads to a database that belongs to another name or installation";
 
-/// Every failure counts as temporary, so that clients try again instead of concluding that they have no history.
+/// The error for an archive database that cannot be used. It is always temporary, so that clients try again instead of concluding
+/// that they have no history.
 pub(super) fn unusable(name: &str, why: &str) -> Error {
     Error::Unavailable(format!("archive database {name}: {why}"))
 }
@@ -46,14 +48,14 @@ pub(super) fn settings(main: &PostgresConfig, url: &str) -> PostgresConfig {
     }
 }
 
-/// The generation of the database, if it has this id.
+/// Fails unless the connected database has this id. Returns its generation (see `Registration`).
 pub(super) async fn identify(lease: &mut Lease, id: &str) -> Result<i64, Error> {
     let sql = "SELECT generation FROM archive_identity WHERE id = $1";
     let row = lease.optional(sqlx::query(sql).bind(id)).await?;
     get(&row.ok_or_else(|| Error::Other(FOREIGN.into()))?, 0)
 }
 
-/// Whether the tables exist. Fails for a main database.
+/// Whether an archive database's tables have been created. Fails if the connection leads to a main database instead.
 async fn has_tables(lease: &mut Lease) -> Result<bool, Error> {
     let sql =
         "SELECT to_regclass('archive_identity') IS NOT NULL, to_regclass('archive') IS NOT NULL";
@@ -99,6 +101,7 @@ impl Database {
             .map_or(Ok(()), |why| Err(unusable(&self.name, why)))
     }
 
+    /// Checks the id of the database behind a new connection, and adds the database's name to any error.
     async fn identified(&self, lease: Result<Lease, Error>, id: &str) -> Result<Lease, Error> {
         let named = |error| unusable(&self.name, &reason(error));
         let mut lease = lease.map_err(named)?;
@@ -120,7 +123,7 @@ impl Database {
         self.identified(lease, id).await
     }
 
-    /// Returns the generation. If the database is empty and `may_create` is set, creates its tables first.
+    /// Checks the database's id, and returns its generation. If it is empty and `may_create` is set, creates its tables first.
     pub(super) async fn prepare(&self, id: &str, may_create: bool) -> Result<i64, Error> {
         let mut lease = self.mover.acquire().await?;
         if may_create && !has_tables(&mut lease).await? {
@@ -145,7 +148,7 @@ impl Database {
         Ok(())
     }
 
-    /// The database's problem, if it has one.
+    /// Checks the database, and returns its problem, if any. A failure is cached for `check_not_failed`.
     pub(super) async fn check(&self, known: &Registration) -> Option<String> {
         let failure = self.probe(known).await.err().map(reason);
         self.failure.lock().clone_from(&failure);

@@ -1,5 +1,5 @@
-//! Empties an archive database. Its owners go to the other archive databases or, if all are drained, back to the main one. A
-//! trigger queues the deletion of each copy that a placement no longer names.
+//! Empties (*drains*) an archive database. Its owners' rows move to the other archive databases or, if all of them are being
+//! drained, back to the main database. When a placement stops naming a database, a trigger queues the deletion of that copy.
 
 use super::placement::{Assignment, Placement, begin_change};
 use super::{ArchiveMover, rows};
@@ -36,6 +36,7 @@ impl ArchiveMover<'_> {
         self.change(placement.update(&assign).bind(name)).await
     }
 
+    /// Reads a batch of the owner's moved rows above the position `after` from its current archive database.
     async fn read_moved(
         &self,
         placement: &Placement,
@@ -51,6 +52,8 @@ impl ArchiveMover<'_> {
         source.end(batch).await
     }
 
+    /// Does the next step of moving an owner to the archive database `next`: copies a batch or, once the copy is complete and the
+    /// grace time has passed, compares the row counts and makes `next` the current database.
     async fn relocate(&mut self, placement: &Placement, next: &Assignment) -> Result<(), Error> {
         if !self.targets.contains(&next.name) {
             return self.postpone(placement).await;
@@ -87,7 +90,7 @@ impl ArchiveMover<'_> {
         self.change(placement.update(switch)).await
     }
 
-    /// The number of moved rows in one of the copies.
+    /// The number of the owner's moved rows in the database of `copy`.
     async fn count(&self, placement: &Placement, copy: &Assignment) -> Result<i64, Error> {
         let mut archive = self
             .databases
@@ -102,7 +105,7 @@ impl ArchiveMover<'_> {
         get(&archive.one(count).await?, 0)
     }
 
-    /// Returns the newest moved rows to the main database, and ends the assignment when none are left.
+    /// Copies the newest batch of moved rows back to the main database. Once none are left, clears the placement's database.
     async fn bring_back(&mut self, placement: &Placement) -> Result<(), Error> {
         let batch = self.read_moved(placement, 0, Direction::Backward).await?;
         let Some(first) = batch.first() else {

@@ -1,4 +1,5 @@
-//! The main database's record of where an owner's rows are, and an archive database's record of what it has.
+//! An owner's *placement* is the main database's record of where its rows are. The mover first *reserves* old rows, then *copies*
+//! them to an archive database, and finally deletes the originals, which makes the rows *moved*.
 
 use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
@@ -10,14 +11,14 @@ use crate::postgres::pool::{Lease, Statement};
 use crate::postgres::{NOW_US, get};
 use crate::{AccountId, ArchiveFilter, Error, Position};
 
-/// A step was based on a placement that has changed since. The next step reads it again.
+/// The error for a step whose placement has changed since it was read. The mover's next step reads the placement again.
 pub(super) const CHANGED: Error = Error::Conflict("the placement of the archive has changed");
 
 /// An owner's assignment to an archive database.
 pub(super) struct Assignment {
     pub name: String,
     pub id: String,
-    /// Distinguishes it from earlier assignments to the same database, whose copies may be deleted.
+    /// The time of the assignment. It identifies the copy, because copies from earlier assignments may be deleted.
     pub assigned_at: i64,
     /// The copy is complete up to this position.
     pub copied_up_to: i64,
@@ -32,23 +33,23 @@ pub(in crate::postgres) struct Placement {
     pub(super) deleted_up_to: i64,
     /// The archived rows up to here are only in the archive database, and all later rows are in the main one.
     pub(super) moved_up_to: i64,
-    /// Rows up to here may have been copied. None of them is undelivered, none is added, and their changes are amendments.
+    /// Rows up to here may have been copied. All are delivered, imports cannot add any, and changes are recorded as amendments.
     pub(super) reserved_up_to: i64,
     pub(super) newest_moved_at: i64,
     /// The microseconds since the last row was copied.
     pub(super) copy_age: i64,
-    /// The number of the last amendment.
+    /// The number of the owner's last amendment (see `amendments`).
     pub(super) amended: i64,
     /// Whether the mover has found that the database lacks moved rows.
     pub(super) is_missing: bool,
     pub(super) current: Assignment,
-    /// The target while the current database is drained.
+    /// The database that the rows are moving to while the current one is drained.
     pub(super) next: Option<Assignment>,
-    /// For searches by time in the archive database, which has no record of them.
+    /// The backward steps of the clock. Searches by time need them, but only the main database records them.
     pub(super) clock_steps: ClockSteps,
 }
 
-/// A row of `archive_copy`.
+/// An archive database's record of its copy of an owner's rows: a row of `archive_copy`.
 pub(super) struct CopyState {
     pub copied_up_to: i64,
     pub amended: i64,
@@ -64,6 +65,7 @@ impl Assignment {
         })
     }
 
+    /// Reads the state of the owner's copy. `None` if the archive database has none, or only one from an earlier assignment.
     pub(super) async fn state(
         &self,
         archive: &mut Lease,
@@ -150,14 +152,15 @@ impl Placement {
         }
     }
 
-    /// Fails unless the current database has all moved rows.
+    /// Reads the state of the copy in the current archive database. Fails unless that copy has all moved rows.
     pub(super) async fn verified_state(&self, archive: &mut Lease) -> Result<CopyState, Error> {
         let state = self.current.state(archive, self.owner).await?;
         let state = state.filter(|state| state.copied_up_to >= self.moved_up_to);
         state.ok_or_else(|| unusable(&self.current.name, SET_BACK))
     }
 
-    /// A statement that makes these assignments unless the placement has changed. Its own parameters start at `$3`.
+    /// An `UPDATE` with the `SET` clause `assignments`, which has no effect if the placement has changed since it was read. The
+    /// clause's parameters start at `$3`.
     pub(super) fn update(&self, assignments: &str) -> Statement<'static> {
         let sql = format!(
             "UPDATE archive_placement SET version = version + 1, {assignments} WHERE owner = $1 AND version = $2"
@@ -168,8 +171,8 @@ impl Placement {
     }
 }
 
-/// Begins a transaction that excludes the owner's tombstones, retention, imports and removal, and runs `change` in it. Fails
-/// with [`CHANGED`] if that writes no row. Commits may wait for the transaction, so it must not wait for an archive database.
+/// Begins a transaction, locks the owner against tombstones, retention, imports and removal, and runs `change`. Fails with
+/// [`CHANGED`] if `change` writes no row. The lock can block commits, so never wait for an archive database while holding it.
 pub(super) async fn begin_change(
     main: &mut Lease,
     owner: AccountId,

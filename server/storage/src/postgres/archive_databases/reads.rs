@@ -1,4 +1,5 @@
-//! Reads that span the main database and an archive database. The same statements run on both, and their results are joined.
+//! Reads that span the main database and an archive database. The same statements run on both, and their results are joined. An
+//! owner's *recent* rows are those in the main database, and its *moved* rows those in the archive database.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +26,7 @@ pub(in crate::postgres) trait Read: Sync {
         moved: Option<&Placement>,
     ) -> Result<Self::Output, Error>;
 
-    /// Whether moved rows can change the main database's result.
+    /// Whether the archive database must be read too, given the result from the main database.
     fn needs_moved(&self, recent: &Self::Output, placement: &Placement) -> bool;
 
     fn join(&self, moved: Self::Output, recent: Self::Output) -> Self::Output;
@@ -37,7 +38,7 @@ pub(in crate::postgres) enum Reach {
     Primaries,
     /// The read replica instead of the main database, if it is fresh.
     Replica,
-    /// Like `Replica`, and an archive database that fails is left out.
+    /// Like `Replica`, but if the archive database fails, the read returns only the recent rows.
     Available,
 }
 
@@ -57,7 +58,7 @@ impl Postgres {
             else {
                 return Ok(recent);
             };
-            // A failure is final unless the owner has just left that database.
+            // If the archive database failed in the previous round, retry only if the owner has moved to another one since.
             if let Some((_, error)) = failed
                 .take()
                 .filter(|(name, _)| *name == placement.current.name)
@@ -132,7 +133,8 @@ impl Postgres {
         owner: AccountId,
         read: &R,
     ) -> Result<(R::Output, Option<Placement>), Error> {
-        // Another member may have an archive database already. A placement lasts as long as its owner, so a later check suffices.
+        // Without archive databases, a snapshot is usually unnecessary. Another member may have one configured already, so check
+        // for a placement. Placements are deleted only with their owner, so it is enough to check after the read.
         if !self.databases.is_configured() {
             let recent = read.run(&mut main, owner, None).await?;
             let placed =
@@ -239,7 +241,7 @@ impl Read for Page<'_> {
     }
 }
 
-/// The positions and times of the first matching rows.
+/// Reads the positions and times of the first `limit` matching rows.
 pub(in crate::postgres) struct Keys<'a> {
     pub filter: &'a ArchiveFilter,
     pub direction: Direction,
@@ -276,7 +278,7 @@ impl Read for Keys<'_> {
     }
 }
 
-/// The next peers, each with the time of its newest row.
+/// Reads the next peers (the other sides of conversations) after `after`, each with the time of its newest row.
 pub(in crate::postgres) struct Peers<'a> {
     pub after: &'a str,
     pub limit: u32,

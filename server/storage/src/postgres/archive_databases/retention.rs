@@ -1,4 +1,5 @@
-//! Retention and quotas for moved rows. The main database records the deletion first, so it outlasts a restore of the other one.
+//! Retention and quotas for rows in archive databases. Each deletion is first recorded in the main database, so that it is repeated
+//! if the archive database is restored from a backup.
 
 use super::placement::Placement;
 use super::rows;
@@ -8,7 +9,8 @@ use crate::postgres::pool::Lease;
 use crate::postgres::{Postgres, get, scalar};
 use crate::{AccountId, ArchiveFilter, Direction, Error, Keep};
 
-/// Records in a transaction that retention has deleted rows up to `last`, and all delivered ones up to `all_up_to`.
+/// Records a deletion by retention, in the caller's transaction. `last` is the highest deleted position. Up to `all_up_to`, every
+/// delivered row is deleted, so the mover deletes the copies of those rows too.
 pub(in crate::postgres) async fn record_deletion(
     main: &mut Lease,
     owner: AccountId,
@@ -28,7 +30,7 @@ pub(in crate::postgres) async fn record_deletion(
 }
 
 impl Postgres {
-    /// Deletes up to `limit` moved rows beyond `keep`, and returns their number.
+    /// Deletes up to `limit` moved rows that exceed the retention limits `keep`, and returns their number.
     pub(in crate::postgres) async fn retain_moved(
         &self,
         owner: AccountId,

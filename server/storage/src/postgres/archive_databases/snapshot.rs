@@ -1,4 +1,5 @@
-//! Adds the moved rows to a snapshot of the main database, so that a backup or a copy looks as if nothing had moved.
+//! Combines a snapshot of the main database with the rows that have moved to archive databases, so that a backup or a copy looks as
+//! if all rows were in one database.
 
 use std::collections::HashMap;
 
@@ -10,7 +11,7 @@ use crate::postgres::{Postgres, get, tables};
 use crate::tables::{BATCH_BYTES, BATCH_ROWS, Cell, Table, row_bytes};
 use crate::{Direction, Error, PostgresConfig};
 
-/// A snapshot of each archive database that has moved rows.
+/// An open snapshot of each archive database that has moved rows, by its name.
 #[derive(Default)]
 pub(crate) struct MovedRows(HashMap<String, Lease>);
 
@@ -22,7 +23,8 @@ async fn begin(config: PostgresConfig, id: &str) -> Result<Lease, Error> {
 }
 
 impl MovedRows {
-    /// `main` is in its snapshot already. Rows are copied before they count as moved, so later snapshots have them all.
+    /// Begins a snapshot of each archive database. The caller must have begun the snapshot of `main` first: a row is copied before
+    /// it counts as moved, so these later snapshots have every row that has moved according to `main`.
     pub(crate) async fn open(
         main: &mut Lease,
         config: &PostgresConfig,
@@ -50,7 +52,7 @@ impl MovedRows {
         Ok(moved)
     }
 
-    /// An estimate for progress reports.
+    /// The number of rows in the archive databases, as an estimate for progress reports.
     pub(crate) async fn row_total(&mut self) -> Result<u64, Error> {
         let mut total = 0;
         for archive in self.0.values_mut() {
@@ -73,7 +75,7 @@ impl MovedRows {
         if self.0.is_empty() || !matches!(table.name, "archive" | "archive_words") {
             return Ok(all);
         }
-        // The batch ends where either side is no longer known to be complete.
+        // Merge in the moved rows. The batch ends at the last key up to which both the main and the moved rows have been read.
         let mut end = all.last().map_or((i64::MAX, 0), |row| key(row));
         let (mut cursor, mut count, mut bytes) = (after.map_or((0, -1), key), 0, 0);
         while cursor < end {
@@ -96,6 +98,8 @@ impl MovedRows {
         Ok(all)
     }
 
+    /// Reads an owner's next moved rows after the position `after`, with pending amendments applied in memory. For the table
+    /// `archive_words`, reads the blocks of the search index instead, and omits the hashes of those that may be outdated.
     async fn read(
         &mut self,
         main: &mut Lease,
