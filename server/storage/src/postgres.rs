@@ -1,5 +1,5 @@
-//! The PostgreSQL engine: separate pools for logins, archive queries and the console, and one connection that writes the
-//! archive.
+//! The PostgreSQL engine: separate pools for logins, archive queries and long operations, and one connection that writes the
+//! archive. A `Lease` is a connection borrowed from a pool, and is unrelated to a cluster member's lease.
 
 mod access;
 mod accounts;
@@ -206,7 +206,7 @@ impl Postgres {
         self.login.acquire().await?.write(statement).await
     }
 
-    /// A connection with a transaction begun; end it with [`Lease::end`].
+    /// Begins a transaction on a connection from the login pool. End it with [`Lease::end`].
     async fn begin(&self) -> Result<Lease, Error> {
         self.begin_on(&self.login).await
     }

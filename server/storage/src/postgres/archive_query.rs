@@ -15,11 +15,11 @@ use crate::{
 };
 
 const COLUMNS: &str = "pos, at, flags, kind, peer, peer_resource, stanza, unpacked_size";
-/// A row's stored stanza. A large one is read only when it is returned.
+/// SQL for a row's stanza, whether it is in the row or shared. A large stanza is loaded only if the row is returned.
 pub(super) const STANZA: &str = "coalesce(own_bytes, message_bytes(message, month), '')";
 /// The size of the column `stanza` when it is unpacked.
 pub(super) const SIZE: &str = "coalesce(unpacked_size, octet_length(stanza))";
-/// Larger counts visit every partition, which costs less than passing so many rows through `archive_scan`.
+/// Up to this limit, rows are counted with `archive_scan`. Beyond it, a plain query on all partitions is cheaper.
 const SCANNED_COUNT_MAX: i64 = 2_000;
 
 pub(super) fn archived_row(row: &PgRow) -> Result<ArchivedRow, Error> {
@@ -60,7 +60,7 @@ pub(super) async fn first_at_or_after(
     Ok(scalar(row)?.unwrap_or(1))
 }
 
-/// The clock steps, if the filter needs them.
+/// Reads the backward steps of the clock, but only if the filter has a time range.
 pub(super) async fn clock_steps_for(
     lease: &mut Lease,
     filter: &ArchiveFilter,
@@ -71,7 +71,7 @@ pub(super) async fn clock_steps_for(
     clock_steps(lease).await
 }
 
-/// The scan's bounds, narrowed to the times of its filter.
+/// The scan's exclusive position bounds, narrowed to the time range of its filter.
 async fn bounds(
     lease: &mut Lease,
     scan: &Scan<'_>,
@@ -151,6 +151,7 @@ impl Condition {
     }
 }
 
+/// Answers an archive query from one database: finds the page's rows, and counts all matches if the request asks for that.
 pub(super) async fn page(
     lease: &mut Lease,
     owner: AccountId,
@@ -286,6 +287,7 @@ fn debt_arguments(
     Ok(arguments)
 }
 
+/// Reads a page of debts: scans a limited number of rows after `after`, and returns those that are not acknowledged.
 pub(super) async fn debts(
     lease: &mut Lease,
     owner: AccountId,

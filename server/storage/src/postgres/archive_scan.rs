@@ -23,11 +23,11 @@ pub(super) fn order(direction: Direction) -> &'static str {
     }
 }
 
-/// The first `limit` matching rows between the exclusive bounds `low` and `high`.
+/// The arguments of `archive_scan`: it reads the first `limit` matching rows between the exclusive positions `low` and `high`.
 #[derive(Clone)]
 pub(super) struct Scan<'s> {
     pub owner: AccountId,
-    /// Its text is ignored here, and its positions are in the fields below.
+    /// Only its peer and times apply. Its positions are in `low`, `high` and `only`, and its text is searched separately.
     pub filter: &'s ArchiveFilter,
     pub low: i64,
     pub high: i64,
@@ -62,7 +62,7 @@ impl<'s> Scan<'s> {
         }
     }
 
-    /// The statement `select`, which reads the rows from the table `scanned`. Its own parameters start at `$14`.
+    /// A statement that runs the scan as the table `scanned`, followed by `select`, whose own parameters start at `$14`.
     pub(super) fn statement(&self, select: &str) -> Statement<'static> {
         let is_backward = self.direction == Direction::Backward;
         let (mut only, mut low, mut high) = (self.only.clone(), self.low, self.high);

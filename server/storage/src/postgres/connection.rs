@@ -49,9 +49,9 @@ pub(crate) struct Setup {
     hosts: Arc<Hosts>,
     /// Runs as one simple query after connecting.
     settings: String,
-    /// Refuse a server that is in recovery: a demoted primary, or a standby behind a moving address.
+    /// Whether to refuse a server that is in recovery, such as a demoted primary or a standby.
     primary: bool,
-    /// `None`: a standalone server, or a connection that only reads.
+    /// `None` for a standalone server, and for connections that only read.
     membership: Option<Membership>,
     /// The login timeout if the URL names only one server.
     pub(super) login_timeout: Duration,
@@ -138,8 +138,8 @@ impl Setup {
         self.membership.as_ref().map_or(Ok(()), Membership::check)
     }
 
-    /// Opens a connection, usable while its `PrimaryWatch` is current. Each step has a timeout. On a slow network all of them
-    /// together take longer than a request may, so a request that gives up must not cancel this.
+    /// Opens a connection, which is usable while its `PrimaryWatch` is current. Each step has its own timeout. On a slow network
+    /// this can take longer than a request's deadline, so run it in a task that continues when the request times out.
     pub(crate) fn connect(&self) -> BoxFuture<'_, Result<(PgConnection, PrimaryWatch), Error>> {
         Box::pin(async move {
             self.check_fence()?;
@@ -213,7 +213,7 @@ pub(super) async fn check_primary(connection: &mut PgConnection) -> Result<(), E
     refuse_standby(&script(connection, IS_STANDBY.to_owned()).await?)
 }
 
-/// `rows` end with the answer to [`IS_STANDBY`].
+/// Fails if the server is a standby. The last of `rows` must be the result of [`IS_STANDBY`].
 fn refuse_standby(rows: &[PgRow]) -> Result<(), Error> {
     if is_true(rows.last())? {
         return Err(Error::Unavailable("the server is a standby".into()));
@@ -288,8 +288,8 @@ pub(crate) fn commit_error(failure: sqlx::Error) -> Error {
             let severity = database
                 .try_downcast_ref::<PgDatabaseError>()
                 .map(PgDatabaseError::severity);
-            // A FATAL or PANIC error may come after the commit was written: while it waits for its standby, or when the log's
-            // disk fails. A pooler's error says nothing of the server behind it.
+            // A FATAL or PANIC error can come after the commit was written, for example while it waits for a standby. An error from
+            // a pooler does not show what happened on the server.
             let code = database.code().unwrap_or_default();
             severity == Some(PgSeverity::Error)
                 && !["08", "57P", "40003"]

@@ -14,8 +14,8 @@ use crate::{
 const BATCHED_STANZA_BYTES: u32 = 16 * 1024;
 
 impl Postgres {
-    /// Reads all windows in one statement. Returns `None` for a window with a large stanza, or one whose rows
-    /// can only be in an archive database.
+    /// Reads all windows in one statement. Returns `None` for a window that needs its own query: one with a large stanza, or one
+    /// whose rows can only be in an archive database.
     async fn batched_rows(&self, windows: &[Window]) -> Result<Vec<Option<ArchivePage>>, Error> {
         let sql = format!(
             "SELECT a.pos, a.at, a.flags, a.kind, a.peer, a.peer_resource,

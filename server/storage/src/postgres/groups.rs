@@ -36,6 +36,7 @@ fn bound(host: &str, (sql, values): Write) -> Statement<'_> {
         .fold(statement, |statement, value| statement.bind(value))
 }
 
+/// Locks a group and its old and new members, and then runs the statements that change the group.
 async fn put(
     lease: &mut Lease,
     host: &str,

@@ -1,8 +1,8 @@
-//! The range of row numbers in which hook events can exist.
+//! Tracks the range of row numbers in which hook events can exist.
 //!
-//! PostgreSQL keeps deleted rows for as long as an older snapshot is open, which a backup does for hours. Every read of the queue
-//! therefore needs a lower bound. The highest number read so far is not one, because transactions do not commit in the order of
-//! their numbers. A number is *settled* once all transactions that were writing to the table when it was issued have ended.
+//! PostgreSQL keeps deleted rows while an older snapshot is open, which during a backup can be hours. To skip them, every read of
+//! the queue needs a lower bound. The highest number read so far is not a safe bound, because transactions can commit out of order.
+//! A number is *settled* once all transactions that were writing to the table when it was issued have ended.
 
 use std::time::{Duration, Instant};
 
@@ -12,11 +12,11 @@ use crate::Error;
 
 /// The minimum time between two updates of the bounds.
 const UPDATE_INTERVAL: Duration = Duration::from_millis(500);
-/// The bounds are determined from the start this often, in case crash recovery has set the sequence back unnoticed.
+/// How often tracking restarts from zero, in case crash recovery has set the sequence back unnoticed.
 const LIFETIME: Duration = Duration::from_secs(600);
 
 const ISSUED: &str = "SELECT last_value - (NOT is_called)::int, pg_postmaster_start_time()::text FROM hook_event_id_seq";
-/// A transaction takes this lock before it draws a number, and releases it after its rows have become visible.
+/// Lists the transactions that are writing events. Each takes this lock before it gets a number, and holds it until it ends.
 const WRITERS: &str = "SELECT ARRAY (SELECT virtualtransaction FROM pg_locks
     WHERE relation = 'hook_event'::regclass AND mode = 'RowExclusiveLock'
     AND database = (SELECT oid FROM pg_database WHERE datname = current_database()))";
@@ -24,7 +24,7 @@ const FIRST: &str = "SELECT id FROM hook_event WHERE id > $1 AND id <= $2 ORDER 
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Bounds {
-    /// No queue has an event up to this number, or will get one.
+    /// All events up to this number have been deleted, and no more will appear.
     pub floor: i64,
     /// No further event up to this number will appear.
     pub settled: i64,
@@ -78,7 +78,7 @@ impl BoundsTracker {
         Ok(self.bounds)
     }
 
-    /// `writers` must have been read after `issued`.
+    /// Advances the settled number. `issued` is the last number issued, and `writers` are the transactions found after reading it.
     fn settle(&mut self, issued: i64, writers: Vec<String>) {
         let ended = self
             .candidate

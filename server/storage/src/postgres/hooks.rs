@@ -21,8 +21,8 @@ macro_rules! insert {
     };
 }
 
-/// Selects the events of the queue `$1` with the numbers `$2`. Each is looked up with all of its key, because the planner
-/// believes that the table is empty, however many deleted rows it has, and would as soon scan a whole index.
+/// Selects the events of the queue `$1` with the numbers `$2`. Each is looked up by its full key. Otherwise the planner might scan
+/// a whole index, because it treats a table with only deleted rows as empty.
 macro_rules! numbered {
     () => {
         "unnest($2::bigint[]) n, LATERAL (SELECT ctid, * FROM hook_event WHERE queue = $1 AND id = n OFFSET 0) e"
@@ -62,7 +62,7 @@ pub(super) fn add(builder: &mut Builder, events: &[HookEvent]) -> Result<(), Err
     Ok(())
 }
 
-/// Writes events if the change that they describe was made, and ends its transaction.
+/// Ends a transaction. If `changed` is `Ok(true)`, first writes the events that describe the change.
 pub(super) async fn end_with(
     lease: &mut Lease,
     mut changed: Result<bool, Error>,
@@ -93,7 +93,7 @@ impl Postgres {
         self.hook_bounds.lock().await.current(lease).await
     }
 
-    /// Runs one statement that writes, and writes the events with it if it returns a row.
+    /// Runs a statement that writes. If it returns a row, the events are written in the same transaction.
     pub(super) async fn write_with(
         &self,
         statement: Statement<'_>,

@@ -1,9 +1,9 @@
-//! Finds the primary among the hosts of a connection URL.
+//! Finds the primary among the hosts of a connection URL. In this file, a *host* is a database server, not an XMPP domain.
 //!
 //! The hosts are tried in turn, starting with the last one that worked. This finds a standby that replaced a failed server.
 //! However, an old primary that keeps running beside its successor still accepts writes, and so does the server that a DNS name
-//! pointed to before it was changed. All hosts are therefore polled every two seconds. Each promotion starts a new timeline, so
-//! the primary is the server with the highest timeline. Connections to any other server are then closed.
+//! pointed to before it was changed. All hosts are therefore polled every two seconds. Each promotion starts a new PostgreSQL
+//! timeline, so the primary is the server with the highest timeline. Connections to any other server are then closed.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -39,9 +39,9 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 struct PrimaryState {
     /// The index of the server that worked last.
     current: usize,
-    /// The primary's timeline; 0: not known.
+    /// The primary's timeline, or 0 if it is unknown.
     timeline: u32,
-    /// The system identifier to which the timeline belongs; 0: not known.
+    /// The system identifier to which the timeline belongs, or 0 if it is unknown.
     system: i64,
     /// How often another server became the primary.
     moves: u64,
@@ -242,7 +242,7 @@ impl Hosts {
         Ok((connection, primary_watch))
     }
 
-    /// A server that does not answer in time is either gone or far away, so short and long timeouts alternate.
+    /// Logs in to one server. A server that times out is either down or distant, so short and long timeouts alternate.
     async fn log_in(&self, index: usize, limit: Duration) -> Result<PgConnection, Error> {
         let (slow, began) = (&self.slow[index], Instant::now());
         let is_slow = slow.load(Ordering::Relaxed);
@@ -264,7 +264,8 @@ impl Hosts {
         }
     }
 
-    /// Records the timeline of a writable server. Fails if a newer primary is already known.
+    /// Records the system identifier and timeline of a writable server, which may make it the primary. Fails if a newer primary is
+    /// already known. `connected` is true for a new connection, and false for a poll.
     fn record_primary(
         &self,
         index: usize,
@@ -319,7 +320,7 @@ impl Hosts {
         }
     }
 
-    /// Polls the hosts. After the first poll, the current one is included only if its name no longer resolves to `before`.
+    /// Polls the hosts once. After the first poll, the current host is skipped while its name still resolves to `before`.
     async fn poll_all(&self, before: &mut Vec<SocketAddr>) {
         let PrimaryState {
             current, complete, ..
@@ -348,7 +349,7 @@ impl Hosts {
         join_all(polls).await;
     }
 
-    /// The timeline of a server that takes writes.
+    /// Connects to a server, and returns its system identifier and timeline. Fails if it is a standby.
     async fn query_timeline(&self, index: usize) -> Result<(i64, u32), Error> {
         let mut connection = self.dial(&self.all[index]).await.map_err(connect_error)?;
         check_primary(&mut connection).await?;

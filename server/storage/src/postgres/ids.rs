@@ -6,7 +6,7 @@
 
 use super::NOW_US;
 
-/// Rooms and accounts share the ids of archive owners. The time stays below this until the year 2112.
+/// Room ids start here, because they must differ from account ids, which stay below this until the year 2112.
 const FIRST_ROOM: i64 = 1 << 52;
 const SEQUENCE_BITS: i64 = 0xffff;
 

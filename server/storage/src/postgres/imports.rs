@@ -44,6 +44,7 @@ pub(super) fn add(builder: &mut Builder, batch: &Commit, places: &Allocation) ->
     Ok(())
 }
 
+/// Stores a batch of imported history in the caller's transaction (see `Imports::import_history`).
 async fn store(
     lease: &mut Lease,
     owner: AccountId,
@@ -96,6 +97,7 @@ async fn store(
 }
 
 impl Postgres {
+    /// Where the owner's imported history continues, or `None` if its import has not begun.
     async fn reserved_place(&self, owner: AccountId) -> Result<Option<ImportPlace>, Error> {
         let sql = "SELECT next_pos,
                    coalesce((SELECT at FROM archive WHERE owner = $1 AND pos <= $2 ORDER BY pos DESC LIMIT 1), 0),

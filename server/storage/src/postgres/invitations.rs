@@ -78,7 +78,8 @@ async fn add(lease: &mut Lease, new: &InvitationRecord, limit: u32) -> Result<bo
     Ok(true)
 }
 
-/// A second transaction for the same invitation waits at the `UPDATE`, and then finds the row used.
+/// Uses up an invitation, creates the account, and adds it to the invitation's groups. A concurrent registration waits at the
+/// `UPDATE`, and then sees the invitation as used. The states are 0 unused, 1 registered, 2 subscribed and 3 finished.
 async fn register(
     lease: &mut Lease,
     id: &str,

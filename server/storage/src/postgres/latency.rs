@@ -11,12 +11,12 @@ const COVERED: Duration = Duration::from_millis(100);
 /// The limit of the extension for one round trip.
 const EXTENSION_MAX: Duration = Duration::from_millis(700);
 
-/// How long the last answers of a server took, the newest first.
+/// The durations of a server's most recent responses, newest first.
 #[derive(Default)]
 pub(super) struct Latency(Mutex<[Option<Duration>; SAMPLES]>);
 
 impl Latency {
-    /// Notes the time from a request to its answer.
+    /// Records the time from a request to its response.
     pub(super) fn record(&self, took: Duration) {
         let mut samples = self.0.lock();
         samples.rotate_right(1);

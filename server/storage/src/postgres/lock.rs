@@ -9,7 +9,7 @@ use super::pool::Lease;
 use super::{get, scalar};
 use crate::{Error, Run};
 
-/// The first key of all locks except those of runs ("eidw").
+/// The first of the two keys of every lock, except for the locks of runs, which have one key. Its bytes are "eidw".
 const CLASS: i32 = 0x6569_6477;
 /// The second key of the database lock. It is exclusive for a standalone server, and shared among cluster members.
 pub(super) const DATABASE: i32 = 0;
@@ -23,12 +23,12 @@ pub(super) fn writer(run: Run) -> i32 {
     (run.incarnation as i32 & 0x3fff_ffff) | 0x4000_0000
 }
 
-/// A granted lock `l` with the keys `$1` and `$2` in this database.
+/// The SQL condition that the row `l` of `pg_locks` is a granted lock with the keys `$1` and `$2` in this database.
 const HELD: &str = "l.locktype = 'advisory' AND l.granted AND l.classid = $1::bigint::oid
      AND l.objid = ($2::bigint & 4294967295)::oid AND l.objsubid = 2
      AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())";
 
-/// A granted lock `l` of the run with the key `$1` in this database.
+/// The SQL condition that the row `l` of `pg_locks` is a granted lock of the run with the key `$1` in this database.
 const SHARED: &str = "l.locktype = 'advisory' AND l.granted AND l.mode = 'ShareLock' AND l.objsubid = 1
      AND l.classid = ($1::bigint >> 32 & 4294967295)::oid AND l.objid = ($1::bigint & 4294967295)::oid
      AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())";
@@ -97,7 +97,7 @@ pub(super) async fn sharers(lease: &mut Lease, tag: i64) -> Result<Vec<String>, 
     rows.iter().map(|row| get(row, 0)).collect()
 }
 
-/// Ends this backend if it holds the lock.
+/// Terminates the backend with the process id `backend`, if it holds the lock.
 pub(super) async fn terminate_holder(
     connection: &mut PgConnection,
     lock: i32,

@@ -38,7 +38,7 @@ impl Postgres {
         config.archives = self.databases.configured();
         let mut lease = Postgres::console(&config).await?;
         lease.begin_snapshot().await?;
-        // This precedes the snapshot, which would miss the rows of a partition that is dropped later.
+        // Lock before the first query fixes the snapshot, which would miss the rows of a partition that is dropped later.
         let lock = "LOCK TABLE archive, message IN ACCESS SHARE MODE";
         lease.script(AssertSqlSafe(lock.to_owned())).await?;
         let moved = MovedRows::open(&mut lease, &config).await?;

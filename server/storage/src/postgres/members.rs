@@ -25,9 +25,10 @@ const ANNOUNCEMENTS_MAX: i64 = 100;
 /// The schema of the oldest version that can run beside this one.
 const OLDEST_RUNNING_SCHEMA: i64 = 32;
 
-/// The cluster's records in PostgreSQL: its identity, its live runs and its members' addresses.
+/// The cluster's records in PostgreSQL: its live runs, its members' addresses, and the *founding record*, which names the cluster
+/// and the member that may create (*found*) it.
 ///
-/// Every call ends within the configured deadline, and until then reconnects and retries if that is safe. While this value
+/// Every call returns within the configured deadline, and until then reconnects and retries if that is safe. While this value
 /// exists, no standalone server can take the database. A failover to a standby that was not synchronous may lose the newest
 /// records, as it may lose messages.
 pub struct Members {
@@ -185,7 +186,7 @@ impl Members {
         Ok(!replaced.is_empty())
     }
 
-    /// Publishes a member's address for two minutes, with the cluster whose log it holds.
+    /// Publishes a member's address for two minutes, with the UUID of the cluster whose Raft log it has, if any.
     pub async fn announce(
         &self,
         member: u64,
@@ -308,9 +309,9 @@ pub(super) async fn migrate_beside_others(config: &PostgresConfig) -> Result<(),
     migrate::run(&mut lease).await
 }
 
-/// Fails if a member that is too old is connected. Every member migrates at startup, so the schema shows how old it is.
+/// Fails if a connected member is too old to run beside this one. Every member migrates at startup, so the schema shows its age.
 async fn refuse_unsupported(lease: &mut Lease) -> Result<(), Error> {
-    // In this order, because a supported member may migrate and connect between the two queries.
+    // Read the connections before the version, because a supported member may migrate and connect between the two queries.
     let connected = fence::connected(lease).await?;
     if connected.is_empty() || migrate::version(lease).await? >= OLDEST_RUNNING_SCHEMA {
         return Ok(());

@@ -12,8 +12,8 @@ use crate::{Commit, Error, Outbox, OutboxCleared, OutboxMessage, Timestamp};
 /// The maximum number of pairs in the cache.
 const PAIRS_MAX: usize = 10_000;
 
-/// The last cleared number of each pair, at which the next deletion starts. Otherwise PostgreSQL would rescan all rows deleted
-/// since the oldest open snapshot, which a backup can hold for hours.
+/// For each pair, the number up to which its messages were deleted. The next deletion starts there, because PostgreSQL would
+/// otherwise rescan all rows deleted since the oldest open snapshot, which a backup can hold for hours.
 #[derive(Default)]
 pub(super) struct ClearedCache {
     pairs: HashMap<(String, String), i64>,

@@ -1,4 +1,7 @@
-//! The life of a month's partitions of `archive` and `message`: they are created ahead, closed, and dropped when little is left.
+//! Creates, closes and drops the monthly partitions of `archive` and `message`.
+//!
+//! A *span* (a row of `archive_span`) is the range of positions that an owner has in one month, in total or with one peer. A past
+//! month is *closed* once its spans are recorded. Reads then open its partition only if a span matches.
 
 use std::time::Duration;
 
@@ -11,7 +14,7 @@ use crate::{Error, Timestamp};
 
 /// The month of rows that belong to no calendar month. Its partitions are never dropped.
 pub(super) const NO_MONTH: i32 = 0;
-/// A month is closed this long after its end, so that commits by a slow clock do not have to update spans.
+/// A month is closed this long after its end, so that commits from a member with a slow clock do not have to update spans.
 const CLOSE_AFTER_SECONDS: u64 = 3_600;
 const STEP_OWNERS: i64 = 500;
 const STEP_ROWS: i64 = 200;
@@ -19,7 +22,7 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// After this many pauses, a drop that waits for older snapshots is left to the next run.
 const SNAPSHOT_POLLS: u32 = 200;
 
-/// Limits how long commits can wait for a background transaction, even if its process hangs.
+/// Settings that limit how long a background transaction can block the archive writer, even if its process hangs.
 pub(super) const YIELD_TO_COMMITS: &str =
     "SET LOCAL lock_timeout = '200ms'; SET LOCAL idle_in_transaction_session_timeout = '3s';";
 
@@ -50,7 +53,7 @@ pub(super) async fn create(lease: &mut Lease, months: &[i32]) -> Result<(), Erro
     Ok(())
 }
 
-/// Makes a trigger record the spans of new rows in the months before `month`, and reopens later months.
+/// Installs the trigger that updates the spans for new rows in the months before `month`. Later months are reopened.
 pub(crate) async fn track_below(lease: &mut Lease, month: i32) -> Result<(), Error> {
     // The first lock waits for a vacuum without blocking commits. The trigger's lock waits for all inserts in progress.
     let sql = format!(
@@ -62,7 +65,7 @@ pub(crate) async fn track_below(lease: &mut Lease, month: i32) -> Result<(), Err
     lease.script(AssertSqlSafe(sql)).await
 }
 
-/// Records the spans of the months that have ended by both clocks. Until then, each read visits their partitions.
+/// Closes the months that have ended according to both `now` and the database's clock, by recording their spans.
 pub(super) async fn close_past(lease: &mut Lease, now: Timestamp) -> Result<(), Error> {
     let sql = format!("SELECT tracked_below, {NOW_US} FROM archive_months");
     let row = lease.one(sqlx::query(AssertSqlSafe(sql))).await?;
@@ -100,7 +103,7 @@ pub(super) async fn close_past(lease: &mut Lease, now: Timestamp) -> Result<(), 
         lease.script(AssertSqlSafe(sql)).await?;
         after = last;
     }
-    // The version shows that the trigger was in place all the time.
+    // Close the months only if the row's `xmin` is unchanged, which shows that the trigger was in place the whole time.
     let sql = "UPDATE archive_months SET closed_below = $1 WHERE xmin::text = $2";
     lease
         .write(sqlx::query(sql).bind(month).bind(version))
@@ -108,7 +111,7 @@ pub(super) async fn close_past(lease: &mut Lease, now: Timestamp) -> Result<(), 
         .map(drop)
 }
 
-/// Drops the partitions of closed months that are nearly empty. Their last rows, such as undelivered messages, are kept.
+/// Drops the partitions of closed months that are nearly empty, after moving their remaining rows to [`NO_MONTH`].
 pub(super) async fn drop_sparse(lease: &mut Lease) -> Result<(), Error> {
     let sql = "SELECT month FROM (SELECT m[1]::integer * 12 + m[2]::integer - 1 AS month
                FROM pg_inherits, regexp_match(inhrelid::regclass::text, '^archive_([0-9]{4})_([0-9]{2})$') m
@@ -129,7 +132,7 @@ pub(super) async fn drop_sparse(lease: &mut Lease) -> Result<(), Error> {
         if !outlast_snapshots(lease).await? {
             return Ok(());
         }
-        // Without dead index entries, the check under the lock is instant.
+        // Remove the dead index entries first, so that the check for remaining rows is fast while it holds the lock.
         lease
             .script(AssertSqlSafe(format!("VACUUM (TRUNCATE false) {archive}")))
             .await?;
@@ -148,8 +151,8 @@ pub(super) async fn drop_sparse(lease: &mut Lease) -> Result<(), Error> {
     Ok(())
 }
 
-/// Waits briefly for the transactions that are reading now, and returns whether they have ended. Their snapshots may have moved
-/// rows only in the old partition. Locks do not prevent its drop, because `archive_scan` and the backups of 0.1.0 take them late.
+/// Waits briefly for the transactions that are reading now, and returns whether they have ended. Their snapshots may still see the
+/// moved rows in the old partition. They may not have locked it yet: `archive_scan` and the backups of 0.1.0 lock late.
 async fn outlast_snapshots(lease: &mut Lease) -> Result<bool, Error> {
     let clock = sqlx::query(AssertSqlSafe(format!("SELECT {NOW_US}")));
     let now: i64 = get(&lease.one(clock).await?, 0)?;
@@ -164,7 +167,7 @@ async fn outlast_snapshots(lease: &mut Lease) -> Result<bool, Error> {
     Ok(false)
 }
 
-/// Whether the partition is empty, or rows fill less than a tenth of a sample of its pages. A few pages are not worth moving.
+/// Whether the partition is empty, or its rows fill less than a tenth of it, judging by a sample. A small one must be empty.
 async fn is_sparse(lease: &mut Lease, table: &str) -> Result<bool, Error> {
     let sql = format!(
         "SELECT CASE WHEN pg_total_relation_size('{table}') < 262144 THEN NOT EXISTS (SELECT FROM {table}) ELSE
@@ -201,7 +204,7 @@ async fn move_out(
     let rows = format!(
         "month = {month} AND ({range} OR message = ANY (ARRAY(SELECT message FROM {table} WHERE {range})))"
     );
-    // The lock on the owners keeps tombstones away from rows that are changing their partition.
+    // Lock the owners, so that no tombstone is written to a row while it changes its partition.
     let sql = format!(
         "{YIELD_TO_COMMITS} SET LOCAL enable_seqscan = off;
          SELECT FROM archive_owner WHERE owner = ANY (ARRAY(SELECT owner FROM archive WHERE {rows})) FOR UPDATE;

@@ -18,7 +18,7 @@ use crate::{Error, PoolState};
 
 /// A connection that was idle for longer is checked before use.
 const TRUSTED_IDLE: Duration = Duration::from_secs(1);
-/// With a distant server a connection is trusted for this many round trips longer, so that checks take a small share of the time.
+/// That idle time is extended by this many round trips, so that checks of a distant server take only a small share of the time.
 const TRUSTED_ROUND_TRIPS: u32 = 20;
 /// The timeout of that check. A server that has vanished never answers.
 const PING_TIMEOUT: Duration = Duration::from_secs(1);
@@ -89,7 +89,7 @@ impl Pool {
         pool
     }
 
-    /// A connection for one call; all its statements together end within the deadline, plus their time on a slow network.
+    /// Takes a connection. All statements on it together must finish within the pool's deadline, extended on a slow network.
     pub(crate) async fn acquire(self: &Arc<Pool>) -> Result<Lease, Error> {
         self.acquire_until(Instant::now() + self.deadline).await
     }
@@ -133,6 +133,7 @@ impl Pool {
         is_alive
     }
 
+    /// Waits for a permit, and returns an idle connection that still works, or else a new one.
     async fn lease(self: &Arc<Pool>) -> Result<Lease, Error> {
         let closed = || Error::Unavailable("database is closed".into());
         let permit = self
@@ -161,7 +162,7 @@ impl Pool {
             // All older connections are probably broken too.
             self.generation.fetch_add(1, Ordering::Relaxed);
         }
-        // If the caller gives up, the lease is dropped when it is ready, and the next caller finds an idle connection.
+        // Connect in a separate task. If the caller times out, the connection still becomes an idle one for the next caller.
         let pool = self.clone();
         let connecting = tokio::spawn(async move {
             let (connection, server) = pool.setup.connect().await?;
@@ -231,7 +232,7 @@ async fn close_stale_periodically(pool: Weak<Pool>) {
     }
 }
 
-/// A connection borrowed from the pool.
+/// A connection borrowed from the pool, which gets it back on drop. It is unrelated to a cluster member's lease.
 pub(crate) struct Lease {
     connection: Option<PgConnection>,
     server: PrimaryWatch,

@@ -192,6 +192,7 @@ pub(super) async fn remove_node_step(lease: &mut Lease, node: Option<i64>) -> Re
     Ok(deleted + lease.execute(sqlx::query(sql).bind(node)).await?)
 }
 
+/// Publishes an item and queues its notifications. Returns `Full` if that makes the service grow beyond its size limit.
 pub(super) async fn publish_within(
     lease: &mut Lease,
     (service, node): (&str, i64),
@@ -227,6 +228,7 @@ pub(super) async fn publish_within(
     Ok(Some(outcome))
 }
 
+/// Stores an item, replacing any with the same id, and applies the retention limits. `None` if the node does not exist.
 async fn publish(
     lease: &mut Lease,
     (service, key): (&str, i64),
@@ -272,6 +274,7 @@ async fn publish(
     Ok(Some(PublishOutcome { replaced, trimmed }))
 }
 
+/// Records the maximum age of a node's items for the current version of its configuration, or removes it.
 async fn expire_after(lease: &mut Lease, key: i64, seconds: Option<u32>) -> Result<(), Error> {
     let statement = match seconds {
         Some(seconds) => {

@@ -22,7 +22,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// The time that a check gives the replica to replay what the primary has just written.
 const REPLAY_TIME: Duration = Duration::from_secs(1);
 
-/// The replica has replayed the log up to `$2`, or everything older than `$3` milliseconds. An idle primary sends nothing.
+/// The SQL condition that the replica is *fresh*: it has replayed the WAL up to `$2`, or is at most `$3` milliseconds behind. The
+/// time alone is not enough, because an idle primary sends nothing.
 const IS_FRESH: &str = "(pg_last_wal_replay_lsn() >= $2::pg_lsn
      OR now() - pg_last_xact_replay_timestamp() <= $3 * interval '1 millisecond')";
 

@@ -137,7 +137,7 @@ async fn create(
     Ok(AccountId(id))
 }
 
-/// Uses one statement for any number of affiliations, because the room handles nothing else until the change is stored.
+/// Changes a room's affiliations and settings. All affiliations share one statement, because the room waits for the result.
 async fn change(
     lease: &mut Lease,
     room: i64,
@@ -240,7 +240,7 @@ async fn destroy(lease: &mut Lease, room: i64, gone: Option<&RoomGone>) -> Resul
     Ok(true)
 }
 
-/// One statement, because the room handles nothing else until it is done.
+/// The statement that replaces a room's occupants. It is a single statement, because the room waits for the result.
 fn set_occupants(room: i64, occupants: &[RoomOccupant]) -> Statement<'_> {
     let column = |of: fn(&RoomOccupant) -> &str| occupants.iter().map(of).collect::<Vec<_>>();
     let presences: Vec<&[u8]> = occupants.iter().map(|new| &new.presence[..]).collect();

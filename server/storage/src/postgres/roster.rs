@@ -57,7 +57,7 @@ async fn versions(lease: &mut Lease, account: AccountId) -> Result<(i64, i64), E
     row.map_or(Ok((0, 0)), |row| Ok((get(&row, 0)?, get(&row, 1)?)))
 }
 
-/// Takes the next roster version, and with it the lock under which a roster changes.
+/// Advances the roster version and returns it. This also locks the account's row, which serialises changes to the roster.
 async fn next_version(lease: &mut Lease, account: AccountId) -> Result<i64, Error> {
     let sql = format!(
         "UPDATE account SET roster_version = greatest(roster_version + 1, {NOW_US}) WHERE id = $1 RETURNING roster_version"

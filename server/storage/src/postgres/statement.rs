@@ -39,7 +39,7 @@ impl Builder {
     }
 }
 
-/// The statement and its values. `None`: nothing to write.
+/// Builds the statement and its arguments for a batch. Returns `None` if there is nothing to write.
 pub(super) fn build(
     batch: &Commit,
     places: &Allocation,
@@ -65,7 +65,7 @@ pub(super) fn build(
     Ok(Some((sql, builder.arguments)))
 }
 
-/// Months since the year 0 of a time, in UTC.
+/// The month of a time in UTC, counted from January of the year 0.
 pub(super) fn month_of(at: Timestamp) -> i32 {
     // Days to a civil month: eras of 400 years that begin in March.
     let days = at.0.div_euclid(86_400_000_000) + 719_468;
@@ -78,7 +78,7 @@ pub(super) fn month_of(at: Timestamp) -> i32 {
     ((year_of_era + era * 400) * 12 + march_month + 2) as i32
 }
 
-/// Owner rows as columns.
+/// A batch's archive rows, as one array per column.
 #[derive(Default)]
 struct Columns<'b> {
     owner: Vec<i64>,
@@ -120,7 +120,7 @@ fn pack_messages(batch: &Commit) -> Vec<Option<Packed>> {
     packed
 }
 
-/// `packed` is empty unless the rows are compact.
+/// Converts a batch's rows to arrays, skipping those whose owner does not exist. `packed` is empty unless the rows are compact.
 fn columns<'b>(
     batch: &'b Commit,
     places: &Allocation,
@@ -159,8 +159,8 @@ fn columns<'b>(
 }
 
 fn add_rows(builder: &mut Builder, batch: &Commit, places: &Allocation) -> Result<(), Error> {
-    // Past months have no partitions, so imported history goes to the partition for copied rows. It is not compact, because it
-    // can be added below rows that the search index already covers.
+    // Imported history goes to month 0, because past months may have no partition. It is not compact, because it can be added below
+    // rows that the search index already covers.
     let first = places.rows.iter().flatten().next();
     let is_history = first.is_some_and(|(pos, _)| pos.is_imported());
     let packed = if batch.is_compact && !is_history {
@@ -203,7 +203,7 @@ fn add_rows(builder: &mut Builder, batch: &Commit, places: &Allocation) -> Resul
         source.push(builder.add(rows.unpacked_size)?);
         source.push(builder.add(rows.words)?);
     }
-    // In FROM, each array would be copied into a table of its own first.
+    // Call `unnest` in the select list. In `FROM`, each array would first be copied into a temporary table.
     let source = source.join("), unnest(");
     builder.parts.push(format!(
         "a AS (INSERT INTO archive ({names}, month) SELECT unnest({source}), {month})"
@@ -257,8 +257,9 @@ fn add_texts(builder: &mut Builder, batch: &Commit, places: &Allocation) -> Resu
     Ok(())
 }
 
+/// Adds the update of the owners' watermarks.
 fn add_owners(builder: &mut Builder, batch: &Commit) -> Result<(), Error> {
-    // One row can change only once in a statement.
+    // A statement can update a row only once, so keep only the highest watermark of each owner.
     let mut newest = BTreeMap::<i64, (i64, Vec<u8>)>::new();
     for (owner, watermark) in &batch.watermarks {
         let up_to = watermark.acked_up_to.0;

@@ -37,7 +37,7 @@ pub(super) async fn record_clock_step(
     Ok(())
 }
 
-/// `unpack-archive.sql` deletes the record of [`note_compact`], and then watches for longer than this for new compact rows.
+/// How often [`note_compact`] renews its record. `unpack-archive.sql` deletes it, and waits longer than this for new compact rows.
 const COMPACT_NOTE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Before compact rows are written, records that there are some, so that the old build 5b4d526 refuses to start (migration 32).
@@ -60,15 +60,14 @@ pub(super) async fn note_compact(
     Ok(())
 }
 
-/// Loads the newest positions of owners. If the database is `claimed`, positions advance at least to the current time: a restore
-/// or a lossy failover may have rolled it back, and positions that clients have seen must not be reused.
+/// Loads the newest position and time of each owner into `heads`. If this server has `claimed` the database, positions advance at
+/// least to the current time: a restore or a failover may have lost rows, whose positions must not be reused.
 ///
-/// The watermark in an owner's newest row is saved here, because later rows may not carry it, for example if the owner has been
-/// offline since a crash.
+/// This also copies the watermark from the owner's newest row (see `encode_flags`) to `archive_owner`, because later rows may lack
+/// it, for example if the owner has been offline since a crash.
 ///
-/// An owner without a search index gets an empty first block, which says that no compact rows are below it. That need not wait
-/// for the disk, because the commit of the owner's next row follows it in the log. The statement must therefore stay a
-/// transaction of its own.
+/// An owner without a search index gets an empty first block, which shows that no compact rows are below it. That write skips the
+/// disk flush, because the owner's next commit flushes it. The statement must therefore remain a transaction of its own.
 pub(super) async fn load_heads(
     connection: &mut PgConnection,
     heads: &mut Heads,

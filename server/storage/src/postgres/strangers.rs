@@ -9,7 +9,7 @@ use crate::strangers::{COUNTS, Counts, LIST, PUT, SET_LIMITED_AT, SHARES, Write,
 use crate::tables::check_key;
 use crate::{AccountId, Approach, Approached, Error, StrangerShare, Strangers, Timestamp};
 
-/// Without the order, the generic plan reads the whole table. Other hosts write meanwhile, so waiting for a row could deadlock.
+/// Deletes some expired rows. `ORDER BY` makes the planner use the index, and `SKIP LOCKED` avoids deadlocks between hosts.
 const SWEEP: &str = "DELETE FROM stranger WHERE ctid = ANY (ARRAY
     (SELECT ctid FROM stranger WHERE at < $1 ORDER BY at LIMIT 100 FOR UPDATE SKIP LOCKED))";
 
@@ -52,7 +52,7 @@ fn decide(approach: &Approach, row: Option<&PgRow>) -> Result<(Approached, Write
     })))
 }
 
-/// Holds a lock for the host, so that accounts on different members cannot exceed their shared limit together.
+/// Decides on an attempt and counts it, under a lock per host, so that members cannot exceed the shared limit together.
 async fn count(lease: &mut Lease, approach: &Approach) -> Result<Approached, Error> {
     let lock = sqlx::query("SELECT pg_advisory_xact_lock(hashtextextended($1, 23))");
     lease.execute(lock.bind(&approach.host)).await?;

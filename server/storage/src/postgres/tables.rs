@@ -17,7 +17,8 @@ use crate::{Error, Progress, TableCount, Timestamp};
 /// The months that get partitions in a copy. Other times come from a wrong clock.
 const PLAUSIBLE_MONTHS: std::ops::Range<i32> = 2000 * 12..2100 * 12;
 
-/// The month of a copied row of `archive`. A shared message has no time, and its rows must be in the same month as it.
+/// The partition for a copied row of `archive`. A row with a shared message gets [`NO_MONTH`]: it must be in the same month as that
+/// message, which has no time.
 fn copied_month(row: &[Cell]) -> i32 {
     let month = match row {
         [_, _, Cell::Integer(at), Cell::Null, ..] => month_of(Timestamp(*at)),
@@ -177,7 +178,7 @@ fn add(arguments: &mut PgArguments, cell: &Cell) -> Result<(), Error> {
     .map_err(|e| Error::Other(e.to_string()))
 }
 
-/// One array for each column.
+/// Binds the rows as one array per column.
 fn arrays(table: &Table, rows: &[Vec<Cell>]) -> Result<PgArguments, Error> {
     let mut arguments = PgArguments::default();
     for (index, (_, kind)) in table.columns.iter().enumerate() {

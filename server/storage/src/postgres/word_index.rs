@@ -36,7 +36,7 @@ pub(super) fn hash(word: &str) -> Hash {
     [a ^ c, b ^ d]
 }
 
-/// For each row with words: its distance from the previous one, the number of its words, and their hashes.
+/// Encodes a block. For each row with words, it has the distance from the previous position, the word count, and the hashes.
 pub(super) fn encode(after_pos: i64, rows: &[(i64, Option<String>)]) -> Vec<u8> {
     let (mut out, mut previous) = (Vec::new(), after_pos);
     for (pos, words) in rows {
@@ -108,7 +108,7 @@ impl Indexer {
         Indexer(sender)
     }
 
-    /// Notes the rows and the tombstones of a commit.
+    /// Queues the indexing jobs for the rows and tombstones of a commit.
     pub(super) fn committed(
         &self,
         owners: &[AccountId],
@@ -126,7 +126,8 @@ impl Indexer {
     }
 }
 
-/// An owner's rows are committed in the order of their positions, so no compact row can appear within a block later.
+/// Writes blocks for an owner's rows from the last block up to `up_to`. Rows are committed in the order of their positions, so no
+/// compact row can appear within a block later.
 async fn extend(pool: &Arc<Pool>, owner: AccountId, up_to: Position) -> Result<(), Error> {
     loop {
         let mut lease = pool.acquire().await?;

@@ -150,7 +150,7 @@ impl Writer {
             deadline,
             answer,
         })?;
-        // The task answers within the deadline whatever happens.
+        // The task always responds within the deadline.
         answered
             .await
             .map_err(|_| Error::Unavailable("database is closed".into()))?
@@ -165,7 +165,7 @@ impl Writer {
         }
     }
 
-    /// Drops the cached position of a removed account, so that it gets no more rows.
+    /// Drops an owner's cached position, so that the next commit reads it again. A removed owner then gets no more rows.
     pub(crate) async fn forget(&self, owner: AccountId) -> Result<(), Error> {
         let (done, answered) = oneshot::channel();
         self.send(Request::Forget { owner, done })?;
@@ -227,7 +227,7 @@ struct Unresolved {
     probe: Option<Probe>,
 }
 
-/// How an attempt ended.
+/// The result of one attempt to commit a batch.
 enum Attempt {
     Done(Vec<Position>),
     /// Nothing was stored, and a retry would not help.
@@ -245,7 +245,7 @@ struct Task {
     locking: Option<Locking>,
     /// The database server of the most recent connection.
     server: PrimaryWatch,
-    /// This server has claimed the database, and keeps the lock even while idle.
+    /// Whether this server has claimed the database, and so keeps the lock even while idle.
     claimed: bool,
     taken_by: TakenBy,
     problem: Problem,
@@ -343,6 +343,7 @@ impl Task {
         matches!(timeout_at(deadline, connection.ping()).await, Ok(Ok(())))
     }
 
+    /// Writes a batch, and retries until the deadline. Returns `Unknown` if the last attempt's outcome is still unknown then.
     async fn commit(
         &mut self,
         batch: &Commit,
@@ -379,6 +380,7 @@ impl Task {
         }
     }
 
+    /// Makes one attempt to write a batch, unless the previous attempt turns out to have stored it.
     async fn attempt(&mut self, batch: &Commit, ticket: u64, deadline: Instant) -> Attempt {
         match self.ready(deadline).await {
             Ok(Some((settled, stored))) if settled == ticket => {
@@ -403,6 +405,7 @@ impl Task {
         self.send_batch(batch, ticket, places, deadline).await
     }
 
+    /// Sends a batch's statement. If the outcome is unknown, records the commit as unresolved.
     async fn send_batch(
         &mut self,
         batch: &Commit,
@@ -530,7 +533,7 @@ impl Task {
                     return Ok(());
                 }
                 Err(error) if is_new => return Err(error),
-                // The cause of an earlier attempt's failure may be gone.
+                // This attempt was started by an earlier call. The cause of its failure may be gone, so try again.
                 Err(_) => {}
             }
         }
@@ -551,6 +554,7 @@ impl Task {
         Ok(())
     }
 
+    /// Assigns positions to a batch's rows, and ids to its messages. Loads the owners that are not cached.
     async fn places(&mut self, batch: &Commit) -> Result<Allocation, Error> {
         let Some(connection) = &mut self.connection else {
             return Err(Error::Unavailable("not connected".into()));

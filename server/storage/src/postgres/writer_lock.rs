@@ -1,5 +1,5 @@
-//! Connects the archive writer and takes its lock. This runs in a task of its own: on a slow network it outlasts the commit that
-//! started it.
+//! Connects the archive writer and takes its lock. This runs in a separate task, because on a slow network it can take longer than
+//! the commit that started it may wait.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,11 +16,11 @@ use crate::Error;
 
 /// How long to wait for another server's lock. Keepalives detect a machine that has vanished within 11 s.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(15);
-/// A description of the server that has taken the database lock from this one, from [`lock::holder`].
+/// A blocked lock is reported once this much time has passed and this many attempts have failed.
 const REPORT_AFTER: (Duration, u32) = (Duration::from_secs(1), 3);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
-/// Who has taken the database from this server, as [`lock::holder`] says.
+/// A description of the server that has taken the database lock from this server, from [`lock::holder`].
 pub(super) type TakenBy = Arc<Mutex<Option<String>>>;
 
 /// A connection that holds the writer's lock.
@@ -31,13 +31,13 @@ pub(super) struct Locked {
     pub(super) backend: i32,
 }
 
-/// The parameters of one attempt.
+/// The parameters of an attempt to connect and take the lock.
 pub(super) struct Locker {
     pub(super) setup: Setup,
     pub(super) lock: i32,
     /// The primary and the backend process id of the writer's previous connection.
     pub(super) previous: (PrimaryWatch, i32),
-    /// Whether this server had the database before.
+    /// Whether this server had already claimed the database, so that another holder has taken it over.
     pub(super) claimed: bool,
     pub(super) taken_by: TakenBy,
 }
@@ -107,7 +107,7 @@ impl Locker {
         if is_shared && let Some(backend) = lock::take(connection, self.lock).await? {
             return Ok(Ok(backend));
         }
-        // Our previous backend may not have noticed that its client is gone. On another server its id means nothing.
+        // Our previous backend may still hold the lock, so terminate it. After a failover, its id could be that of another process.
         let (server, backend) = &self.previous;
         if server.is_current() {
             lock::terminate_holder(connection, self.lock, *backend).await?;
