@@ -19,7 +19,6 @@ pub struct ApiToken {
     pub expires_at: Timestamp,
 }
 
-/// Storage of API tokens and console logouts.
 #[async_trait]
 pub trait AdminAccess {
     /// Stores a token. Fails with `Conflict` if its name is taken, and with `Full` if there are already `tokens_max`.

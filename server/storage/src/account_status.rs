@@ -54,7 +54,7 @@ pub enum Trust {
     /// No limits apply.
     #[default]
     Trusted,
-    /// The limits for new accounts apply for a configured period from this time, and those for ordinary accounts afterwards.
+    /// Limits for new accounts apply for a configured period from this time, and those for ordinary accounts afterwards.
     NewSince(Timestamp),
 }
 
@@ -202,10 +202,10 @@ impl AccountOrigin {
 /// A change to an [`AccountStatus`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StatusUpdate {
-    /// True disables an enabled account. False enables it, but only if its source had disabled it.
+    /// True disables an enabled account. False enables an account, but only if its source had disabled it.
     DisabledBySource(bool),
     Source(AccountSource),
-    /// Applies only if the account has no other subject.
+    /// Sets the account's id in its source, unless the account already has a different one.
     Subject(String),
     Trust(Trust),
     ContactPolicy(ContactPolicy),

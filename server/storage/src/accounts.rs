@@ -19,7 +19,7 @@ pub struct ScramKeys {
     pub server_key: Vec<u8>,
 }
 
-/// An account's keys, by hash. All `None`: nobody can log in with a password.
+/// An account's SCRAM keys for each hash function. If all are `None`, the account has no password.
 #[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Credentials {
     pub sha1: Option<ScramKeys>,
@@ -34,9 +34,9 @@ pub struct LoginRecord {
     pub disabled: bool,
     pub credentials: Credentials,
     pub device_passwords: Vec<crate::DevicePassword>,
-    /// Version of the newest roster change; 0 for a roster never touched.
+    /// The version of the newest roster change, or 0 if the roster has never changed.
     pub roster_version: i64,
-    /// `None`: the user never set any, the host's default applies.
+    /// `None` if the user has never set any. The host's default then applies.
     pub archive_preferences: Option<ArchivePreferences>,
     pub block_list: BlockList,
     /// The privacy lists (XEP-0016) as the server has encoded them, if there are any.
@@ -50,7 +50,7 @@ pub struct LoginRecord {
     pub status: AccountStatus,
 }
 
-/// When the last session ended and what its unavailable presence said (XEP-0012 §4).
+/// When the last session ended, and the status text of its unavailable presence (XEP-0012 §4).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LastActivity {
     pub at: Timestamp,
@@ -69,7 +69,6 @@ pub struct AccountSummary {
     pub status: AccountStatus,
 }
 
-/// Storage of accounts and their credentials.
 #[async_trait]
 pub trait Accounts: Sync {
     /// Creates an account. Returns `Conflict` if it exists.
@@ -110,7 +109,7 @@ pub trait Accounts: Sync {
     /// Reads only the id, for delivery to an offline account.
     async fn account_id(&self, host: &str, localpart: &str) -> Result<Option<AccountId>, Error>;
 
-    /// Replaces all keys (a password change), and deletes the device passwords. False: no such account.
+    /// Replaces all keys for a password change, and deletes the device passwords. Returns false if there is no such account.
     async fn account_set_keys(
         &self,
         id: AccountId,
@@ -118,7 +117,7 @@ pub trait Accounts: Sync {
         events: &[HookEvent],
     ) -> Result<bool, Error>;
 
-    /// Disables or enables. False: no such account.
+    /// Disables or enables an account. Returns false if there is no such account.
     async fn account_set_disabled(
         &self,
         id: AccountId,
@@ -134,9 +133,8 @@ pub trait Accounts: Sync {
         events: &[HookEvent],
     ) -> Result<bool, Error>;
 
-    /// Removes the account and all its data: roster, archive, debts, preferences, its PEP nodes, saved sessions. False: no such
-    /// account. The archive is deleted in limited steps after the account itself is gone; if that is interrupted,
-    /// [`crate::Maintenance::sweep`] finishes it.
+    /// Removes the account with its roster, archive, debts, preferences, PEP nodes and saved sessions. Returns false if it does not
+    /// exist. The archive is deleted last, in steps; [`crate::Maintenance::sweep`] finishes an interrupted deletion.
     async fn account_remove(&self, id: AccountId, events: &[HookEvent]) -> Result<bool, Error>;
 
     /// Lists at most `limit` accounts of a host in localpart order, starting after `after`. With `search`, the localpart must

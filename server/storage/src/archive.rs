@@ -1,13 +1,12 @@
 //! XEP-0313: the message archive and delivery debts. XEP-0431: full-text search.
 //!
 //! An *owner* is an account or a room. Each owner of a message has one row, which refers to the shared stanza or contains a
-//! compressed copy ([`Commit::is_compact`]). The positions of an owner's rows increase without gaps in commit order, and are the
-//! rows' keys. An `(owner, position)` pair is never reused, even after deletions. The server derives the public stanza-id from
-//! it.
+//! compressed copy ([`Commit::is_compact`]). A row's key is its *position*: an owner's positions increase in commit order, and are
+//! never reused, even after deletions. The server derives the public stanza-id from the owner and the position.
 //!
-//! A *debt* is a message that must still be delivered to its owner: a row with [`RowFlags::debt`] that the account's
-//! [`Watermark`], its record of acknowledged positions, does not cover. A debt is *paid* once it is acknowledged. Rows that are
-//! not archived exist only for delivery, and [`Archive::archive_forget_paid`] deletes them afterwards.
+//! A *debt* is a message that must still be delivered to its owner: a row with [`RowFlags::debt`] that the account's [`Watermark`],
+//! its record of acknowledged positions, does not cover. A debt is *paid* once it is acknowledged. Rows that are not archived exist
+//! only for delivery, and [`Archive::archive_forget_paid`] deletes them afterwards.
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -76,8 +75,8 @@ pub struct NewMessage {
 #[derive(Debug, Clone)]
 pub struct OwnerRow {
     pub owner: AccountId,
-    /// When it was received. If the owner's previous row is up to a minute later, or the clock has not been set yet, that row's
-    /// time is stored instead.
+    /// When the message was received. If the owner's previous row is up to a minute later, or the system clock has not been set
+    /// yet, that row's time is stored instead.
     pub at: Timestamp,
     /// Index into [`Commit::messages`].
     pub message: usize,
@@ -103,7 +102,7 @@ pub struct PosRange {
 /// The archive positions that an account's clients have acknowledged.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Watermark {
-    /// No row up to here is a debt.
+    /// All debts up to this position have been acknowledged.
     pub acked_up_to: Position,
     /// Acknowledged ranges above `acked_up_to`, sorted and disjoint. Only the first [`Watermark::RANGES_MAX`] are stored.
     /// Messages in the others may be delivered again, but none is lost.
@@ -111,7 +110,7 @@ pub struct Watermark {
 }
 
 impl Watermark {
-    /// Ranges kept per account.
+    /// The maximum number of ranges that are stored per account.
     pub const RANGES_MAX: usize = 256;
 
     /// Whether the row at `pos` has been acknowledged.
@@ -124,7 +123,7 @@ impl Watermark {
     }
 }
 
-/// Detects a resent message from an account that has no archive.
+/// A short record of a sent message, by which a resend is recognised if the sender has no archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ResendKey {
     pub account: AccountId,
@@ -145,9 +144,9 @@ pub struct Tombstone {
 #[derive(Debug, Clone, Default)]
 pub struct Commit {
     pub messages: Vec<NewMessage>,
-    /// Positions are given in this order.
+    /// Positions are assigned in this order.
     pub rows: Vec<OwnerRow>,
-    /// New watermarks; an account's later entry wins. They never go back: a smaller `acked_up_to` is ignored.
+    /// New watermarks. The last entry for an account wins, but an entry that would lower `acked_up_to` is ignored.
     pub watermarks: Vec<(AccountId, Watermark)>,
     pub resend_keys: Vec<ResendKey>,
     /// Messages to queue for remote servers.
@@ -185,13 +184,13 @@ impl Commit {
     }
 }
 
-/// A commit whose outcome is not known yet. Hand it to [`Archive::archive_resolve`].
+/// A commit whose outcome is not known yet. Pass it to [`Archive::archive_resolve`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unknown {
     pub(crate) ticket: u64,
 }
 
-/// Why a commit did not simply succeed.
+/// Why a commit has not been confirmed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum CommitError {
     /// Nothing was stored.
@@ -205,7 +204,7 @@ pub enum CommitError {
 /// Selects rows of an archive (XEP-0313 §4.1). A row must meet every condition that is set.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ArchiveFilter {
-    /// Bare JID of the other side and, where the query named a full JID, its resource.
+    /// The bare JID of the other side and, if the query named a full JID, its resource.
     pub with: Option<(String, Option<String>)>,
     /// The earliest time, inclusive.
     pub start: Option<Timestamp>,
@@ -234,16 +233,16 @@ pub enum Direction {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PageRequest {
     pub direction: Direction,
-    /// RSM's `after` or `before` by direction; exclusive.
+    /// The position after or before which the page starts, depending on `direction`. It is exclusive.
     pub anchor: Option<Position>,
     pub limit: u32,
     /// The limit on the total size of the rows. The first row is always returned.
     pub bytes_max: u64,
-    /// Count matching rows up to this many; 0: do not count.
+    /// Count the matching rows up to this number. 0 means that no count is needed.
     pub count_max: u32,
 }
 
-/// A row as read.
+/// A row that was read from an archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ArchivedRow {
     pub pos: Position,
@@ -266,7 +265,7 @@ pub struct ArchivePage {
     pub count: Option<u64>,
 }
 
-/// The ends of an archive (XEP-0313 §6.1).
+/// The first and the last row of an archive (XEP-0313 §6.1).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ArchiveMetadata {
     pub first: Option<(Position, Timestamp)>,
@@ -350,7 +349,7 @@ impl Keep {
     }
 }
 
-/// What a step of retention did.
+/// The result of one call of [`Archive::archive_retain`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Retained {
     pub rows_deleted: u64,
@@ -358,11 +357,11 @@ pub struct Retained {
     pub more: bool,
 }
 
-/// What a step of [`Archive::archive_forget_paid`] did.
+/// The result of one call of [`Archive::archive_forget_paid`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Forgotten {
     pub rows_deleted: u64,
-    /// Where the next step begins; `None`: every account was looked at.
+    /// The account at which the next call continues, or `None` if all have been examined.
     pub next: Option<AccountId>,
 }
 
@@ -405,7 +404,7 @@ pub trait Archive: Sync {
 
     async fn archive_watermark(&self, owner: AccountId) -> Result<Watermark, Error>;
 
-    /// The newest position ever given to the owner; 0: none.
+    /// The newest position ever assigned to the owner, or 0 if there is none.
     async fn archive_last_position(&self, owner: AccountId) -> Result<Position, Error>;
 
     /// The newest position that retention has deleted, or 0. Every row committed above it still exists.
@@ -430,7 +429,7 @@ pub trait Archive: Sync {
         self.archive_query(owner, filter, page).await
     }
 
-    /// Which of these positions are archived rows of the owner, in the order asked.
+    /// For each of these positions, whether the owner has an archived row there.
     async fn archive_exists(
         &self,
         owner: AccountId,
@@ -448,10 +447,10 @@ pub trait Archive: Sync {
     /// First and last archived row.
     async fn archive_metadata(&self, owner: AccountId) -> Result<ArchiveMetadata, Error>;
 
-    /// The owners for which [`Archive::archive_retain`] may have something to delete. This only reads.
+    /// Those of `owners` for which [`Archive::archive_retain`] may have something to delete. This only reads.
     async fn archive_due(&self, owners: &[(AccountId, Keep)]) -> Result<Vec<AccountId>, Error>;
 
-    /// Deletes the oldest rows beyond `keep`, at most `limit` in this step. Debts are never deleted.
+    /// Deletes up to `limit` of the oldest rows that exceed the retention limits `keep`. Debts are never deleted.
     async fn archive_retain(
         &self,
         owner: AccountId,

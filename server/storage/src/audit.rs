@@ -24,7 +24,6 @@ pub struct AuditEntry {
     pub detail: Option<String>,
 }
 
-/// Storage of the audit log.
 #[async_trait]
 pub trait Audit {
     /// Stores an entry, or the outcome of a stored entry that has none yet. Writes can be repeated and can arrive in any order.

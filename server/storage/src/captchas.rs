@@ -4,10 +4,9 @@ use async_trait::async_trait;
 
 use crate::{Error, Timestamp};
 
-/// Storage of answered CAPTCHAs.
 #[async_trait]
 pub trait Captchas {
-    /// Records an attempt, and deletes those that expired before `before`. Returns false if it is not the first for `id`.
+    /// Records an attempt, and deletes those that expired before `before`. Returns false if `id` has had an attempt already.
     async fn captcha_attempt(
         &self,
         id: &str,

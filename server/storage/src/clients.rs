@@ -25,7 +25,6 @@ pub struct ClientRecord {
     pub previous_expiry: Option<Timestamp>,
 }
 
-/// Storage of the clients of accounts.
 #[async_trait]
 pub trait Clients {
     async fn client_get(&self, account: AccountId, id: &str)
@@ -47,7 +46,7 @@ pub trait Clients {
     async fn client_update(&self, account: AccountId, client: &ClientRecord)
     -> Result<bool, Error>;
 
-    /// Records the resource that a client has bound, and returns the one that this replaces. `None` if there is no such client.
+    /// Records the resource that a client has bound, and returns its previous resource. `None` if there is no such client.
     async fn client_set_resource(
         &self,
         account: AccountId,
@@ -77,7 +76,7 @@ pub trait Clients {
         new: &[DevicePassword],
     ) -> Result<bool, Error>;
 
-    /// The sealed state of an account's sign-in at its OpenID Connect provider. It is empty if there is none.
+    /// The encrypted state of an account's sign-in at its OpenID Connect provider. It is empty if there is none.
     async fn oidc_grant_get(&self, account: AccountId) -> Result<Vec<u8>, Error>;
 
     /// Replaces that state. Returns false if it is no longer `old`.

@@ -7,7 +7,7 @@
 use crate::heads::BackwardStep;
 use crate::{Error, Timestamp, codec};
 
-/// Where steps are kept in `meta`.
+/// The key of the recorded steps in the table `meta`.
 pub(crate) const KEY: &str = "clock_steps";
 
 const VERSION: u8 = 1;
@@ -64,7 +64,8 @@ impl ClockSteps {
         true
     }
 
-    /// The nearest times at or before, and at or after, this one for which a search by position is valid.
+    /// Returns two times that enclose `at`, and for which a search by position is valid. If `at` is within a backward step, they
+    /// are the ends of that step. Otherwise both are `at`.
     pub(crate) fn around(&self, at: Timestamp) -> (Timestamp, Timestamp) {
         let step = self.0.iter().find(|(to, from)| *to < at.0 && at.0 <= *from);
         step.map_or((at, at), |(to, from)| {

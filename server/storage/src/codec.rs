@@ -70,7 +70,7 @@ fn take_keys(input: &mut &[u8]) -> Result<Option<ScramKeys>, Error> {
     }))
 }
 
-/// Ranges beyond [`Watermark::RANGES_MAX`] are forgotten.
+/// Encodes a watermark's acknowledged ranges. Those beyond [`Watermark::RANGES_MAX`] are dropped.
 pub(crate) fn encode_ranges(ranges: &[PosRange]) -> Vec<u8> {
     if ranges.is_empty() {
         return Vec::new();
@@ -181,13 +181,13 @@ pub(crate) fn decode_purpose(value: i16) -> Result<UploadPurpose, Error> {
     })
 }
 
-/// The word under which an owner's messages are found in a full-text index that all owners share. No text has one like it.
+/// The pseudo-word that marks an owner's messages in the full-text index, which all owners share. No text produces such a word.
 pub(crate) fn owner_word(owner: AccountId) -> String {
     format!(":{owner}")
 }
 
-/// The words to index for each message of a batch: those of its text, and one for each owner that may find it. `places` has the
-/// position of each row, or `None` if the row is skipped.
+/// The words to index for each message of a batch: the words of its text, and the `owner_word` of each owner that may find it.
+/// `places` has the position of each row, or `None` if the row is skipped.
 pub(crate) fn searchable(
     batch: &Commit,
     places: &[Option<(Position, Timestamp)>],

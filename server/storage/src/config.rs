@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::password::RereadUrl;
 use crate::{Password, Run};
 
-/// Which engine, and its settings.
+/// The database engine and its settings.
 #[derive(Debug, Clone)]
 pub enum Config {
     /// One file, the default.
@@ -18,16 +18,16 @@ pub enum Config {
 /// SQLite's `synchronous` setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Synchronous {
-    /// A commit returns when the write-ahead log is on the disk. The only setting under which nothing is lost.
+    /// A commit returns once the write-ahead log is on disk. With any other setting, a crash can lose commits.
     Full,
-    /// Nothing is flushed. For tests that must see loss.
+    /// Nothing is flushed. This is for tests that need to provoke a loss, and for backups in progress.
     Off,
 }
 
 /// Settings of the SQLite engine.
 #[derive(Debug, Clone)]
 pub struct SqliteConfig {
-    /// The database file; its directory must exist. `-wal` and `-shm` files lie beside it.
+    /// The database file. Its directory must exist, and also gets the `-wal` and `-shm` files.
     pub path: PathBuf,
     /// The number of reader threads, each with its own connection, for logins and other small reads.
     pub login_readers: usize,
@@ -56,8 +56,8 @@ impl SqliteConfig {
 /// set, archive queries use that replica instead of the primary.
 #[derive(Clone)]
 pub struct PostgresConfig {
-    /// `postgres://user:password@host:port/database`, a direct connection (the archive's writer holds a session lock,
-    /// which a pooler in transaction mode would lose).
+    /// `postgres://user:password@host:port/database`. It must not lead to a pooler in transaction mode, because the archive writer
+    /// holds a session-level lock.
     pub url: String,
     /// The password to use if `url` or `reader_url` contains none.
     pub password: Option<Password>,
@@ -77,8 +77,8 @@ pub struct PostgresConfig {
     pub console_connections: u32,
     /// The timeout of each call.
     pub deadline: Duration,
-    /// Overrides `synchronous_commit` per connection. `None` raises anything weaker than `on` to `on`; tests that must
-    /// see loss set `Some("off")`.
+    /// Overrides `synchronous_commit` on each connection. `None` raises any weaker setting to `on`. Tests that need to provoke a
+    /// loss set `Some("off")`.
     pub synchronous_commit: Option<String>,
     /// Identifies this process as a cluster member (see [`Run`]), or `None` for a standalone server. Members share the database,
     /// which refuses writes from a run that was declared dead ([`Members::kill`](crate::Members::kill)).

@@ -49,7 +49,6 @@ impl Window {
     }
 }
 
-/// Storage for conversation lists.
 #[async_trait]
 pub trait Conversations {
     /// The heads of those owners that exist, in any order.

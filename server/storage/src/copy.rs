@@ -21,10 +21,11 @@ use left_out::LeftOut;
 
 pub(crate) use bulk_load::sort_on_disk;
 
-/// The key under which the target records the source of an unfinished copy. No server opens a database that has it.
+/// The key in `meta` that marks the target of an unfinished copy, with the source's name as its value. No server opens a database
+/// that has this mark.
 pub(crate) const MARK: &str = "copied_from";
 
-/// A server writes to these tables by itself. A target counts as empty nevertheless, and a copy replaces these rows.
+/// The tables that a server writes to even without accounts. A target counts as empty despite their rows, which a copy replaces.
 const HISTORY: &str = "metric_history";
 const ERASURES: &str = "erasure";
 
@@ -47,6 +48,7 @@ pub async fn copy(
     fill(from, to, progress, &[]).await
 }
 
+/// Runs a copy, and then the SQL statements in `afterwards` in the transaction that marks the copy as finished.
 async fn fill(
     from: &Config,
     to: &Config,
@@ -165,7 +167,7 @@ fn name(config: &Config) -> String {
 
 /// The source or the target of a copy.
 enum Side {
-    /// `None` only while its work is under way on another thread.
+    /// `None` only while `blocking` has passed the connection to another thread.
     Sqlite(Option<Connection>),
     Postgres(Lease, MovedRows),
 }
@@ -400,7 +402,7 @@ fn without_mark(mut counts: Vec<TableCount>, mark: &str) -> Vec<TableCount> {
     counts
 }
 
-/// Fails with `Conflict` unless the target is empty or holds a part of the copy from `from`. `None` stands for any source.
+/// Fails with `Conflict` unless the target is empty or holds an unfinished copy of the source `from` (`None`: of any source).
 async fn check_target(target: &mut Side, from: Option<&str>) -> Result<(), Error> {
     let mark = target
         .batch(&TABLES[0], None)
@@ -429,6 +431,7 @@ async fn check_target(target: &mut Side, from: Option<&str>) -> Result<(), Error
     Ok(())
 }
 
+/// Marks the target as unfinished, copies all tables, and compares the row counts and checksums. `from` is the source's name.
 async fn run(
     source: &mut Side,
     target: &mut Side,
@@ -437,7 +440,7 @@ async fn run(
 ) -> Result<Vec<TableCount>, Error> {
     check_target(target, Some(from)).await?;
     target.set_mark(from).await?;
-    // What a server wrote while it ran on the empty target, such as the state of its alerts, would fail the final comparison.
+    // A server may have run on the empty target. Its rows, such as the state of its alerts, would fail the final comparison.
     let clear = vec![
         format!("DELETE FROM {HISTORY}"),
         format!("DELETE FROM {ERASURES}"),
@@ -506,7 +509,7 @@ async fn copy_table(
         let (stored, next) = tokio::join!(writing, source.batch(table, Some(last)));
         stored?;
         rows = next?;
-        // Written last: an interrupted copy resumes after the greatest key, and rechecks only these rows.
+        // Rows that the target may reject are written last. A resumed copy continues after the greatest key, but rechecks these.
         left_out.write(source, target, table, risky_rows).await?;
         meter.report(table.name, count.rows);
     }

@@ -19,7 +19,7 @@ pub struct DevicePassword {
     pub credentials: Credentials,
 }
 
-/// An empty list is encoded as zero bytes.
+/// Encodes the column `device_passwords`. An empty list gives an empty value.
 pub(crate) fn encode(passwords: &[DevicePassword]) -> Vec<u8> {
     let mut out = Vec::new();
     for password in passwords {

@@ -36,9 +36,9 @@ pub trait Erasures {
     async fn erasure_forget(&self, account: &str) -> Result<(), Error>;
 }
 
-/// The statements of [`Erasures::erasure_forget`]. `jid` is the engine's parameter, and `bytes` converts a text expression.
+/// The statements of [`Erasures::erasure_forget`]. `jid` is the engine's placeholder, and `bytes` casts an SQL text to bytes.
 pub(crate) fn forget_statements(jid: &str, bytes: fn(&str) -> String) -> [String; 7] {
-    // The value is `UNTIL JID`.
+    // The record of who destroyed a room has the value `UNTIL JID` (see `RoomGone`).
     let ending = bytes(&format!("' ' || {jid}"));
     let destroyed = format!(
         "FROM meta WHERE key > 'room_destroyed_by/' AND key < 'room_destroyed_by0'

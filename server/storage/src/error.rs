@@ -6,7 +6,7 @@ pub enum Error {
     /// Not executed: pool timeout, connection refused, read-only server, any failure before the commit was sent.
     #[error("database unavailable: {0}")]
     Unavailable(String),
-    /// A write was sent and its commit may have happened. Look it up, or repeat it where it is idempotent.
+    /// A write was sent and may have been committed. Look up whether it was, or repeat it if it is idempotent.
     #[error("outcome unknown: {0}")]
     Unknown(String),
     /// Not executed: something else exists already or has changed since it was read.

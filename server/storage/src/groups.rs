@@ -11,7 +11,7 @@ use crate::{AccountId, ContactPolicy, Error};
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SharedGroup {
     pub name: String,
-    /// Whether the host's account source decides on its members.
+    /// Whether its members come from the host's account source, such as an LDAP directory.
     pub from_directory: bool,
     /// The permanent id of its entry in the directory.
     pub entry_id: Option<String>,
@@ -19,7 +19,7 @@ pub struct SharedGroup {
     pub room: Option<(String, AccountId)>,
     /// Localparts, in order.
     pub members: Vec<String>,
-    /// The number of members to whom the last change has yet to be applied. Ignored on writing.
+    /// The number of members to whom the last change has not been applied yet. Ignored on writing.
     pub pending: u32,
     /// The other groups whose members see this one, in order.
     pub shown_to: Vec<String>,
@@ -40,7 +40,7 @@ pub struct GroupPerson {
     pub card: Vec<String>,
 }
 
-/// How far the changes of its groups have been applied to an account.
+/// How far the changes to an account's groups and profile have been applied.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupProgress {
     /// The number of the last change.
@@ -52,7 +52,6 @@ pub struct GroupProgress {
     pub rooms: String,
 }
 
-/// Storage of shared groups.
 #[async_trait]
 pub trait Groups {
     /// A host's groups in the order of their names, starting with the name `first`.
@@ -78,8 +77,8 @@ pub trait Groups {
     /// Like [`Groups::groups_of`], but without the members.
     async fn group_memberships(&self, account: AccountId) -> Result<Vec<SharedGroup>, Error>;
 
-    /// Creates a group, or writes only how `after` differs from `before`, so that members who have joined meanwhile stay. Another
-    /// name renames the group. The affected accounts become due.
+    /// Creates a group, or writes only the differences between `before` and `after`, so that members who have joined meanwhile
+    /// stay. A different name renames the group. The affected accounts become due.
     async fn group_edit(
         &self,
         host: &str,
@@ -93,10 +92,10 @@ pub trait Groups {
     /// The members of a host's groups, and its first `others_max` accounts.
     async fn group_people(&self, host: &str, others_max: u32) -> Result<Vec<GroupPerson>, Error>;
 
-    /// One affiliation with a group's room, which can be `none`. `None` if the room was destroyed.
+    /// A JID's affiliation with a group's room, which can be `none`. Returns `None` if the room was destroyed.
     async fn group_affiliation(&self, room: AccountId, jid: &str) -> Result<Option<String>, Error>;
 
-    /// Makes the accounts due in whose rosters an older version has stored shared contacts, or whose profile it has skipped.
+    /// Makes those accounts due that an older version has left with shared contacts in their roster, or an unpublished profile.
     async fn group_mark_outdated(&self) -> Result<(), Error>;
 
     /// The default contact policy of a host's accounts.
@@ -117,7 +116,7 @@ pub trait Groups {
     /// `None` if the account has never had a group or a profile.
     async fn group_progress(&self, account: AccountId) -> Result<Option<GroupProgress>, Error>;
 
-    /// Stores an account's `rooms`, and that the changes up to `applied` are done. It stays due if there are later ones.
+    /// Stores an account's `rooms`, and records that the changes up to `applied` are done. It stays due if there are later ones.
     async fn group_progress_put(
         &self,
         account: AccountId,

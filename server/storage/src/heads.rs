@@ -21,13 +21,13 @@ pub(crate) struct Head {
     pub at: i64,
 }
 
-/// Two generations of entries: those used since the last rotation, and older ones.
+/// The cache, in two generations: the entries used since the last rotation, and older ones, which the next rotation drops.
 #[derive(Default)]
 pub(crate) struct Heads {
     recent: HashMap<AccountId, Head>,
     older: HashMap<AccountId, Head>,
     backward_step: Option<BackwardStep>,
-    /// When the writer last ensured that PostgreSQL has the record that compact rows exist.
+    /// When the PostgreSQL writer last recorded in `meta` that compact rows exist (see `note_compact`).
     pub compact_noted_at: Option<Instant>,
 }
 
@@ -60,7 +60,7 @@ impl Heads {
         self.recent.insert(owner, head);
     }
 
-    /// The next position and the time to store for a row received at `at`; `None` if the owner is not cached.
+    /// Assigns the owner's next position to a row received at `at`. Returns it with the time to store, or `None` if not cached.
     pub(crate) fn advance(
         &mut self,
         owner: AccountId,

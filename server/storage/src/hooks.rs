@@ -1,7 +1,7 @@
-//! Events that wait for a hook to accept them.
+//! The queues of events that hooks have not accepted yet.
 //!
 //! An event is written in the transaction of the change that it describes: by [`Commit::hook_events`](crate::Commit), or through
-//! the `events` argument of a method. If the change is not made, neither is the event written.
+//! the `events` argument of a method. So it is stored only if the change is.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -18,7 +18,7 @@ use crate::{Commit, Error, Position, Timestamp};
 pub struct HookEvent {
     /// The queue of the hook.
     pub queue: String,
-    /// The id by which the hook recognises a repetition.
+    /// The id by which the hook recognises a duplicate.
     pub id: String,
     /// The address whose events must stay in order.
     pub subject: String,
@@ -87,7 +87,6 @@ pub struct HookBacklog {
     pub oldest: Timestamp,
 }
 
-/// Storage of the events that hooks have not accepted yet.
 #[async_trait]
 pub trait HookEvents {
     /// Lists up to `limit` events after the cursor in order, and advances it. A transaction that commits late can add a lower

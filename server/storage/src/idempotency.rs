@@ -26,10 +26,9 @@ pub struct EarlierAttempt {
     pub response: Option<Vec<u8>>,
 }
 
-/// Storage of idempotency keys.
 #[async_trait]
 pub trait Idempotency {
-    /// Reserves the key, or returns the attempt that has it. A key from before `expired_before` is free again.
+    /// Reserves the attempt's key, or returns the earlier attempt that has it. Keys from before `expired_before` are free again.
     async fn idempotency_begin(
         &self,
         attempt: &Attempt,

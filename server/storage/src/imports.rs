@@ -27,13 +27,13 @@ pub struct ImportMark {
     pub digest: Vec<u8>,
 }
 
-/// Where an owner's imported history continues. Times must not decrease with positions, which bounds the times of its rows.
+/// The position of an owner's next imported row, and the range of times that it may have: times must not decrease with positions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ImportPlace {
     pub next: Position,
-    /// The time of the row before it.
+    /// The time of the last imported row.
     pub not_before: Timestamp,
-    /// The time of the first row after the range, if there is one.
+    /// The time of the first row above the positions of imported history, if there is one.
     pub not_after: Option<Timestamp>,
 }
 
@@ -68,8 +68,8 @@ pub trait Imports {
     /// imported history.
     async fn import_place(&self, owner: AccountId) -> Result<ImportPlace, Error>;
 
-    /// Stores the messages, rows and [`Commit::imported_ids`] of one owner from the position `first` on, with the times that
-    /// they have, and raises the watermark. `Conflict` if history no longer continues there, or the owner is gone.
+    /// Stores a batch of one owner's messages, rows and [`Commit::imported_ids`] from the position `first` on, with their original
+    /// times, and raises the watermark. Returns `Conflict` if `first` is no longer the next position, or the owner is gone.
     async fn import_history(
         &self,
         owner: AccountId,
@@ -85,7 +85,7 @@ pub trait Imports {
         ids: &[String],
     ) -> Result<Vec<(String, Position)>, Error>;
 
-    /// Ends the delivery debt of an imported message, and forgets its id, so that a later pass can bring it again.
+    /// Cancels the delivery debt of an imported message, and deletes its id, so that a later pass can import it again.
     async fn import_withdraw(&self, owner: AccountId, id: &str) -> Result<(), Error>;
 }
 

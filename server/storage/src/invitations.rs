@@ -50,7 +50,7 @@ pub struct InvitationRecord {
 pub struct InvitationTerms {
     /// The shared groups that new accounts join.
     pub groups: Vec<String>,
-    /// How often it can be used after the next time. This must be 0 if there is an inviter.
+    /// How many more times it can be used after its next use. This must be 0 if there is an inviter.
     pub extra_uses: u32,
     /// A note for administrators.
     pub note: Option<String>,

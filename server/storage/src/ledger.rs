@@ -1,5 +1,5 @@
-//! Records the outcome of commits whose callers stopped waiting. Such a caller gets a *ticket*, a number with which it can query
-//! the outcome later.
+//! Records the outcome of commits whose callers have timed out. Such a caller gets a *ticket*, a number with which it can query the
+//! outcome later. This is unrelated to the ledger of delivery debts in `core`.
 
 use std::collections::HashMap;
 

@@ -140,7 +140,7 @@ pub use uploads::{
 pub use user_search::{SearchEntry, UserSearch};
 pub use values::{AccountId, Run, Timestamp};
 
-/// Everything the server keeps, behind one handle.
+/// All database operations, behind one handle.
 pub trait Storage:
     Accounts
     + AdminAccess

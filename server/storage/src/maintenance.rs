@@ -6,12 +6,11 @@ use async_trait::async_trait;
 
 use crate::{AccountId, Error, Timestamp};
 
-/// The most steps of removing archives that share one transaction of a sweep. A small archive takes two.
+/// The maximum number of removal steps of archives in one transaction of a sweep. A small archive takes two steps.
 pub(crate) const SWEEP_REMOVAL_STEPS: u32 = 32;
 
-/// Statements for both engines that delete a batch of expired room name reservations and of records about non-contacts
-/// (`stranger`). `$1` is the time a day ago; the latter are kept six days longer. They run only at the end of a sweep, because
-/// reservations have no index by time.
+/// Statements for both engines that delete some expired room name reservations and spam counters (`stranger`). `$1` is the time a
+/// day ago; spam counters are kept six days longer. They run last in a sweep, because reservations have no index by time.
 pub(crate) const SWEEP_EXPIRED: [&str; 3] = [
     "DELETE FROM meta WHERE key IN
      (SELECT 'room_destroyed_by/' || name || '@' || service FROM room_gone WHERE until < $1 ORDER BY service, name LIMIT 500)",
@@ -31,21 +30,21 @@ pub struct Description {
     pub encoding: String,
     /// The newest migration that has run.
     pub schema_version: i64,
-    /// The newest migration this program knows.
+    /// The newest migration that this binary has.
     pub schema_expected: i64,
     /// Durability settings by name (`synchronous`, `journal_mode`; `fsync`, `synchronous_commit`,
     /// `full_page_writes`, `synchronous_standby_names`).
     pub durability: Vec<(String, String)>,
-    /// True: what is acknowledged survives a crash of the machine.
+    /// Whether acknowledged writes survive a crash of the machine.
     pub durable: bool,
-    /// True: the loss of the primary is covered by a synchronous standby.
+    /// Whether acknowledged writes survive the loss of the primary, because there is a synchronous standby.
     pub survives_primary: bool,
     pub read_only: bool,
     /// The server's limit on connections; `None` if there is none.
     pub connections_max: Option<u32>,
-    /// Connections that others have open now.
+    /// The number of connections that other clients have open now.
     pub connections_others: u32,
-    /// Connections all pools of this process may open.
+    /// The number of connections that all pools of this process may open.
     pub connections_wanted: u32,
     /// The database role of this process; empty if the engine has no roles.
     pub role: String,
@@ -68,7 +67,7 @@ pub struct Finding {
     pub remedy: String,
 }
 
-/// A pool as the metrics show it.
+/// The state of a connection pool, for metrics.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PoolState {
     pub name: &'static str,
@@ -77,11 +76,11 @@ pub struct PoolState {
     pub in_use: u32,
     /// Calls that wait for a connection.
     pub waiting: u32,
-    /// Why the pool is unusable, if that does not show in [`Maintenance::ping`].
+    /// Why the pool is unusable, if [`Maintenance::ping`] does not detect that.
     pub problem: Option<String>,
 }
 
-/// Rows of a table and a checksum over them that does not depend on their order.
+/// The number of rows in a table, and a checksum of them that does not depend on their order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TableCount {
     pub table: String,
@@ -107,7 +106,7 @@ pub trait Maintenance {
     /// Reads a server-wide value from the key-value table `meta`.
     async fn meta_get(&self, key: &str) -> Result<Option<Vec<u8>>, Error>;
 
-    /// Stores `value` unless the key exists, and returns the stored value. The first caller thus creates a secret for all.
+    /// Stores `value` unless the key exists, and returns the stored value. So all members agree on a secret that one creates.
     async fn meta_init(&self, key: &str, value: &[u8]) -> Result<Vec<u8>, Error>;
 
     /// Replaces a value.
@@ -131,9 +130,8 @@ pub trait Maintenance {
     /// The current state of the connection pools, for metrics.
     fn pools(&self) -> Vec<PoolState>;
 
-    /// Claims the database for this process, at startup and whenever a cluster member gains slots. Cached archive state is then
-    /// reloaded. Members share the database, and each writes the archives of its own slots; a version without slots needs it
-    /// exclusively.
+    /// Takes the archive writer's lock, at startup and whenever a cluster member gains slots, and reloads cached archive state.
+    /// Members share the database, and each writes the archives of its own slots. Any other server needs it exclusively.
     ///
     /// # Errors
     /// [`Error::InUse`] if another server does not release the database.
@@ -150,7 +148,7 @@ pub trait Maintenance {
     /// at startup and daily.
     async fn prepare_ahead(&self, now: Timestamp) -> Result<(), Error>;
 
-    /// Returns the space of deleted messages to the file system. It works in short steps, and can take long in all.
+    /// Returns the space of deleted messages to the file system. It works in short steps, but can take a long time in total.
     async fn reclaim_space(&self) -> Result<(), Error>;
 
     /// Deletes a batch of obsolete rows: the data of removed accounts, rooms and nodes, resend keys and room name reservations
@@ -169,6 +167,6 @@ pub trait Maintenance {
     /// Counts and checksums of all tables, comparable between engines.
     async fn counts(&self, progress: Progress<'_>) -> Result<Vec<TableCount>, Error>;
 
-    /// Ends the writer and closes all connections; calls made afterwards get `Unavailable`.
+    /// Stops the writer and closes all connections. Later calls return `Unavailable`.
     async fn close(&self);
 }

@@ -1,4 +1,4 @@
-//! Turns the progress within single tables into the share of the whole work that is done.
+//! Converts the row counts of single tables into the overall progress of a backup, restore or copy.
 
 use parking_lot::Mutex;
 
@@ -17,7 +17,7 @@ pub(crate) struct Meter<'a> {
 #[derive(Default)]
 struct State {
     table: String,
-    /// The last report for `table`.
+    /// The number of rows that was last reported for `table`.
     rows: u64,
     done: u64,
 }

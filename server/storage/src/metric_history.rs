@@ -19,7 +19,6 @@ pub struct MetricRow {
     pub content: String,
 }
 
-/// Storage of the history of metrics.
 #[async_trait]
 pub trait MetricRows {
     /// Stores the rows. Each replaces the one with the same resolution, time and member.

@@ -10,7 +10,7 @@ use bytes::Bytes;
 
 use crate::{Archive, CommitError, Error, Timestamp};
 
-/// A message to keep until another server has it.
+/// A message to queue until a remote server confirms it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OutboxRow {
     /// A unique sequence number. Numbers must increase for each pair of domains, starting above [`Outbox::outbox_last`].
@@ -43,7 +43,6 @@ pub struct OutboxMessage {
     pub bytes: Bytes,
 }
 
-/// Messages for other servers.
 #[async_trait]
 pub trait Outbox: Archive + Sync {
     /// The pairs of local and remote domain that have queued messages.

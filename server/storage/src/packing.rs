@@ -131,7 +131,8 @@ pub(crate) fn pack(stanza: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Like the following functions, this packs the start of `rest` if it can, and returns how many bytes it has taken.
+/// Packs the start of `rest` as a reference to earlier text at one of the offsets in `anchors`. Like the other `pack_` functions,
+/// it returns the number of bytes consumed, or `None` if it does not apply.
 fn pack_repeat(earlier: &[u8], anchors: &[u8], rest: &[u8], out: &mut Vec<u8>) -> Option<usize> {
     let common = |offset: &u8| {
         let pairs = earlier[usize::from(*offset)..].iter().zip(rest).take(255);
@@ -179,7 +180,7 @@ fn uuid_text(mut number: u128, code: u8) -> [u8; UUID_CHARS] {
     text
 }
 
-/// Takes only whole groups without padding, which have exactly one encoding.
+/// Packs base64 text. It consumes only whole groups without padding, because those have exactly one encoding.
 fn pack_base64(rest: &[u8], out: &mut Vec<u8>) -> Option<usize> {
     let is_digit = |byte: &&u8| byte.is_ascii_alphanumeric() || matches!(**byte, b'+' | b'/');
     let groups = rest.iter().take_while(is_digit).count() / 4;

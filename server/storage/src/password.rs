@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 
 type Reload = dyn Fn() -> Option<String> + Send + Sync;
 
-/// Returns the current value of the option that had this URL at the start. It may be slow.
+/// Given a database URL as it was at startup, rereads its option and returns the current URL. It may be slow.
 pub type RereadUrl = Arc<dyn Fn(&str) -> Option<String> + Send + Sync>;
 
 /// A cached password or URL, and the function that reloads it. Clones share the cache.

@@ -25,7 +25,7 @@ pub struct ArchivePreferences {
     pub never: Vec<String>,
 }
 
-/// Blocked JIDs (XEP-0191), in order of JID, under a version that every change raises.
+/// The blocked JIDs (XEP-0191) in sorted order, and a version that each change increments.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct BlockList {
     pub version: i64,
@@ -41,7 +41,6 @@ pub struct VCard {
     pub photo_hash: String,
 }
 
-/// Storage of user preferences.
 #[async_trait]
 pub trait Preferences {
     /// Writes the archive preferences; they are read with the account.
@@ -68,8 +67,8 @@ pub trait Preferences {
         jids: Option<&[String]>,
     ) -> Result<BlockList, Error>;
 
-    /// Replaces the privacy lists, which are read with the account, together with the block list. `blocked` must be sorted.
-    /// Returns false, and changes nothing, if the block list's version is no longer `version`; this raises it too.
+    /// Replaces the privacy lists and the block list, and increments the block list's version. `blocked` must be sorted. Returns
+    /// false, and changes nothing, if that version is no longer `version`.
     async fn privacy_set(
         &self,
         account: AccountId,
@@ -78,7 +77,7 @@ pub trait Preferences {
         version: i64,
     ) -> Result<bool, Error>;
 
-    /// Private XML under its element's namespace and name.
+    /// The private XML element with this namespace and name.
     async fn private_get(
         &self,
         account: AccountId,

@@ -40,7 +40,6 @@ pub struct ProfileSummary {
     pub has_photo: bool,
 }
 
-/// Storage of profiles.
 #[async_trait]
 pub trait Profiles {
     /// The profile, which is empty if none was stored.
@@ -56,8 +55,8 @@ pub trait Profiles {
     async fn profile_summaries(&self, accounts: &[AccountId])
     -> Result<Vec<ProfileSummary>, Error>;
 
-    /// The localparts after `after`, in order, in which or in whose display name each word of `text` begins a word. The result
-    /// can be incomplete if the longest word alone matches over 10,000 accounts.
+    /// Finds accounts in which each word of `text` is a prefix of the localpart or of a word of the display name. Returns their
+    /// localparts after `after`, in order. The result can be incomplete if the longest word matches over 10,000 accounts.
     async fn profile_search(
         &self,
         host: &str,
@@ -90,7 +89,7 @@ fn words(text: &str) -> Vec<String> {
         .collect()
 }
 
-/// A lower-case word as it is typed on a keyboard without its accents and special letters.
+/// Removes the accents from a lower-case word, and replaces its special letters.
 fn unaccented(word: &str) -> String {
     let is_accent = |letter: &char| ('\u{300}'..='\u{36f}').contains(letter);
     let word: String = word.nfd().filter(|c| !is_accent(c)).nfc().collect();
@@ -98,7 +97,7 @@ fn unaccented(word: &str) -> String {
     SPECIAL_LETTERS.iter().fold(word, replace)
 }
 
-/// The value of the column `words`: the words of the name, also without accents and from each apostrophe on.
+/// The value of the column `words`: each word of the name, with and without accents, and its parts after any apostrophe.
 pub(crate) fn words_of(profile: &Profile) -> String {
     let mut all = Vec::new();
     for word in words(profile.name.as_deref().unwrap_or_default()) {

@@ -25,7 +25,6 @@ pub struct PubsubNode {
     pub collection: Option<i64>,
 }
 
-/// One item.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PubsubItem {
     pub id: String,
@@ -50,7 +49,7 @@ pub struct PubsubItemHead {
 pub struct PubsubRelation {
     pub node: String,
     pub jid: String,
-    /// Subscription id; empty for affiliations and where there is only one.
+    /// The subscription id. It is empty for an affiliation, and if there is only one subscription.
     pub subid: String,
     /// State or affiliation as XEP-0060 spells it (`subscribed`, `pending`, `owner`, `publisher` …).
     pub state: String,
@@ -60,12 +59,12 @@ pub struct PubsubRelation {
     pub ends_at: Option<Timestamp>,
 }
 
-/// What a publication did.
+/// The effects of publishing an item.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PublishOutcome {
     /// An item of the same id was replaced.
     pub replaced: bool,
-    /// Ids of the items that `items_max` pushed out, oldest first.
+    /// The ids of the items that were evicted to stay within the node's limit, oldest first.
     pub trimmed: Vec<String>,
 }
 
@@ -81,7 +80,7 @@ pub struct PubsubKeep {
 /// The conditions for publishing an item.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PubsubTerms {
-    /// The retention limits in this version of the configuration. A later change of the configuration applies its own.
+    /// The retention limits, which apply only if the node's configuration still has the version `version`.
     pub keep: PubsubKeep,
     pub version: i64,
     /// The limit on the total size of the service's items. `u64::MAX` skips the check.
@@ -123,7 +122,7 @@ pub struct PubsubAlong<'a> {
 /// are pending, the result is `Full`, except for configuring or deleting a node.
 #[async_trait]
 pub trait Pubsub {
-    /// Makes a node; `Conflict` if it exists or the service has `nodes_max` already.
+    /// Creates a node. Returns `Conflict` if it exists, or if the service already has `nodes_max` nodes.
     async fn pubsub_create(
         &self,
         service: &str,
@@ -205,7 +204,7 @@ pub trait Pubsub {
     /// Deletes up to `limit` expired items of a node, oldest first, and returns their number.
     async fn pubsub_expire(&self, node: i64, limit: u32, now: Timestamp) -> Result<u64, Error>;
 
-    /// The newest `limit` items, oldest of them first.
+    /// The newest `limit` items, in the order of their publication.
     async fn pubsub_items(
         &self,
         service: &str,
@@ -213,7 +212,7 @@ pub trait Pubsub {
         limit: u32,
     ) -> Result<Vec<PubsubItem>, Error>;
 
-    /// The newest `limit` items without their payloads, oldest of them first.
+    /// Like [`Pubsub::pubsub_items`], but without the payloads.
     async fn pubsub_item_heads(
         &self,
         service: &str,
@@ -227,7 +226,7 @@ pub trait Pubsub {
     /// Whether a node holds an item that was published by anyone but this bare JID.
     async fn pubsub_has_items_of_others(&self, node: i64, account: &str) -> Result<bool, Error>;
 
-    /// Items by id, in the order asked, missing ones left out.
+    /// The items with these ids, in the same order. Missing items are skipped.
     async fn pubsub_items_by_id(
         &self,
         service: &str,
@@ -242,7 +241,7 @@ pub trait Pubsub {
         nodes: &[String],
     ) -> Result<Vec<(String, PubsubItem)>, Error>;
 
-    /// Retracts items; returns the ids that were there.
+    /// Retracts items, and returns the ids of those that existed.
     async fn pubsub_retract(
         &self,
         service: &str,
@@ -289,7 +288,7 @@ pub trait Pubsub {
         bare: &str,
     ) -> Result<Vec<PubsubRelation>, Error>;
 
-    /// Removes a subscription (all of the JID's where `subid` is `None`); false if there was none.
+    /// Removes a subscription, or all of the JID's if `subid` is `None`. Returns false if there was none.
     async fn pubsub_unsubscribe(
         &self,
         service: &str,
@@ -298,7 +297,7 @@ pub trait Pubsub {
         subid: Option<&str>,
     ) -> Result<bool, Error>;
 
-    /// Subscriptions of a node (`None`: of all nodes), of a JID (`None`: of all).
+    /// The subscriptions of a service, optionally only those to one node, or of one JID.
     async fn pubsub_subscriptions(
         &self,
         service: &str,
@@ -319,7 +318,7 @@ pub trait Pubsub {
     /// rows may belong to the new account.
     async fn pubsub_forget(&self, account: &str) -> Result<(), Error>;
 
-    /// Affiliations of a node (`None`: of all nodes), of a JID (`None`: of all).
+    /// The affiliations of a service, optionally only those with one node, or of one JID.
     async fn pubsub_affiliations(
         &self,
         service: &str,

@@ -30,7 +30,7 @@ pub struct PubsubEvent {
     pub seq: i64,
     /// The notification without `to`. If it is empty, nothing is sent, but each subscription is rechecked.
     pub message: Bytes,
-    /// The progress that was stored with [`PubsubEvents::pubsub_event_progress`]. Empty at first.
+    /// How far sending has got, as stored with [`PubsubEvents::pubsub_event_progress`]. Empty at first.
     pub told: String,
     /// The node's service. For a deleted node, a slash and the node's id are appended, so that no request finds it.
     pub service: String,
@@ -64,7 +64,7 @@ pub trait PubsubEvents {
     /// The oldest event of a node.
     async fn pubsub_event(&self, node: i64) -> Result<Option<PubsubEvent>, Error>;
 
-    /// Subscriptions that were made before the event, by JID after `after`, at most `limit`.
+    /// Up to `limit` subscriptions that were created before the event `seq`, in JID order after `after`.
     async fn pubsub_subscribers(
         &self,
         node: i64,

@@ -19,7 +19,7 @@ pub struct PushRegistration {
     pub refusals: u32,
 }
 
-/// Marks a device that may still have to be woken. A device has one marker, that of its newest event.
+/// A marker for a device that may still have to be woken. Each device has at most one, for its newest event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PushDue {
     pub account: AccountId,
@@ -37,7 +37,6 @@ impl PushDue {
     }
 }
 
-/// Storage of push registrations and markers.
 #[async_trait]
 pub trait Push {
     /// Adds a registration, or replaces that of the same device. If the account then has more than `max`, others are removed:
@@ -52,7 +51,7 @@ pub trait Push {
     /// An account's registrations, oldest first.
     async fn push_registrations(&self, account: AccountId) -> Result<Vec<PushRegistration>, Error>;
 
-    /// At most `limit` accounts after this one that have a registration, with their bare JIDs, in the order of their ids.
+    /// At most `limit` accounts after `after` that have a registration, with their bare JIDs, in the order of their ids.
     async fn push_accounts(
         &self,
         after: AccountId,
@@ -84,7 +83,7 @@ pub trait Push {
     /// Removes the markers of these accounts and devices, unless they are newer than the given time.
     async fn push_due_clear(&self, markers: &[(AccountId, i64, Timestamp)]) -> Result<(), Error>;
 
-    /// At most `limit` markers after this one, each with its account's bare JID, or `None` if the account has been removed.
+    /// At most `limit` markers after `after`, each with its account's bare JID, or `None` if the account has been removed.
     async fn push_due_list(
         &self,
         after: Option<&PushDue>,

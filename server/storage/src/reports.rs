@@ -4,7 +4,6 @@ use async_trait::async_trait;
 
 use crate::{Error, HookEvent, Timestamp};
 
-/// One report.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Report {
     /// Unique, and chosen by the caller.
@@ -47,7 +46,6 @@ pub enum ReportMark {
     Closed,
 }
 
-/// Storage of the spam and abuse reports that administrators can list.
 #[async_trait]
 pub trait Reports {
     /// Stores a report, and keeps only the host's newest `reports_max`. Reports from other servers are counted separately.

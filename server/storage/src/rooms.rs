@@ -10,11 +10,11 @@ use crate::{AccountId, Error, Position, Timestamp};
 pub struct RoomSettings {
     /// The configuration, in the group chat service's versioned JSON format.
     pub config: Bytes,
-    /// The message that set the subject; empty: there was none.
+    /// The message that set the subject, or empty if there was none.
     pub subject: Bytes,
-    /// Whether it is listed.
+    /// Whether the room is listed in service discovery.
     pub public: bool,
-    /// Whether it outlasts its last occupant.
+    /// Whether the room is kept after its last occupant leaves.
     pub persistent: bool,
 }
 
@@ -40,7 +40,7 @@ pub struct RoomAffiliation {
     pub reason: Option<String>,
     /// XEP-0317: the user's hats in the room's encoding, or empty. A row with hats is kept even with the affiliation `none`.
     pub hats: String,
-    /// Where the room's archive ended when the JID became a member or a subscriber.
+    /// The last position of the room's archive at the time when the JID became a member or a subscriber.
     pub since: Position,
     pub subscription: Option<RoomSubscription>,
 }
@@ -56,7 +56,8 @@ impl RoomAffiliation {
         matches!(&*self.affiliation, "owner" | "admin" | "member") || self.subscription.is_some()
     }
 
-    /// Sets the positions of a row that replaces `before`, in a room whose archive ends at `last`.
+    /// Sets `since` and the subscription's `after` for a row that replaces `before`. Each keeps its old value if the JID already
+    /// was a member or subscriber, and otherwise starts at `last`, the end of the room's archive.
     pub fn set_positions(&mut self, before: Option<&RoomAffiliation>, last: Position) {
         let before = before.filter(|before| before.takes_part());
         self.since = Position::default();
@@ -77,7 +78,7 @@ impl RoomAffiliation {
 pub struct RoomSubscription {
     /// A bit for each subscribed node. The lowest stands for messages.
     pub nodes: i64,
-    /// Where the room's archive ended when the account subscribed to messages.
+    /// The last position of the room's archive at the time when the account subscribed to messages.
     pub after: Position,
 }
 
@@ -123,11 +124,11 @@ pub struct RoomOccupant {
     pub nick: String,
     /// The role's name in XEP-0045.
     pub role: String,
-    /// The presence it sent last.
+    /// The occupant's last presence.
     pub presence: Bytes,
-    /// It was sent all messages up to this position of the room's archive.
+    /// The occupant was sent all messages up to this position of the room's archive.
     pub heard: Position,
-    /// Whether it was also sent all joins and leaves.
+    /// Whether the occupant was also sent all joins and leaves.
     pub live: bool,
 }
 
@@ -154,7 +155,7 @@ impl RoomGone {
         Some(format!("{} {}", self.until.0, self.owner.as_ref()?).into_bytes())
     }
 
-    /// Takes the owner from a value in `meta`. Older versions leave that row behind, so the times must match.
+    /// Sets the owner from its value in `meta`, if that has the same time. Older versions can leave an outdated value behind.
     pub(crate) fn with_owner(self, value: Option<Vec<u8>>) -> RoomGone {
         let text = String::from_utf8(value.unwrap_or_default()).unwrap_or_default();
         let owner = text.strip_prefix(&format!("{} ", self.until.0));
@@ -170,7 +171,7 @@ impl RoomGone {
 pub enum RoomFound {
     /// A room, its affiliations in JID order, and its saved occupants.
     Room(RoomRecord, Vec<RoomAffiliation>, Vec<RoomOccupant>),
-    /// It was destroyed.
+    /// The room was destroyed, and its name is still reserved.
     Gone(RoomGone),
 }
 
@@ -186,7 +187,7 @@ pub enum RoomsListed {
 /// Rooms are keyed by (service, name): the domain and the localpart of their address.
 #[async_trait]
 pub trait Rooms {
-    /// Finds a room, or the reservation of a destroyed one's name; `None` if its name is free.
+    /// Finds a room, or the reservation of a destroyed room's name. Returns `None` if the name is free.
     async fn room_find(
         &self,
         service: &str,

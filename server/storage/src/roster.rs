@@ -27,8 +27,8 @@ pub struct RosterItem {
     pub ask: bool,
     /// Pre-approved (RFC 6121 §3.4).
     pub approved: bool,
-    /// True: only the server's bookkeeping (a pre-approval or a pending state of a contact the user never listed), not
-    /// shown in roster results and pushes.
+    /// Whether the item only records a pre-approval or a pending request for a contact that the user never added. Roster results
+    /// and pushes omit such items.
     pub hidden: bool,
     /// The roster version in which the item last changed. Ignored on writing.
     pub version: i64,
@@ -36,7 +36,7 @@ pub struct RosterItem {
     pub shared: Option<SharedContact>,
 }
 
-/// What shared groups did to a roster item, so that it can be undone.
+/// The changes that shared groups have made to a roster item, recorded so that they can be undone.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct SharedContact {
     /// The shared groups that the account and the contact have in common.
@@ -57,7 +57,7 @@ pub struct RosterSnapshot {
     pub items: Vec<RosterItem>,
 }
 
-/// A step between two versions.
+/// A change that leads from one roster version to the next.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RosterChange {
     Set(RosterItem),
@@ -81,7 +81,7 @@ pub enum Expect {
     Any,
     /// There is no item.
     Absent,
-    /// The item is there in this version ([`RosterItem::version`]).
+    /// The item exists and has this [`RosterItem::version`].
     Version(i64),
 }
 
@@ -95,7 +95,6 @@ pub struct PendingRequest {
     pub at: Timestamp,
 }
 
-/// Storage of rosters and pending subscription requests.
 #[async_trait]
 pub trait Roster {
     /// The whole roster in one statement.
@@ -105,8 +104,8 @@ pub trait Roster {
     async fn roster_item(&self, account: AccountId, jid: &str)
     -> Result<Option<RosterItem>, Error>;
 
-    /// What changed after `since`, in version order. Each item appears once, in its newest form. `None` if `since` is not on
-    /// record (any more): send the whole roster then.
+    /// The changes after the version `since`, in version order. Each item appears once, in its newest form. Returns `None` if that
+    /// version is unknown or too old; the client then needs the whole roster.
     async fn roster_changes(
         &self,
         account: AccountId,
@@ -147,7 +146,7 @@ pub trait Roster {
     /// All requests, oldest first.
     async fn pending_list(&self, account: AccountId) -> Result<Vec<PendingRequest>, Error>;
 
-    /// Whether a request of this sender waits.
+    /// Whether a request from this sender is pending.
     async fn pending_has(&self, account: AccountId, from: &str) -> Result<bool, Error>;
 
     /// Drops a request; false if there was none.
@@ -183,8 +182,8 @@ pub(crate) fn check_expectation(expect: Expect, current: Option<&RosterItem>) ->
 
 /// The changes after `since` in version order, given the changes from `since` on and the roster's oldest and newest version.
 ///
-/// Versions are times, so none is issued twice. But a client can have one from a history that a restore has undone, or from
-/// an earlier account of the same name. Only a version that is still on record shows that the client has all before it.
+/// Returns `None` unless `since` is a recorded version. A client's version may come from changes that a restore has undone, or from
+/// an earlier account of the same name. Versions are times, so such a version never matches a recorded one.
 pub(crate) fn changes_after(
     since: i64,
     bounds: [i64; 2],

@@ -1,13 +1,13 @@
 //! Decides whether this binary may use a database that a later version has migrated.
 //!
-//! A migration that keeps older binaries working says so in the table `meta`. Without that entry, they refuse the database.
+//! A migration that is compatible with older binaries adds an entry to the table `meta`. Without it, they refuse the database.
 
 use crate::Error;
 
 /// Selects the entry of [`key`] on both engines.
 pub(crate) const SELECT: &str = "SELECT value FROM meta WHERE key = $1";
 
-/// The entry that holds, in decimal digits, the oldest schema whose binaries can use the schema `version`.
+/// The key in `meta` for the schema `version`. Its value is the oldest schema, in decimal, whose binaries can still use `version`.
 pub(crate) fn key(version: i64) -> String {
     format!("schema/{version}/usable_from")
 }

@@ -12,11 +12,12 @@ pub struct SavedSession {
     pub id: String,
     pub account: AccountId,
     pub state: Bytes,
-    /// From then on the session is not resumable.
+    /// When the session can no longer be resumed.
     pub expires_at: Timestamp,
 }
 
-/// A session that a federated user sees as available. After a crash, the successor must send its unavailable presence.
+/// The record of a session that remote contacts or rooms see as available. It survives a crash, so that the restarted server or
+/// the member that takes over can send the session's unavailable presence.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SessionRecord {
     /// The account and the resource form the key.
@@ -39,7 +40,7 @@ impl SessionRecord {
 
 #[async_trait]
 pub trait SavedSessions {
-    /// Saves all in one transaction; an equal id is replaced. A session whose account is gone is left out.
+    /// Saves sessions in one transaction, replacing any with the same id. Sessions of removed accounts are skipped.
     async fn sessions_save(&self, sessions: &[SavedSession]) -> Result<(), Error>;
 
     /// The id of each saved session, with the bare JID of its account.

@@ -84,7 +84,7 @@ impl Sqlite {
         .map_err(|e| Error::Other(e.to_string()))?
     }
 
-    /// Runs `work` in a transaction of its own.
+    /// Runs `work` atomically on the writer thread. It may share a transaction with other writes.
     fn write<T, F>(&self, work: F) -> Outcome<'_, T>
     where
         T: Send + 'static,
@@ -93,7 +93,7 @@ impl Sqlite {
         self.writer.run(move |connection, _| work(connection))
     }
 
-    /// Runs `work` on a snapshot.
+    /// Runs `work` on a snapshot, on the reader threads for short reads.
     fn read<T, F>(&self, work: F) -> Outcome<'_, T>
     where
         T: Send + 'static,
@@ -163,7 +163,7 @@ pub(crate) fn connect(config: &SqliteConfig, connection_use: Use) -> Result<Conn
     Ok(connection)
 }
 
-/// Classifies an SQLite error. SQLite leaves nothing half done; a commit of unknown outcome ends the process (`worker.rs`).
+/// Classifies an SQLite error. It never returns `Unknown`: if a commit's outcome is unknown, the process exits (`worker.rs`).
 pub(crate) fn error(error: rusqlite::Error) -> Error {
     use rusqlite::ErrorCode as Code;
     match error.sqlite_error_code() {

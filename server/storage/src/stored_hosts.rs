@@ -1,4 +1,4 @@
-//! Hosts that were added by command, and the queries for erasing a host.
+//! Hosts that were added by command instead of in the configuration file, and the queries for erasing a host.
 
 use async_trait::async_trait;
 
@@ -28,7 +28,6 @@ impl StoredHostState {
     }
 }
 
-/// A host that was added by command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredHost {
     pub name: String,
@@ -46,7 +45,6 @@ pub struct StoredHostList {
     pub hosts: Vec<StoredHost>,
 }
 
-/// Storage of hosts.
 #[async_trait]
 pub trait StoredHosts {
     /// The first `limit` hosts.

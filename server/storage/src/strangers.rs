@@ -13,12 +13,12 @@ const RETENTION_SECONDS: u64 = 7 * 86_400;
 /// The precision of an account's `limited_at`.
 const LIMITED_AT_SECONDS: u64 = 60;
 
-/// The values of the column `state`.
+/// The values of the column `state`: the shared limit has refused the stranger, or an ordinary or a new account has reached it.
 const REFUSED: i64 = 0;
 const REACHED: i64 = 1;
 const REACHED_AS_NEW: i64 = 2;
 
-/// An account's attempt to send something to a stranger, with the limits that apply. A limit of 0 is no limit.
+/// An account's attempt to send a stanza to a stranger, with the limits that apply. A limit of 0 means no limit.
 #[derive(Debug, Clone)]
 pub struct Approach {
     pub account: AccountId,
@@ -64,8 +64,8 @@ pub struct StrangerShare {
 
 #[async_trait]
 pub trait Strangers {
-    /// Decides on an approach and counts it. An account that exceeds `strangers_max` with text gets its `limited_at` set.
-    /// Strangers who have become contacts no longer count, and one whose subscription request is pending is no stranger.
+    /// Decides whether an attempt is allowed, and counts it. An account that exceeds `strangers_max` with text gets its
+    /// `limited_at` set. Recipients who have become contacts, or have sent a pending subscription request, do not count.
     async fn stranger_approach(&self, approach: &Approach) -> Result<Approached, Error>;
 
     /// The strangers that an account has written to in the last week, in order, after `after`.

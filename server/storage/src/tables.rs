@@ -24,9 +24,7 @@ pub(crate) struct Table {
     pub key: usize,
 }
 
-/// A value on its way from one engine to another.
-///
-/// Keys are ordered as both engines order them.
+/// A column value in a form that both engines can read and write. Cells sort as both engines sort keys.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Cell {
     Null,
@@ -35,7 +33,7 @@ pub(crate) enum Cell {
     Bytes(Vec<u8>),
 }
 
-/// Rows read and written at once.
+/// The maximum number of rows that are read or written at once.
 pub(crate) const BATCH_ROWS: usize = 2000;
 
 /// The size at which a batch ends, because stanzas may be large. The last row may exceed it.
@@ -53,7 +51,7 @@ pub(crate) fn check_key(what: &'static str, texts: &[&str]) -> Result<(), Error>
     }
 }
 
-/// Tables whose ids are never given again.
+/// The tables whose ids come from a sequence, and are never reused.
 pub(crate) const SEQUENCES: [&str; 3] = ["account", "pubsub_node", "room"];
 
 pub(crate) fn names(table: &Table) -> String {
@@ -127,7 +125,7 @@ pub(crate) fn key_names(table: &Table) -> String {
         .join(", ")
 }
 
-/// Whether PostgreSQL may refuse this row: for a key that was stored before keys had a bound, or a NUL in a text.
+/// Whether PostgreSQL may reject this row, because it has an overlong key from an older version, or a NUL in a text.
 pub(crate) fn may_be_rejected(table: &Table, row: &[Cell]) -> bool {
     // A node's service and name are indexed too, although they are not in its primary key.
     let indexed = if table.name == "pubsub_node" {
@@ -156,9 +154,9 @@ pub(crate) fn row_bytes(cells: &[Cell]) -> usize {
     cells.iter().map(size).sum()
 }
 
-/// A digest of a row that is the same on both engines. Sums of these compare whole tables without an order.
+/// A digest of a row that is the same on both engines. Their sum is a checksum of a table, independent of the row order.
 pub(crate) fn row_digest(cells: &[Cell]) -> u64 {
-    // FNV-1a: a check against mistakes, not against malice.
+    // FNV-1a detects accidental differences, but is not cryptographic.
     let mut hash = 0xcbf2_9ce4_8422_2325_u64;
     let mut add = |bytes: &[u8]| {
         for byte in bytes {

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 
 use crate::{Error, HookEvent, Timestamp};
 
-/// A reservation takes at most half of what is left of a quota, unless that is less than this.
+/// A reservation takes at most half of what is left of a quota, or this many bytes if that is more.
 const LAST_RESERVATION_BYTES: u64 = 64 * 1024;
 
 /// The usage record of one transfer.
@@ -49,7 +49,7 @@ pub enum TransferQuota {
     ServerBytes,
 }
 
-/// What a transfer asks for when it is stored.
+/// A transfer's request for bytes from its quotas.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Reservation {
     /// Whether the transfer is starting. Only then is its record created.
@@ -78,7 +78,6 @@ pub struct TransferFilter {
     pub month: Option<i64>,
 }
 
-/// Storage of the usage records and quotas of the SOCKS5 proxy.
 #[async_trait]
 pub trait Transfers {
     /// Stores a record with `events`, and reserves bytes for it. A record with an outcome returns its unused bytes instead.

@@ -38,10 +38,10 @@ pub struct Upload {
     pub expires_at: Timestamp,
 }
 
-/// What an account may upload.
+/// The limits on an account's uploads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct UploadLimits {
-    /// Files within 24 hours.
+    /// The number of files within 24 hours.
     pub per_day: u32,
     /// Bytes of all files.
     pub bytes_max: u64,
@@ -59,7 +59,6 @@ pub enum Reserved {
     NotBefore(Timestamp),
 }
 
-/// Storage of upload slots and file records.
 #[async_trait]
 pub trait Uploads {
     /// Reserves an upload slot. Returns `Full` if evicting older files cannot free enough space or the host's quota would be
@@ -113,12 +112,13 @@ pub trait Uploads {
     async fn upload_ids(&self, beginning: &str) -> Result<Vec<(String, Option<Timestamp>)>, Error>;
 }
 
-/// Microseconds of 24 hours.
+/// 24 hours in microseconds.
 pub(crate) const DAY: i64 = 24 * 60 * 60 * 1_000_000;
 /// The number of obsolete rows deleted in one step.
 pub(crate) const STEP_ROWS: u32 = 1000;
 
-/// Checks the account's quotas. Without this file, `unevictable` bytes cannot be evicted now, and `lasting` bytes never can.
+/// Checks the account's quotas for a new file. Of its other files, `unevictable` bytes cannot be evicted now, and `lasting` bytes
+/// (profile and permanent files) never can.
 pub(crate) fn check_account_quota(
     upload: &Upload,
     limits: UploadLimits,

@@ -13,10 +13,9 @@ pub struct SearchEntry {
     pub words: String,
 }
 
-/// Storage of the user search.
 #[async_trait]
 pub trait UserSearch {
-    /// Writes an account's entry. `is_listed` is whether the user agrees to be found; `None` keeps that, and is false at first.
+    /// Writes an account's entry. `is_listed` is whether the user agrees to be found. `None` keeps that setting, initially false.
     async fn search_put(
         &self,
         account: AccountId,

@@ -37,8 +37,8 @@ impl Side {
                 })
                 .await
             }
-            // Each batch turns off `synchronous_commit` for its own transaction, because a pooler may share the connection.
-            // The spans of all months are recorded later, instead of row by row.
+            // On PostgreSQL, each batch turns off `synchronous_commit` itself, because a pooler may share the connection. This
+            // disables the trigger that records spans row by row (see `partitions`). They are recorded later instead.
             Side::Postgres(lease, _) => crate::postgres::partitions::track_below(lease, 0).await,
         }
     }

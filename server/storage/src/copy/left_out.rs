@@ -88,7 +88,7 @@ impl LeftOut {
         counts
     }
 
-    /// The counts, with the names of what was left out.
+    /// Adds the descriptions of the skipped rows to the counts of their tables.
     pub(super) fn add_names_to(mut self, mut counts: Vec<TableCount>) -> Vec<TableCount> {
         for count in &mut counts {
             if let Some(missing) = self.tables.remove(count.table.as_str()) {

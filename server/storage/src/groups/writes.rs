@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::codec::encode_strings;
 use crate::{ContactPolicy, SharedGroup};
 
-/// Stands for the engine's table function that lists the JSON array `$3` in the column `value`.
+/// A placeholder in the statements below. Each engine replaces it with a table that has the items of the JSON array `$3`.
 pub(crate) const NAMES: &str = "NAMES";
 
 const MARK_ALL: &str = "INSERT INTO group_account (account)
@@ -27,7 +27,7 @@ const ADD_MEMBERS: &str = "INSERT INTO group_member (host, name, localpart, acco
     ON CONFLICT (host, name, localpart) DO UPDATE SET account = excluded.account";
 const REMOVE_MEMBERS: &str = "DELETE FROM group_member
     WHERE host = $1 AND name = $2 AND (account IS NULL OR localpart IN (SELECT value FROM NAMES))";
-// Invitations come before members in both lists, so that a concurrent registration is waited for.
+// Here and in `REMOVE`, invitations are changed before members, so that the transaction waits for a concurrent registration.
 const RENAME: [&str; 5] = [
     "UPDATE shared_group SET name = $3 WHERE host = $1 AND name = $2",
     "UPDATE invitation_group SET name = $3 WHERE host = $1 AND name = $2",

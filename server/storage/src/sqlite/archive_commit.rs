@@ -85,7 +85,7 @@ fn write_tombstone(connection: &Connection, tombstone: &Tombstone) -> Result<(),
     }
 }
 
-/// Removes the hashes of a compact row's words from the search index that was copied from PostgreSQL.
+/// Clears the hashes of the search index block that covers a row. Only an archive copied from PostgreSQL has such blocks.
 fn forget_hashes(connection: &Connection, owner: AccountId, pos: Position) -> Result<(), Error> {
     let sql = "UPDATE archive_words SET hashes = NULL WHERE owner = ?1 AND last_pos >= ?2 AND length(hashes) > 0
                AND after_pos = (SELECT max(after_pos) FROM archive_words WHERE owner = ?1 AND after_pos < ?2)";
@@ -121,10 +121,10 @@ fn assign_positions(
     Ok(places)
 }
 
-/// Loads the owner's newest position and time, or returns `None` if the account does not exist.
+/// Loads the owner's newest position and time, or returns `None` if the owner does not exist.
 ///
-/// The newest row may carry a higher watermark than the owner's record. It is saved here, because later rows may not carry it,
-/// for example if the owner has been offline since a crash.
+/// This also copies the watermark from the newest row (see `encode_flags`) to `archive_owner`, because later rows may lack it, for
+/// example if the owner has been offline since a crash.
 fn load_head(connection: &Connection, owner: AccountId) -> Result<Option<Head>, Error> {
     let found = optional(
         connection,
@@ -153,7 +153,7 @@ fn insert_messages(
     places: &[PositionAndTime],
 ) -> Result<Vec<i64>, Error> {
     if state.next_message == 0 {
-        // An id at or below the position that the search index has reached would never be indexed.
+        // Start above the last indexed id, even if that message was deleted. A lower id would never be indexed.
         let next = optional(
             connection,
             "SELECT max((SELECT coalesce(max(id), 0) FROM message), up_to) + 1 FROM words_head",

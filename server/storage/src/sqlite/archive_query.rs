@@ -43,8 +43,8 @@ pub(super) fn clock_steps(connection: &Connection) -> Result<ClockSteps, Error> 
     ClockSteps::decode(stored.as_deref())
 }
 
-/// The first position whose row is not before `at`; one past the end if there is none. `at` must not be within a backward clock
-/// step. Elsewhere, time increases with position, so the primary key is enough.
+/// Finds by binary search the first position whose row is not before `at`, or one past the end. `at` must not be within a backward
+/// clock step, where times do not increase with positions.
 pub(super) fn first_at_or_after(
     connection: &Connection,
     owner: AccountId,
@@ -99,7 +99,7 @@ fn bounds(
     Ok((low, high))
 }
 
-/// The conditions of a filter beyond its bounds, as SQL and values from parameter 4 on.
+/// The SQL for a filter's conditions other than its position bounds, and their values, which are the parameters from 4 on.
 fn conditions(
     owner: AccountId,
     filter: &ArchiveFilter,

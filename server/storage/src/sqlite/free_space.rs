@@ -31,7 +31,7 @@ pub(super) fn step(connection: &Connection) -> Result<bool, Error> {
     Ok(is_due)
 }
 
-/// Rewrites a file of an earlier version, which cannot shrink in steps, if a quarter of it is free. This blocks all writes.
+/// Rewrites a file from an earlier version, which lacks incremental vacuum, if a quarter of it is free. This blocks all writes.
 pub(super) fn convert(config: &SqliteConfig) -> Result<(), Error> {
     let connection = connect(config, Use::Write)?;
     if pragma(&connection, "auto_vacuum")? == INCREMENTAL
@@ -45,7 +45,7 @@ pub(super) fn convert(config: &SqliteConfig) -> Result<(), Error> {
     connection.execute_batch(sql).map_err(error)
 }
 
-/// Lets a new file shrink later. This must come before its first write.
+/// Enables incremental vacuum for a new file, so that it can shrink later. This must happen before its first write.
 pub(super) fn prepare_new_file(connection: &Connection) -> rusqlite::Result<()> {
     if connection.pragma_query_value(None, "page_count", |row| row.get::<_, i64>(0))? == 0 {
         connection.execute_batch("PRAGMA auto_vacuum = INCREMENTAL")?;

@@ -17,7 +17,7 @@ use crate::{
     Timestamp, UpkeepTurn,
 };
 
-/// Pages copied by an online backup before others get their turn.
+/// The number of pages that an online backup copies in one step.
 const BACKUP_STEP_PAGES: std::ffi::c_int = 512;
 /// Rows of one kind deleted in one transaction of a sweep.
 const SWEEP_STEP_ROWS: u32 = 1000;
@@ -105,7 +105,7 @@ impl Maintenance for Sqlite {
         ]
     }
 
-    /// The lock on the data directory already protects the file. Nothing writes yet, so the file can be compacted now.
+    /// Takes no lock, because the data directory is locked already. Nothing writes yet, so this is the time to compact the file.
     async fn claim(&self) -> Result<(), Error> {
         let config = self.config.clone();
         if let Ok(Err(error)) =
@@ -274,7 +274,7 @@ fn backup(path: &Path, target: &Path, progress: Progress<'_>) -> Result<Vec<Tabl
     source
         .execute_batch("BEGIN; SELECT count(*) FROM meta")
         .map_err(error)?;
-    // The copy and its integrity check each take about as long as one of the two comparisons.
+    // For the progress, count four equal phases: the copy, the integrity check, and the checksums of both files.
     let rows = tables::row_total(&source)?;
     let meter = Meter::new(progress, 4 * rows);
     let mut copy = Connection::open(file.path()).map_err(error)?;
@@ -296,7 +296,7 @@ fn backup(path: &Path, target: &Path, progress: Progress<'_>) -> Result<Vec<Tabl
             }
         }
     }
-    // The copy carries WAL mode in its header; a single file is easier to move.
+    // The copy has inherited WAL mode. Turn it off, so that the backup is a single file.
     copy.execute_batch("PRAGMA journal_mode = DELETE")
         .map_err(error)?;
     let intact: String = copy

@@ -30,7 +30,7 @@ pub(super) fn node_exists(
     Ok(found.is_some())
 }
 
-/// Frees a node's name. Its data is deleted now or later.
+/// Deletes a node by renaming its service, which frees its name. Its data is removed once its notifications have been sent.
 pub(super) fn delete(connection: &Connection, node: i64) -> Result<(), Error> {
     for sql in [
         "UPDATE pubsub_node SET service = service || '/' || id WHERE id = ?1",

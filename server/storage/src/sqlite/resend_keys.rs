@@ -9,7 +9,7 @@ use rusqlite::{Connection, params};
 use super::{all, error, execute};
 use crate::{AccountId, Error, ResendKey, Timestamp};
 
-/// The log is moved once it has this many keys. Each read scans it, and the commit that moves it can write a page for each key.
+/// The log's keys move to `resend_key` once there are this many. Each read scans the log, and a move can write a page per key.
 const LOG_KEYS: i64 = 512;
 
 /// The log table that holds the newest rows of `table`, if it has one.
@@ -31,7 +31,7 @@ pub(super) fn write(connection: &Connection, keys: &[ResendKey]) -> Result<(), E
         let values = params![key.account.0, key.at.0, key.key];
         insert.execute(values).map_err(error)?;
     }
-    // Row ids start again at 1 in an empty table.
+    // Row ids start again at 1 in an empty table, so the last one is the size of the log.
     if connection.last_insert_rowid() >= LOG_KEYS {
         let sql = "INSERT OR IGNORE INTO resend_key (account, at, key) SELECT account, at, key FROM resend_key_log";
         execute(connection, sql, [])?;

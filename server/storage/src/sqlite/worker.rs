@@ -32,7 +32,7 @@ const INDEX_AFTER_IDLE: Duration = Duration::from_millis(100);
 #[derive(Default)]
 pub(crate) struct WriterState {
     pub heads: Heads,
-    /// The next message's id; 0: not read yet.
+    /// The next message's id, or 0 if it has not been read from the database yet.
     pub next_message: i64,
     /// An estimate of the texts not yet in the full-text index. Indexing starts when it reaches `WORDS_STEP_TEXTS`.
     pub unindexed: u32,
@@ -46,7 +46,7 @@ pub(crate) enum Stage {
     Running,
 }
 
-/// Shared by a write and its caller.
+/// The stage of a write, shared between the writer thread and the caller.
 pub(crate) type StageCell = Arc<Mutex<Stage>>;
 
 /// The future result of a read or a write.
@@ -185,7 +185,7 @@ impl Writer {
         }))
     }
 
-    /// Queues a write; `done` is called on the writing thread with its outcome, durable if `Ok`.
+    /// Queues a write. The writer thread calls `done` with its result, after the commit if it has succeeded.
     pub(crate) fn submit<T, F, D>(&self, stage: StageCell, work: F, done: D) -> Result<(), Error>
     where
         T: Send + 'static,
@@ -269,7 +269,8 @@ fn write_loop(connection: &Connection, receiver: &Receiver<Box<dyn Write>>, wait
             job.finish(outcome.clone());
         }
     }
-    // The next run keeps these statistics until it ends. It would scan a table that is small now, however much it grows.
+    // Update the planner's statistics, but drop those of small tables. The next process uses them until it exits, and would keep
+    // scanning a table that is small now, however much it grows.
     drop(connection.execute_batch(
         "PRAGMA optimize; DELETE FROM sqlite_stat1 WHERE tbl IN
          (SELECT tbl FROM sqlite_stat1 GROUP BY tbl HAVING max(CAST(stat AS INTEGER)) < 1000)",
@@ -278,7 +279,7 @@ fn write_loop(connection: &Connection, receiver: &Receiver<Box<dyn Write>>, wait
     drop(connection.execute_batch("PRAGMA wal_checkpoint(TRUNCATE)"));
 }
 
-/// The next write. Texts are indexed between writes once enough have gathered, and while no write comes.
+/// Waits for the next write. Before that, it updates the full-text index if enough texts are pending, or if the writer is idle.
 fn next(
     connection: &Connection,
     state: &mut WriterState,
@@ -304,6 +305,7 @@ fn next(
     }
 }
 
+/// Runs a group of writes in one transaction. Each has a savepoint, so that a failed write does not undo the others.
 fn run_group(
     connection: &Connection,
     state: &mut WriterState,

@@ -3,9 +3,9 @@
 use super::ColumnType::{Bytes, Integer, Text};
 use super::{Table, pubsub};
 
-/// All tables but those made from others (such as `message_words`, `account_word` and `host_size`), the engine's own, and a
-/// cluster's (`member_fence`, `cluster_founding`, `member_address`): a copy belongs to no cluster, and a server that starts on it
-/// must not contact the original's members.
+/// The tables that backups and copies include. Left out are derived tables (such as `message_words`, `account_word` and
+/// `host_size`), the engine's own, and the cluster's (`member_fence`, `cluster_founding`, `member_address`): a server that starts
+/// on a copy must not contact the original's members.
 pub(crate) const TABLES: &[Table] = &[
     Table {
         name: "meta",
