@@ -1,7 +1,7 @@
 //! Reads the rows of an SQL dump or an SQLite file, by table and column name.
 //!
-//! A dump is parsed as data and never executed. Memory is bounded by the size of one row, so a
-//! reader that has to join tables makes several passes.
+//! A dump is parsed as data and never executed. Only one row is in memory at a time, so a reader that has to join tables reads the
+//! file several times. Each reading is a *pass*.
 
 mod charset;
 mod copy;
@@ -58,8 +58,8 @@ impl From<Error> for sink::Error {
     }
 }
 
-/// Whether the path starts like a dump or an SQLite file. This includes formats for which
-/// [`Dump::open`] only explains how to convert them.
+/// Whether the file starts like a dump or an SQLite file. This includes formats that [`Dump::open`] rejects with advice on how to
+/// convert them.
 pub fn is_dump(path: &Path) -> bool {
     input::looks_like_dump(path)
 }
@@ -203,7 +203,7 @@ impl Dump {
                 break;
             }
         }
-        // One value proves nothing: "Gruß…" is also valid UTF-8 when written as Windows-1252.
+        // One match could be a coincidence: "Gruß…" is also valid UTF-8 when written as Windows-1252.
         survey.doubly_encoded = doubly > 1 && doubly > singly;
         survey
     }

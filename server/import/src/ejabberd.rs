@@ -1,6 +1,7 @@
 //! Reads ejabberd 20 to 26: an SQL dump in either schema, or the output of `ejabberdctl export2sql`.
 //!
-//! The dump is read once. Most rows become a record at once; those that need rows of another table are held until the end.
+//! The dump is read once. Most rows become a record at once. Those that must be joined with another table are *held* in a temporary
+//! database (`Held`) until the end of the dump.
 
 mod accounts;
 pub mod compressed;
@@ -54,7 +55,7 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
     for warning in dump.warnings() {
         reader.warn(&warning)?;
     }
-    // ejabberd writes the two tables together, and `export2sql` has no other sign of its end.
+    // The output of `export2sql` has no end marker. But ejabberd fills these two tables together, and exports this one last.
     if rows.tables().contains("vcard") && !rows.tables().contains("vcard_search") {
         reader.warn("the dump may be truncated: it lacks vcard_search, the table that export2sql writes last")?;
     }
@@ -89,7 +90,7 @@ impl<'a> Reader<'a> {
         if self.checked_tables.insert(table.name) {
             self.check_columns(table, row.columns())?;
         }
-        // Only a row shows that the dump is complete for a kind of data: a module with an empty table may be using Mnesia.
+        // Declare a kind of data complete only if its table has a row: a module with an empty table may be using Mnesia.
         let covered: &[Kind] = match name {
             "rosterusers" => &[Kind::Contact, Kind::Request],
             "privacy_default_list" => &[Kind::Blocked, Kind::PrivacyList],
@@ -153,7 +154,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Converts each held row of a table. Their first values are the owner's host and name.
+    /// Converts each held row of a table. The first two values of each row must be its owner's host and name.
     fn each_held(
         &mut self,
         table: &str,

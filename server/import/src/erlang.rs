@@ -1,16 +1,16 @@
 //! Reads Erlang terms as ejabberd prints them into its tables. Only literals are accepted, so nothing is evaluated.
 
-/// The longest text. A room with 100,000 affiliations takes about half of it.
+/// The maximum size of the input. A room with 100,000 affiliations takes about half of it.
 pub const MAX_BYTES: usize = 16 << 20;
 /// The deepest nesting of lists, tuples and maps.
 pub const MAX_DEPTH: usize = 32;
-/// The most terms in one text, which limits the memory that it takes.
+/// The maximum number of terms in one input, which limits the memory use.
 pub const MAX_TERMS: usize = 1 << 20;
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Term {
     Atom(String),
-    /// As it is written, because integers can have any size.
+    /// The number's text, because integers can have any size.
     Number(String),
     /// A binary or a string.
     Bytes(Vec<u8>),
@@ -245,7 +245,7 @@ impl<'a> Parser<'a> {
     }
 }
 
-/// Erlang prints characters in UTF-8 or in Latin-1, depending on its version.
+/// Decodes text as UTF-8, or else as Latin-1. Which of them Erlang prints depends on its version.
 fn unicode(bytes: Vec<u8>) -> String {
     String::from_utf8(bytes)
         .unwrap_or_else(|error| error.as_bytes().iter().map(|b| char::from(*b)).collect())

@@ -30,8 +30,8 @@ pub fn open(path: &Path, progress: &Progress) -> io::Result<Box<dyn BufRead>> {
     )))
 }
 
-/// Resolves `path`, and refuses it if `..` or a symbolic link takes it out of the directory `root`. `path` is used as it is,
-/// so join it to its directory first.
+/// Resolves `path`, and fails if `..` or a symbolic link leads out of the directory `root`. A relative `path` is not joined to
+/// `root`, so the caller must do that.
 pub fn inside(root: &Path, path: &Path) -> io::Result<PathBuf> {
     // The parent of a bare file name is empty.
     let root = Path::new(".").join(root).canonicalize()?;

@@ -23,7 +23,7 @@ const TABLES: [(&str, Format); 7] = [
 /// Other applications have such tables too, so they count only without any of [`TABLES`]. The reader checks their columns.
 const AMBIGUOUS_TABLES: [&str; 3] = ["users", "archive", "spool"];
 
-/// The starts of Mnesia's text dump, and of the Erlang disk log that a backup is.
+/// The first bytes of a Mnesia text dump, and of a Mnesia backup.
 const MNESIA_STARTS: [&[u8]; 2] = [b"{tables,", b"\x01\x02\x03\x04"];
 
 /// The supported source formats, each of which has a reader module.
@@ -149,7 +149,7 @@ fn database_format(path: &Path) -> Result<Option<Format>, Error> {
         .map(|_| Format::Ejabberd))
 }
 
-/// What a directory holds. The numbers are the sizes of files.
+/// The files found in a directory. `prosody` and `xml` are the total sizes of Prosody's files and of XML files.
 #[derive(Default)]
 struct Survey {
     prosody: u64,
@@ -159,7 +159,7 @@ struct Survey {
 }
 
 impl Survey {
-    /// Does not follow links. The reader reports the subdirectories that cannot be read.
+    /// Scans a directory tree, without following links. Unreadable subdirectories are ignored here, and reported by the reader.
     fn visit(&mut self, directory: &Path, depth: usize) -> io::Result<()> {
         for entry in directory.read_dir()? {
             let entry = entry?;

@@ -1,6 +1,6 @@
-//! Holds the rows that make sense only together with rows of another table, which may come earlier or later in the dump.
+//! Temporary storage for rows that must be joined with rows of another table, which may come earlier or later in the dump.
 //!
-//! They are in a temporary database, which has no name and disappears with the process, so memory does not grow with the dump.
+//! These *held* rows are in an SQLite database that disappears with the process, so memory use does not grow with the dump.
 
 use rusqlite::{Connection, params};
 

@@ -1,4 +1,5 @@
-//! Reads the data of other XMPP servers into a neutral form.
+//! Reads the data of other XMPP servers. A *reader* for each format converts it to `Record`s and passes them to a `Sink`. The sink
+//! of `eider import` is in `staging`, which checks and sorts the records before they are sent to the server.
 
 pub mod dump;
 pub mod ejabberd;

@@ -1,6 +1,7 @@
 //! Reads an SQL dump of Openfire 4 or 5, or the script of its embedded database.
 //!
-//! The first pass collects what other rows refer to, such as the domain and the rooms' names. The second emits the records.
+//! The dump is read twice. The *first pass* saves the rows that other rows refer to, such as the domain and the rooms' names, in a
+//! temporary database (`Held`). The *second pass* emits the records.
 
 mod accounts;
 mod contacts;
@@ -113,6 +114,7 @@ impl<'a> Reader<'a> {
         Ok(rows.tables().clone())
     }
 
+    /// Handles a row in the first pass: saves the properties, password samples and rows that the second pass looks up.
     fn collect(&mut self, row: &Row) -> Outcome {
         const PROPERTIES: [&str; 4] = [
             "xmpp.domain",
@@ -146,6 +148,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
+    /// Runs between the two passes: determines the host and the password key, and warns about data that the dump lacks.
     fn prepare(&mut self, tables: &BTreeSet<String>) -> Result<(), Error> {
         self.line = 0;
         let domain = self
@@ -249,7 +252,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// The table behind a name in `tables::HELD`, which is `TABLE`, or `TABLE by COLUMN` for a second key.
+/// The table of an entry in `tables::HELD`. The entry's name is `TABLE`, or `TABLE by COLUMN` if the table has a second key.
 fn table_of(held: &str) -> &str {
     held.split(' ').next().unwrap_or(held)
 }
@@ -262,7 +265,7 @@ fn non_empty(text: &str) -> Option<String> {
     (!text.is_empty()).then(|| text.to_owned())
 }
 
-/// Openfire's times are milliseconds, and 0 stands for none.
+/// Reads a time as microseconds. Openfire stores milliseconds, and 0 for none.
 fn time(row: &Row, column: &str) -> Result<Option<i64>, String> {
     let millis = row.optional_integer(column)?;
     Ok(millis
@@ -270,7 +273,7 @@ fn time(row: &Row, column: &str) -> Result<Option<i64>, String> {
         .map(|millis| millis.saturating_mul(1000)))
 }
 
-/// Openfire stores stanzas without a namespace, with an empty one, or with that of the stream that they came on.
+/// Parses stored XML. Openfire stores stanzas with no namespace, an empty one, or `jabber:server`; all become `jabber:client`.
 fn parse(xml: &str) -> Result<Element, String> {
     let mut xml = xml.trim();
     if xml.starts_with("<?xml") {

@@ -8,11 +8,11 @@ use eider_xmpp::sasl::{ScramHash, ScramKeys, prepare_password};
 
 use crate::record::{Account, Hash, Keys};
 
-/// Derives keys for every hash from the account's password, if it has one. This takes milliseconds.
+/// Replaces the account's password, if it has one, with SCRAM keys for every hash and a fingerprint. This takes milliseconds.
 ///
-/// The salts are random, because predictable ones would distinguish real accounts from the fake replies for unknown names. So the
-/// keys differ in every run, and the password is replaced with a fingerprint by which the server sees whether it has changed.
-/// Guessing the password from the fingerprint costs as much as guessing it from the keys.
+/// The salts must be random, because predictable ones would distinguish real accounts from the fake replies for unknown names. The
+/// keys therefore differ in every run, and the server needs the fingerprint to see whether the password has changed. Guessing the
+/// password from the fingerprint costs as much as guessing it from the keys.
 ///
 /// # Errors
 /// If SASL does not allow the password, which is then removed.

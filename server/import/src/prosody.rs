@@ -108,7 +108,7 @@ fn database_in(root: &Path) -> Result<Option<PathBuf>, Error> {
     }
 }
 
-/// A temporary database that SQLite deletes by itself. It brings related rows together without holding them in memory.
+/// Creates a temporary database, which SQLite deletes by itself. It sorts related rows without holding them in memory.
 fn scratch() -> rusqlite::Result<Connection> {
     let scratch = Connection::open("")?;
     scratch.execute_batch(

@@ -1,8 +1,8 @@
-//! The neutral form: what every reader emits, whichever server the data came from.
+//! The records that every reader emits, whichever server the data came from.
 //!
 //! Readers pass names and addresses on as they find them. The command prepares the owners' names (RFC 7622), and the server
-//! validates everything else. XML is a complete element that declares its own namespace; for stanzas that is `jabber:client`.
-//! Times are microseconds since 1970. Records may come in any order.
+//! validates everything else. XML is a complete element that declares its own namespace; for stanzas that is `jabber:client`. Times
+//! are microseconds since 1970. Records may come in any order.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -110,7 +110,7 @@ pub enum Record {
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Account {
-    /// It never reaches the server: see [`crate::passwords::replace_with_keys`].
+    /// The password never reaches the server: see [`crate::passwords::replace_with_keys`].
     pub password: Option<String>,
     pub keys: Vec<Keys>,
     pub disabled: bool,

@@ -102,7 +102,7 @@ impl Error {
 pub trait Sink {
     fn record(&mut self, place: Place<'_>, owner: &Owner, record: Record) -> Result<(), Error>;
 
-    /// Reports something that was found and is left out, which sets the exit code. `host` is empty if it is unknown.
+    /// Reports data that was found but is not imported, which sets the command's exit code. `host` is empty if it is unknown.
     fn skip(&mut self, place: Place<'_>, host: &str, kind: Kind, reason: &str)
     -> Result<(), Error>;
 
@@ -124,7 +124,7 @@ pub trait Sink {
         Ok(())
     }
 
-    /// Declares, after an owner's records, that they may be an excerpt. Only [`Sink::covers`] then allows removals.
+    /// Declares that the owner's records so far may be incomplete. A repeated import then removes data only after [`Sink::covers`].
     fn excerpt(&mut self, _owner: &Owner) -> Result<(), Error> {
         Ok(())
     }

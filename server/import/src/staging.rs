@@ -1,6 +1,6 @@
-//! Holds all records in a temporary SQLite database, so that they can be checked and sorted with constant memory.
+//! The `Sink` of `eider import`: it stores all records in a temporary SQLite database, to check and sort them with constant memory.
 //!
-//! SQLite creates the file for its owner alone and unlinks it at once, so no password stays behind after `kill -9`.
+//! SQLite creates the file with private permissions and unlinks it at once, so no password stays behind after `kill -9`.
 
 mod batches;
 mod checks;
@@ -25,10 +25,13 @@ const RECORD_BYTES_MAX: usize = 1024 * 1024;
 /// The limit on the report's counters, which are kept in memory for each host and kind.
 const COUNTS_MAX: usize = 200_000;
 
-/// `owner.head` is its account or room record, and `spelling` the name under which that was found. `record.key` and
-/// `record.digest` are fingerprints of [`Record::key`] and of the whole record. `unread` has the kinds that were not
-/// read completely; an empty host or name stands for all. `present` has each owner's kinds by source, and `covered` those that
-/// a source has completely. Nothing is ever committed.
+/// The temporary tables. Nothing is ever committed.
+///
+/// `owner.head` is the owner's account or room record, and `spelling` its name as that record wrote it. `record.key` and
+/// `record.digest` are fingerprints of [`Record::key`] and of the whole record.
+///
+/// `unread` lists the kinds of data that could not be read completely; an empty host or name stands for all. `present` lists the
+/// kinds that each source has for each owner, and `covered` those that a source has completely (see `coverage`).
 const SCHEMA: &str = "
     PRAGMA temp_store = FILE;
     PRAGMA page_size = 16384;
@@ -54,7 +57,7 @@ pub struct Staging {
     db: Connection,
     /// Other hosts are left out.
     only_host: Option<String>,
-    /// Consecutive records mostly have the same owner and file.
+    /// Caches, because consecutive records usually have the same owner, file and kind.
     last_owner: Option<(Owner, i64, String)>,
     last_file: Option<(PathBuf, i64)>,
     last_kind: Option<(i64, i64, u8)>,
@@ -83,7 +86,7 @@ fn fingerprint(text: &str) -> i64 {
     i64::from_le_bytes(std::array::from_fn(|index| hash.as_ref()[index]))
 }
 
-/// An invalid name stays as it is: no host has it, so its data is reported.
+/// Normalises a host name. An invalid one is returned unchanged: it matches no host, so its data is reported later.
 fn prepared_host(host: &str) -> String {
     prepare_domain(host).map_or_else(|_| host.to_owned(), String::from)
 }
@@ -111,7 +114,7 @@ impl Staging {
         })
     }
 
-    /// The records that follow are from another path of the command.
+    /// Starts the next source, that is, the next path on the command line.
     pub fn next_source(&mut self) {
         self.source += 1;
         self.last_file = None;
@@ -180,8 +183,8 @@ impl Staging {
         Ok((id, host))
     }
 
-    /// Replaces the owner's *head*, its account or room record. Two records of an account are merged. If they may belong to
-    /// different users or rooms, neither is imported, and the reason is returned.
+    /// Prepares to replace the owner's *head*, its account or room record: merges an earlier head into `record`, and deletes it. If
+    /// the two may belong to different users or rooms, neither is imported, and the reason is returned.
     fn merge_head(
         &self,
         id: i64,

@@ -100,7 +100,7 @@ struct Reader<'a> {
     include_depth: usize,
 }
 
-/// Handles a child, of which only the start tag has been read. It need not read the rest.
+/// A callback for a child element, of which only the start tag has been read. It need not read the rest.
 type Visit<'e, 'a> =
     &'e mut dyn FnMut(&mut Reader<'a>, &mut Document, Element) -> Result<(), Error>;
 
@@ -189,7 +189,7 @@ impl<'a> Reader<'a> {
         files::inside(root, &found.unwrap_or(first))
     }
 
-    /// A file may also start with a host, or with a user if `--host` is given.
+    /// Reads a file's root element: `server-data`, a `host`, or a `user` if `--host` is given.
     fn top(&mut self, document: &mut Document, tag: Element) -> Result<(), Error> {
         match (tag.ns(), tag.name()) {
             (ns::PIE, "server-data") => self.children(document, &mut |reader, document, child| {
@@ -305,7 +305,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// §4: the operator is told of data that is not understood.
+    /// §4: reports an unknown element as skipped.
     fn unknown(&mut self, document: &Document, host: &str, tag: &Element) -> Result<(), Error> {
         let reason = format!(
             "the element {:?} in {:?} is not imported",

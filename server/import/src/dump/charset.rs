@@ -58,6 +58,7 @@ impl Charset {
         Ok(())
     }
 
+    /// Decodes a value as UTF-8, or else as Windows-1252 or binary data. With `doubly_encoded`, it repairs double encoding.
     pub fn value(&self, bytes: Vec<u8>, doubly_encoded: bool, line: u64) -> Value {
         let text = match String::from_utf8(bytes) {
             Ok(text) => text,

@@ -18,7 +18,7 @@ pub(super) enum Dialect {
     Ejabberd,
 }
 
-/// The content of a token is in [`Lexer::text`].
+/// The kind of a token. Its content is in [`Lexer::text`].
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Token {
     /// A keyword, a name or a number.
@@ -270,7 +270,7 @@ fn is_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || byte == b'_' || byte >= 0x80
 }
 
-/// Whether ejabberd's escaping with backslashes could have written this string.
+/// Whether this raw string is consistent with ejabberd's backslash escaping. If not, the dump's backslashes are literal.
 pub(super) fn could_be_escaped(text: &str) -> bool {
     let mut bytes = text.bytes();
     while let Some(byte) = bytes.next() {

@@ -29,7 +29,7 @@ pub(super) fn too_large() -> String {
 }
 
 enum Failure {
-    /// Only this row is lost.
+    /// Only this row is skipped. With `Dump`, the rest of the file is unreadable too.
     Row(String),
     Dump(String),
 }

@@ -84,7 +84,7 @@ impl Tables {
         Ok(Step::Other)
     }
 
-    /// Returns where the next page starts, if the table has more rows.
+    /// Reads the next page of a table's rows. Returns where the following page starts, if there are more rows.
     fn read_page(&mut self, name: &str, without_rowid: bool) -> rusqlite::Result<Option<i64>> {
         let quoted = name.replace('"', "\"\"");
         let (query, first) = if without_rowid {
@@ -157,8 +157,8 @@ fn list(connection: &Connection) -> rusqlite::Result<VecDeque<(String, bool)>> {
     tables.collect()
 }
 
-/// Even a read-only connection creates `-wal` and `-shm` files beside a database in WAL mode.
-/// These options prevent that, and still read what is only in the WAL.
+/// Opens the file without writing anything. Even a read-only connection would create `-wal` and `-shm` files beside a database in
+/// WAL mode. The options below prevent that, and still read the changes that are only in the WAL.
 fn connect(path: &Path) -> Result<Connection, String> {
     let mut header = [0; 20];
     let path = path

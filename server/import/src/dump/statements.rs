@@ -390,7 +390,7 @@ impl Statements {
         Ok(table)
     }
 
-    /// The table of an `INSERT` or `COPY` with the columns that follow, if it is wanted.
+    /// Reads the table name and column list of an `INSERT` or `COPY`. Returns `None` if the table is to be skipped.
     fn target(&mut self) -> Result<Option<Arc<Table>>, String> {
         let name = self.table_name()?;
         if !self.is_wanted(&name) {
@@ -472,7 +472,7 @@ impl Statements {
         if text == b"\\." {
             return Ok(Step::Other);
         }
-        // A backslash in a value is doubled, so this is no row.
+        // A backslash in a value is doubled, so this line can only be a damaged end marker.
         if text.starts_with(b"\\.") {
             let reason = "the end of the COPY data has trailing characters, so an editor may have changed the rows too. Make or copy the dump again";
             return Err(reason.to_owned());

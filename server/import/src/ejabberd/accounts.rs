@@ -19,7 +19,7 @@ const FOREIGN_HASHES: [&str; 7] = ["$2a$", "$2b$", "$2y$", "$5$", "$6$", "$argon
 const HASH_BYTES_MIN: usize = 48;
 
 impl Reader<'_> {
-    /// Since 25.03, an account has a row for each hash.
+    /// Reads a row of `users`. Since ejabberd 25.03, an account has one row for each SCRAM hash.
     pub(super) fn account(&mut self, row: &Row) -> Outcome {
         let owner = self.owner(row)?;
         let password = row.text("password")?;

@@ -1,4 +1,5 @@
-//! Shared roster groups. The members of Eider's groups see each other; in ejabberd they see the groups in `displayed_groups`.
+//! Reads ejabberd's shared roster groups. In Eider, a group's members always see each other. In ejabberd they see only the groups
+//! in `displayed_groups`, so a group that is not displayed to its own members is skipped.
 
 use std::collections::BTreeSet;
 
@@ -99,7 +100,7 @@ impl Reader<'_> {
         )
     }
 
-    /// The members of a group with `@all@`. An account can have several rows.
+    /// The members of a group with `@all@`: all accounts of the host, without the duplicates from accounts with several rows.
     fn all_accounts(&mut self, host: &str, id: &str) -> Result<Vec<String>, Failure> {
         let mut names = BTreeSet::new();
         self.held.each("users", Some(host), &mut |account| {

@@ -39,7 +39,7 @@ impl Reader<'_> {
         self.emit(&owner, Record::Archived(message))
     }
 
-    /// The time is only in the `delay` that ejabberd has added. An archived message also carries its stanza-id.
+    /// Reads an offline message. Its time is in the `delay` that ejabberd has added, and its id in its stanza-id, if any.
     pub(super) fn offline(&mut self, row: &Row) -> Outcome {
         let owner = self.owner(row)?;
         let owner_jid = format!("{}@{}", owner.name, owner.host);

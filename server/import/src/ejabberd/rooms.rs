@@ -129,7 +129,7 @@ impl Reader<'_> {
         Ok(self.report_outcome(&owner, Kind::VCard, outcome)?)
     }
 
-    /// A room's subscribers (MUC/Sub) by address. SQL has a table for them, and Mnesia an option of the room.
+    /// A room's subscribers (MUC/Sub) by address. With SQL storage they are in a table, and with Mnesia in a room option.
     fn subscribers(
         &mut self,
         room: &Owner,
@@ -159,7 +159,7 @@ impl Reader<'_> {
         Ok(found)
     }
 
-    /// `{Address, Affiliation}` or `{Address, {Affiliation, Reason}}`.
+    /// Reads an affiliation, which is `{Address, Affiliation}` or `{Address, {Affiliation, Reason}}`.
     fn affiliation(
         &mut self,
         room: &Owner,
@@ -211,7 +211,7 @@ fn subscriber(jid: &str, nick: &str, nodes: &Term) -> Affiliation {
     }
 }
 
-/// `{{jid, User, Server, …}, Nick, Nodes}`.
+/// Reads a subscriber from the room option: `{{jid, User, Server, …}, Nick, Nodes}`.
 fn listed_subscriber(entry: &Term) -> Result<Affiliation, String> {
     if let [jid, nick, nodes] = entry.elements()
         && let [_, user, server, ..] = jid.elements()

@@ -62,7 +62,7 @@ impl Reader<'_> {
             groups: others.map(str::to_owned).collect(),
             everybody: shown == "everybody",
         };
-        // Groups with one name are merged, which would show their members to each other.
+        // Groups with the same name would be merged, and their members would see each other. So use the unique name instead.
         if name.is_empty() || !self.held_values("group names", &name)?.is_empty() {
             group.clone_into(&mut name);
         }
@@ -94,7 +94,7 @@ impl Reader<'_> {
         )
     }
 
-    /// The block list is the default privacy list, if that only denies JIDs.
+    /// Reads a privacy list. If it is the default list and only denies JIDs, it becomes the block list.
     pub(super) fn privacy_list(&mut self, row: &Row) -> Outcome {
         let (owner, list) = (self.user(row)?, parse(row.text("list")?)?);
         let is_default = row.boolean("isdefault")?;

@@ -21,7 +21,7 @@ impl Reader<'_> {
         self.emit(&owner, Record::Offline(message))
     }
 
-    /// One row stands for the sender's and the recipient's copy, or for a message in a room.
+    /// Reads a row of the plugin's archive. It becomes a message in the sender's and in the recipient's archive, or in a room's.
     pub(super) fn archived(&mut self, row: &Row) -> Outcome {
         let (from, to) = (row.text("fromjid")?, row.text("tojid")?);
         let full = |bare: &str, column| -> Result<String, String> {
@@ -110,7 +110,7 @@ impl Reader<'_> {
         self.emit(room, Record::Archived(message))
     }
 
-    /// Notes a message of a room's log, so that the plugin's copy of it is left out.
+    /// Remembers a message of a room's log in the first pass, so that the plugin's copy of it is skipped as a duplicate.
     pub(super) fn hold_logged(&mut self, row: &Row) -> Outcome {
         let (nick, body) = (optional(row, "nickname")?, optional(row, "body")?);
         let key = log_key(row.text("roomid")?, nick, sent_at(row, "logtime")?, body);

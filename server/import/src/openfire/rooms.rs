@@ -173,7 +173,7 @@ fn group_name(jid: &str) -> Option<String> {
     String::from_utf8(name).ok()
 }
 
-/// Newer versions store the whole stanza that set the subject.
+/// Reads a room's subject, which is plain text or, in newer versions, the whole stanza that set it.
 fn subject(stored: &str) -> Option<Subject> {
     let stanza = parse(stored)
         .ok()

@@ -44,7 +44,7 @@ pub(super) const EXPECTED: [(&str, Kind); 5] = [
     ("ofPubsubItem", Kind::Item),
 ];
 
-/// Openfire stores these kinds nowhere else, so an empty table means that there are none.
+/// If the dump has one of these tables, it has all data of these kinds, even if the table is empty (see `Sink::covers`).
 pub(super) const COVERING: [(&str, &[Kind]); 4] = [
     ("ofuserflag", &[Kind::Account]),
     ("ofroster", &[Kind::Contact, Kind::Request]),

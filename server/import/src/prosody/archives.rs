@@ -34,7 +34,7 @@ impl Reader<'_> {
         (self.sink).record(at.place, &at.account(), Record::Offline(message))
     }
 
-    /// `exceptions` has `true` or `false` for each address.
+    /// Emits archive preferences. `exceptions` maps each address to `true` (always archive) or `false` (never).
     pub(super) fn preferences(
         &mut self,
         at: At<'_>,

@@ -21,7 +21,7 @@ struct Table {
 }
 
 impl Reader<'_> {
-    /// Each key of a table is a row, and a dump has the rows in any order, so they are sorted first.
+    /// Reads the stores that are Lua tables. Each key of a table is one row, in any order, so the rows are sorted first.
     pub(super) fn database_tables(&mut self, dump: &Dump) -> Result<(), Error> {
         let file = dump.path();
         let scratch = Rc::clone(&self.scratch);
@@ -102,7 +102,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// One of the two passes over the database.
+    /// Visits the rows of imported stores in these tables. It is called twice, so each call counts as half of the progress.
     fn each_row(&mut self, dump: &Dump, tables: &[&str], read: ReadRow<'_>) -> Result<(), Error> {
         let file = dump.path();
         let (mut rows, mut counted) = (dump.rows(tables)?.of_one_database(|_| true), 0);
@@ -146,7 +146,7 @@ fn at<'a>(row: &'a Row, place: Place<'a>) -> Result<At<'a>, String> {
 
 fn entry(row: &Row) -> Result<Entry, String> {
     let mut at = time(&Value::from(row.text("when")?)).ok_or("its time is invalid")?;
-    // Only Prosody 13 with SQLite has fractions, and PostgreSQL dumps rows in any order. This keeps the order within a second.
+    // Most times are whole seconds, and PostgreSQL dumps rows in any order. Add `sort_id` to keep the order within a second.
     if at % 1_000_000 == 0 {
         let order = row.optional_integer("sort_id")?.unwrap_or_default();
         at += order.rem_euclid(1_000_000);
@@ -176,7 +176,7 @@ fn value(kind: &str, text: Vec<u8>) -> Result<Value, String> {
     }
 }
 
-/// Prosody's JSON puts the numbered entries of a mixed table in `__array`, and other keys with their values in `__hash`.
+/// Converts JSON to a Lua value. Prosody puts a mixed table's numbered entries in `__array`, and its other pairs in `__hash`.
 fn from_json(json: Json) -> Value {
     let numbered = |values: Vec<Json>| {
         let values = (1u32..).zip(values);

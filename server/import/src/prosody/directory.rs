@@ -61,7 +61,7 @@ pub(super) fn stores(root: &Path, sink: &mut dyn Sink) -> Result<Vec<Store>, Err
     Ok(found)
 }
 
-/// Reports a symbolic link that leads out of the data directory.
+/// Returns false, and reports a skip, if `file` is a symbolic link that leads out of the data directory.
 fn is_inside(
     root: &Path,
     file: &Path,
@@ -218,7 +218,7 @@ impl Reader<'_> {
     }
 }
 
-/// File storage adds its own fields to the element's table, and a `stamp` to its attributes.
+/// Converts an item of a `.list` file. File storage adds its own fields to the element's table, and a `stamp` attribute.
 fn entry(item: &Value) -> Result<Entry, String> {
     let mut element = stanzas::element(item)?;
     let stamp = || datetime::parse(element.attr("stamp")?).ok();

@@ -10,7 +10,7 @@ use crate::record::Message;
 use crate::{Error, Kind, Record};
 
 impl Reader<'_> {
-    /// `archiving` has one table for each account, with its messages and its preferences.
+    /// Reads the store `archiving`, which has one table for each account, with its messages and its preferences.
     pub(super) fn metronome_archive(&mut self, at: At<'_>, table: &Value) -> Result<(), Error> {
         let (owner, address) = (at.account(), format!("{}@{}", at.user, at.host));
         for entry in table.get("logs").list() {
@@ -25,7 +25,7 @@ impl Reader<'_> {
         }
     }
 
-    /// `stanza_log/DATE` has one list for each room. `from` is the occupant, and `resource` the real sender.
+    /// Reads a room's list in the store `stanza_log/DATE`. `from` is the occupant, and `resource` the real sender.
     pub(super) fn metronome_room_log(&mut self, at: At<'_>, table: &Value) -> Result<(), Error> {
         for entry in table.list() {
             let record = message(entry, entry.get("from"), entry.get("resource"));
@@ -34,7 +34,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// `pep/USER` has one table for each node, with its items. Here `at.user` is the node's name.
+    /// Reads a node's table, with its items, in the store `pep/USER`. Here `at.user` is the node's name.
     pub(super) fn metronome_node(
         &mut self,
         at: At<'_>,
@@ -69,7 +69,7 @@ impl Reader<'_> {
     }
 }
 
-/// Metronome stores some parts of a message, not the stanza.
+/// Rebuilds a message. Metronome stores only some of its parts, not the stanza.
 fn message(entry: &Value, from: &Value, peer: &Value) -> Result<Record, String> {
     let text = |key| entry.get(key).text();
     let mut message = Element::new("message", ns::CLIENT)

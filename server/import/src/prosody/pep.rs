@@ -5,7 +5,7 @@ use crate::lua::Value;
 use crate::record::{Fields, Item, Node};
 use crate::{Error, Record};
 
-/// Prosody's names for the fields of the configuration form. It stores a field only if it differs from its default.
+/// For each node option: Prosody's name, the form field without `pubsub#`, and the default, which Prosody does not store.
 const FIELDS: [(&str, &str, Option<&str>); 17] = [
     ("title", "title", None),
     ("description", "description", None),
@@ -42,7 +42,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// `stored` is just `true` for a node that was created before 0.11.
+    /// Emits a node. `stored` is its table, or just `true` for a node that was created before Prosody 0.11.
     pub(super) fn node(
         &mut self,
         at: At<'_>,

@@ -31,7 +31,7 @@ fn element_in(table: &Value, parent_ns: &str) -> Result<Element, String> {
     let name = table.get("name").text().ok_or("it is not an XML element")?;
     let namespace = table.get("attr").get("xmlns").text().unwrap_or(parent_ns);
     let mut element = Element::new(checked_name(name)?, namespace.to_owned());
-    // Lua's order changes whenever the file is written, and a second import must find the same text.
+    // Sort the attributes: Lua's order changes whenever the file is written, and a second import must find the same text.
     let mut attributes: Vec<_> = table.get("attr").named().collect();
     if attributes.len() > MAX_ATTRIBUTES {
         return Err(format!("an element has over {MAX_ATTRIBUTES} attributes"));
@@ -72,7 +72,7 @@ fn text(value: &Value) -> Result<String, String> {
     }
 }
 
-/// Names are written without escaping, so one with markup in it would change the XML around it.
+/// Rejects a name that contains markup. Names are written without escaping, so it would change the XML around it.
 fn checked_name(name: &str) -> Result<String, String> {
     let allowed = |c: char| !c.is_ascii() || c.is_ascii_alphanumeric() || "-_.".contains(c);
     if name.is_empty() || !name.chars().all(allowed) {

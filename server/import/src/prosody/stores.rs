@@ -9,7 +9,7 @@ const INTERNAL: &str = "archive_cleanup accounts_cleanup audit_status bob_cache 
     persistent push_account_list server_presence skeletons smacks_h stanza_log_metada stanza_log_metadata state
     update_notifications upload_stats vcard_hash";
 
-/// Data that administrators set again and that clients renew by themselves. Leaving it out is a warning, not a skip.
+/// Stores that administrators can set again, or that clients renew. Omitting them causes only a warning, not a reported skip.
 const REPLACEABLE: &str = "account_details account_flags account_roles audit auth_tokens clients cloud_notify fast_tokens
     firewall_marks gdpr hashes invite_api_keys invite_token invites_bootstrap invites_tracking lastlog lastlog2 push
     push2_registrations redirects roles tombstones whitelisted_md";
@@ -39,7 +39,7 @@ pub(super) fn kind(store: &str) -> Kind {
 }
 
 impl Reader<'_> {
-    /// Whether the store is imported. One that is not is reported once for each host.
+    /// Whether the store is imported. If it is not, this reports it once for each host.
     pub(super) fn is_wanted(&mut self, at: At<'_>) -> Result<bool, Error> {
         let At { host, store, .. } = at;
         if kind(store) != Kind::Other {

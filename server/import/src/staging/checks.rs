@@ -10,8 +10,8 @@ use crate::sink::Error;
 /// An export without any of these is probably incomplete.
 const USUAL_KINDS: [Kind; 4] = [Kind::Contact, Kind::VCard, Kind::Item, Kind::Archived];
 
-/// Finds records with the same key, of which the last wins, and ranks the owners for sending. Accounts with the fewest SCRAM
-/// hashes come first: the host then stops offering a mechanism at the start, not in a resumed import. Rooms and groups come last.
+/// Finds records with the same key, of which the last wins, and ranks the owners for sending. Accounts with the fewest SCRAM hashes
+/// come first, so that the host stops offering an unusable login mechanism at once. Rooms and groups come last.
 const FINISH: &str = "
     CREATE TABLE repeated AS
         SELECT owner, kind, key, max(seq) AS last, digest, file FROM record GROUP BY 1, 2, 3 HAVING count(*) > 1;
@@ -61,7 +61,7 @@ impl Staging {
     /// Adds an account for each user of `host` who has data but no account, except the `local` ones. This is for hosts whose
     /// users are in LDAP or another account source, and comes before [`Staging::finish`].
     pub fn add_missing_accounts(&mut self, host: &str, local: &[String]) -> Result<(), Error> {
-        // An unreadable account may be a disabled one.
+        // Skip users whose account record could not be read, because that account may be disabled.
         let sql = "SELECT id, name, file, line, min(seq) FROM record CROSS JOIN owner ON id = owner
             WHERE host = ?1 AND NOT is_room AND head IS NULL AND name != ''
             AND name NOT IN (SELECT name FROM unread WHERE host = ?1 AND kind = ?2) GROUP BY id";
@@ -106,7 +106,7 @@ impl Staging {
         self.skip_owners("problem IS NOT NULL", [])
     }
 
-    /// Reports the records of the owners that match `condition`, with each owner's problem, and forgets them.
+    /// Reports the records of the owners that match the SQL `condition` as skipped, with each owner's problem, and deletes them.
     pub(super) fn skip_owners(
         &mut self,
         condition: &str,
@@ -226,7 +226,7 @@ impl Staging {
         self.number(sql, params![host, hash as u8])
     }
 
-    /// What maintenance would remove from the owners of a host or a service.
+    /// How much of the data of a host or a service exceeds `limits`, so that maintenance would delete it after the import.
     pub fn excess(&self, domain: &str, limits: Limits) -> Result<Excess, Error> {
         let beyond = |measure: &str, kind: Kind, since: Option<i64>, max: Option<u64>| {
             let sql = format!(

@@ -46,13 +46,13 @@ impl Staging {
             Ok(Kind::ALL[usize::from(row.get::<_, u8>(0)?)])
         })?;
         let mut covered = rows.collect::<Result<Vec<_>, _>>()?;
-        // A row of which neither host nor kind could be read may have been anything.
+        // If a skipped row's host and kind are both unknown, any kind may be incomplete.
         let sql = "SELECT count(*) FROM unread WHERE host = '' AND kind = ?";
         if self.number(sql, [Kind::Other as u8])? > 0 {
             covered.clear();
         }
         if !covered.contains(&Kind::Item) {
-            // The items that stay need their nodes.
+            // Items that may not be removed still need their nodes.
             covered.retain(|kind| *kind != Kind::Node);
         }
         Ok(Kind::ALL

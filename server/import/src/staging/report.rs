@@ -1,4 +1,4 @@
-//! Counts what has become of the records, and lists skips and warnings.
+//! Counts the imported, unchanged and skipped records, and lists skips and warnings.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ impl Counts {
     }
 }
 
-/// What has become of a record.
+/// The result of sending a record to the server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fate<'a> {
     Imported,

@@ -10,7 +10,7 @@ pub const TIGASE_PLAIN: &str = "tigase:xep-0227:sasl:0#plain";
 const TIGASE_USER: &str = "tigase:xep-0227:user:0";
 const PROSODY: &str = "http://prosody.im/protocol/extended-xep0227";
 
-/// Adds what the start tag of a `user`, or one of its children, says about the login.
+/// Adds to `account` the credentials and the status from the start tag of a `user`, or from one of its children.
 pub fn add(account: &mut Account, element: &Element) -> Result<(), String> {
     match element.name() {
         "user" => return add_attributes(account, element),
@@ -73,7 +73,7 @@ fn scram(element: &Element) -> Option<Keys> {
         ["stored-key", "server-key", "salt", "iter-count"]
             .map(|name| element.child_text(name, ns::PIE_SCRAM));
     let mut keys = keys(&stored_key?, &server_key?, &salt?, &iterations?)?;
-    // SHA-3 has keys of the same lengths.
+    // Check the mechanism's name too, because SHA-3 has keys of the same lengths.
     let name = ["SCRAM-SHA-1", "SCRAM-SHA-256", "SCRAM-SHA-512"][keys.hash as usize];
     if element.attr("mechanism") != Some(name) {
         return None;
@@ -87,7 +87,7 @@ fn scram(element: &Element) -> Option<Keys> {
     Some(keys)
 }
 
-/// ejabberd applies base64 twice, to the salt too.
+/// Decodes SCRAM keys. ejabberd applies base64 twice, to the salt too.
 fn keys(stored_key: &str, server_key: &str, salt: &str, iterations: &str) -> Option<Keys> {
     let mut salt = values::base64(salt)?;
     if values::is_encoded_twice(stored_key) {

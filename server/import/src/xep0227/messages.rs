@@ -15,7 +15,7 @@ impl Reader<'_> {
     }
 }
 
-/// In a room's archive, Eider and Tigase put the real sender into the attribute `sender`.
+/// Converts a `result` of an archive. For rooms, Eider and Tigase put the real sender into its attribute `sender`.
 fn archived(result: &Element, owner: &Owner) -> Result<Record, String> {
     let forwarded = result.child("forwarded", ns::FORWARD);
     let forwarded = forwarded.ok_or("it is not a result with a forwarded message")?;
@@ -36,8 +36,8 @@ fn archived(result: &Element, owner: &Owner) -> Result<Record, String> {
     }))
 }
 
-/// The time is in the `delay` that the server has appended, and the id in the account's `stanza-id`. Both are removed, because
-/// they are added again on delivery.
+/// Converts an offline message. Its time is in the `delay` that the server has appended, and its id in the account's `stanza-id`.
+/// Both elements are removed, because they are added again on delivery.
 pub fn offline(message: Element, owner: &Owner) -> Result<Record, String> {
     if message.name() != "message" {
         return Err("it is not a message".into());
@@ -67,7 +67,7 @@ fn is_owner(address: &str, owner: &Owner) -> bool {
     bare == own || Jid::parse(bare).is_ok_and(|jid| Jid::parse(&own).is_ok_and(|own| own == jid))
 }
 
-/// A stanza that does not declare `jabber:client` has inherited the namespace of its surroundings, and so have its children.
+/// Moves a stanza and its children to `jabber:client`, if they have inherited the namespace of the surrounding element.
 pub fn in_client_namespace(stanza: Element) -> Element {
     fn moved(element: &Element, from: &str) -> Element {
         if element.ns() != from {

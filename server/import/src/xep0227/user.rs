@@ -105,7 +105,7 @@ impl Reader<'_> {
         kind: Kind,
         convert: &dyn Fn(Element) -> Result<Record, String>,
     ) -> Result<(), Error> {
-        // These elements are whole lists. Private XML is not: a client can only ask for the parts that it knows.
+        // These three lists are always exported in full. Private XML may not be: a client can only ask for the parts that it knows.
         if matches!(kind, Kind::Contact | Kind::Blocked | Kind::Offline) {
             self.sink.covers(owner, &[kind])?;
         }
@@ -159,7 +159,7 @@ impl Reader<'_> {
     }
 }
 
-/// ejabberd gives every blocked address the order 0, but orders must be unique (XEP-0016 §2.1).
+/// Renumbers a privacy list's items unless their orders are unique (XEP-0016 §2.1). ejabberd gives every blocked address 0.
 fn with_unique_orders(list: &Element) -> Element {
     let order = |item: &Element| item.attr("order").and_then(|text| text.parse::<u32>().ok());
     let mut items: Vec<Element> = list.children().cloned().collect();
