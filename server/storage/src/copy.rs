@@ -23,7 +23,7 @@ pub(crate) use bulk_load::sort_on_disk;
 
 /// The key in `meta` that marks the target of an unfinished copy, with the source's name as its value. No server opens a database
 /// that has this mark.
-pub(crate) const MARK: &str = "copied_from";
+pub(crate) const UNFINISHED_KEY: &str = "copied_from";
 
 /// The tables that a server writes to even without accounts. A target counts as empty despite their rows, which a copy replaces.
 const HISTORY: &str = "metric_history";
@@ -151,7 +151,7 @@ async fn postgres_next(
     Ok(Some(rows).filter(|rows| !rows.is_empty()))
 }
 
-/// The name of a source database as it is recorded under [`MARK`]. It omits the URL's user and password.
+/// The name of a source database as it is recorded under [`UNFINISHED_KEY`]. It omits the URL's user and password.
 fn name(config: &Config) -> String {
     match config {
         Config::Sqlite(sqlite) => format!("sqlite {}", sqlite.path.display()),
@@ -328,7 +328,7 @@ impl Side {
 
     /// Runs the statements in `rest` and removes the unfinished-copy mark, in one transaction.
     async fn finish_copy(&mut self, rest: &[String]) -> Result<(), Error> {
-        let unmark = format!("DELETE FROM meta WHERE key = '{MARK}'");
+        let unmark = format!("DELETE FROM meta WHERE key = '{UNFINISHED_KEY}'");
         let statements: Vec<_> = rest.iter().cloned().chain([unmark]).collect();
         self.transaction(statements).await
     }
@@ -385,7 +385,7 @@ fn add_rows(count: &mut TableCount, rows: &[Vec<Cell>]) {
 
 fn mark_row(mark: &str) -> Vec<Cell> {
     vec![
-        Cell::Text(MARK.into()),
+        Cell::Text(UNFINISHED_KEY.into()),
         Cell::Bytes(mark.as_bytes().to_vec()),
     ]
 }
@@ -409,7 +409,7 @@ async fn check_target(target: &mut Side, from: Option<&str>) -> Result<(), Error
         .await?
         .into_iter()
         .find_map(|row| match row.as_slice() {
-            [Cell::Text(key), Cell::Bytes(value)] if key == MARK => Some(value.clone()),
+            [Cell::Text(key), Cell::Bytes(value)] if key == UNFINISHED_KEY => Some(value.clone()),
             _ => None,
         });
     match mark {
@@ -444,7 +444,7 @@ async fn run(
     let clear = vec![
         format!("DELETE FROM {HISTORY}"),
         format!("DELETE FROM {ERASURES}"),
-        format!("DELETE FROM meta WHERE key <> '{MARK}'"),
+        format!("DELETE FROM meta WHERE key <> '{UNFINISHED_KEY}'"),
     ];
     target.transaction(clear).await?;
     target.begin_bulk_load().await?;

@@ -23,7 +23,7 @@ pub(crate) struct CommitLedger {
 
 impl CommitLedger {
     /// Registers a commit as pending, before its caller receives `CommitError::Unknown`.
-    pub(crate) fn open(&mut self, ticket: u64) {
+    pub(crate) fn mark_pending(&mut self, ticket: u64) {
         if self.outcomes.len() >= TICKETS_MAX {
             let oldest = self
                 .outcomes
@@ -44,14 +44,14 @@ impl CommitLedger {
     }
 
     /// Records the outcome of a commit: its rows' positions, or `None` if it was certainly not stored.
-    pub(crate) fn settle(&mut self, ticket: u64, stored: Option<Vec<Position>>) {
+    pub(crate) fn record_outcome(&mut self, ticket: u64, stored: Option<Vec<Position>>) {
         if let Some(outcome) = self.outcomes.get_mut(&ticket) {
             *outcome = stored.map_or(Outcome::NotStored, Outcome::Committed);
         }
     }
 
     /// Removes and returns the outcome for `archive_resolve`. Fails with `Unavailable` while the commit is pending.
-    pub(crate) fn ask(&mut self, ticket: u64) -> Result<Option<Vec<Position>>, Error> {
+    pub(crate) fn take_outcome(&mut self, ticket: u64) -> Result<Option<Vec<Position>>, Error> {
         match self.outcomes.get(&ticket) {
             None => {
                 return Err(Error::Other(

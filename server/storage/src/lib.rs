@@ -243,7 +243,7 @@ pub async fn open(config: &Config) -> Result<Arc<dyn Storage>, Error> {
         Config::Sqlite(config) => Arc::new(sqlite::Sqlite::open(config).await?),
         Config::Postgres(config) => Arc::new(postgres::Postgres::open(config).await?),
     };
-    match storage.meta_get(copy::MARK).await? {
+    match storage.meta_get(copy::UNFINISHED_KEY).await? {
         None => Ok(storage),
         Some(from) => {
             storage.close().await;

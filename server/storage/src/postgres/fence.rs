@@ -117,14 +117,14 @@ pub(super) async fn kill(lease: &mut Lease, run: Run, deadline: Instant) -> Resu
 
 /// How long all connections that hold the run's lock have been idle, or `None` if there are none.
 pub(super) async fn silence(lease: &mut Lease, run: Run) -> Result<Option<Duration>, Error> {
-    let seconds = lock::silence(lease, key(run)).await?;
+    let seconds = lock::idle_seconds(lease, key(run)).await?;
     // The clock may have been set back.
     Ok(seconds.map(|seconds| Duration::try_from_secs_f64(seconds).unwrap_or_default()))
 }
 
 /// The client addresses of the connections that hold the lock of any run.
 pub(super) async fn connected(lease: &mut Lease) -> Result<Vec<String>, Error> {
-    lock::sharers(lease, i64::from(TAG)).await
+    lock::holder_addresses(lease, i64::from(TAG)).await
 }
 
 async fn mark_dead(lease: &mut Lease, run: Run) -> Result<(), Error> {

@@ -44,7 +44,7 @@ struct PrimaryState {
     /// The system identifier to which the timeline belongs, or 0 if it is unknown.
     system: i64,
     /// How often another server became the primary.
-    moves: u64,
+    failovers: u64,
     /// Whether all hosts have been polled.
     complete: bool,
 }
@@ -52,9 +52,9 @@ struct PrimaryState {
 /// The servers of one connection URL. It does not implement `Debug`, because the options contain a password.
 pub(super) struct Hosts {
     all: Vec<PgConnectOptions>,
-    view: watch::Sender<PrimaryState>,
+    state: watch::Sender<PrimaryState>,
     /// Whether the primary can change: there are several hosts, or a DNS name that may resolve differently later.
-    moves: bool,
+    may_fail_over: bool,
     watched: AtomicBool,
     password: Option<Password>,
     /// The URL with the current credentials, if it can be read again.
@@ -68,26 +68,26 @@ pub(super) struct Hosts {
 /// Detects whether the server that a connection was opened to has been replaced as the primary.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct PrimaryWatch {
-    moves: u64,
+    failovers: u64,
     /// `None` if the primary cannot change.
-    view: Option<watch::Receiver<PrimaryState>>,
+    state: Option<watch::Receiver<PrimaryState>>,
 }
 
 impl PrimaryWatch {
     /// False if another server is the primary now.
     pub(super) fn is_current(&self) -> bool {
-        let newest = self.view.as_ref().map(|view| view.borrow().moves);
-        newest.is_none_or(|moves| moves == self.moves)
+        let newest = self.state.as_ref().map(|state| state.borrow().failovers);
+        newest.is_none_or(|failovers| failovers == self.failovers)
     }
 
     /// Waits until another server is the primary.
     pub(super) async fn superseded(&self) {
-        let Some(mut view) = self.view.clone() else {
+        let Some(mut state) = self.state.clone() else {
             return std::future::pending().await;
         };
         while self.is_current() {
             // The sender lives as long as this connection's pool.
-            if view.changed().await.is_err() {
+            if state.changed().await.is_err() {
                 return std::future::pending().await;
             }
         }
@@ -135,11 +135,11 @@ impl Hosts {
         let all: Result<Vec<_>, sqlx::Error> = urls.iter().map(parse).collect();
         let all = all.map_err(|e| Error::Other(e.to_string()))?;
         Ok(Arc::new(Hosts {
-            moves: primary && (all.len() > 1 || all.iter().any(is_dns_name)),
+            may_fail_over: primary && (all.len() > 1 || all.iter().any(is_dns_name)),
             slow: all.iter().map(|_| AtomicBool::new(false)).collect(),
             latency: Latency::default(),
             all,
-            view: watch::Sender::default(),
+            state: watch::Sender::default(),
             watched: AtomicBool::new(false),
             password: config.password.clone(),
             url: config.reread_url.clone().map(|reread| {
@@ -191,7 +191,7 @@ impl Hosts {
     }
 
     pub(super) fn may_fail_over(&self) -> bool {
-        self.moves
+        self.may_fail_over
     }
 
     /// Connects to the primary, or to any reachable server if `setup` does not need the primary.
@@ -199,13 +199,13 @@ impl Hosts {
         self: &Arc<Hosts>,
         setup: &Setup,
     ) -> Result<(PgConnection, PrimaryWatch), Error> {
-        if self.moves {
+        if self.may_fail_over {
             self.watch().await;
         }
         if self.all.len() == 1 {
             return self.open(0, setup, setup.login_timeout).await;
         }
-        let first = self.view.borrow().current;
+        let first = self.state.borrow().current;
         let mut failures = Vec::new();
         for index in (first..self.all.len()).chain(0..first) {
             let failure = match self.open(index, setup, HOST_TIMEOUT).await {
@@ -232,7 +232,7 @@ impl Hosts {
         };
         let preparing = Box::pin(async {
             setup.prepare(&mut connection).await?;
-            if self.moves {
+            if self.may_fail_over {
                 self.record_primary(index, timeline(&mut connection).await, true)
             } else {
                 Ok(PrimaryWatch::default())
@@ -256,11 +256,11 @@ impl Hosts {
     }
 
     fn primary_watch(&self) -> PrimaryWatch {
-        let view = self.view.subscribe();
-        let moves = view.borrow().moves;
+        let state = self.state.subscribe();
+        let failovers = state.borrow().failovers;
         PrimaryWatch {
-            moves,
-            view: Some(view),
+            failovers,
+            state: Some(state),
         }
     }
 
@@ -274,23 +274,23 @@ impl Hosts {
     ) -> Result<PrimaryWatch, Error> {
         let mut old = false;
         let mut moved = false;
-        self.view.send_if_modified(|view| {
+        self.state.send_if_modified(|state| {
             // `pg_upgrade` creates a new system, whose timelines start again. An identifier begins with its creation time.
-            let is_other = system != view.system && system != 0 && view.system != 0;
+            let is_other = system != state.system && system != 0 && state.system != 0;
             if is_other {
                 // With several hosts, a server from before the upgrade may still be running.
-                old = self.all.len() > 1 && system.cast_unsigned() < view.system.cast_unsigned();
+                old = self.all.len() > 1 && system.cast_unsigned() < state.system.cast_unsigned();
                 // A poll may find an unrelated server, so only a new connection changes the system.
                 moved = connected && !old;
             } else {
                 // Some database services do not report a timeline, which gives 0.
-                old = timeline != 0 && timeline < view.timeline;
-                moved = timeline > view.timeline && view.timeline != 0;
+                old = timeline != 0 && timeline < state.timeline;
+                moved = timeline > state.timeline && state.timeline != 0;
             }
-            if !old && (connected || (!is_other && timeline > view.timeline)) {
-                view.current = index;
-                (view.system, view.timeline) = (system, timeline);
-                view.moves += u64::from(moved);
+            if !old && (connected || (!is_other && timeline > state.timeline)) {
+                state.current = index;
+                (state.system, state.timeline) = (system, timeline);
+                state.failovers += u64::from(moved);
             }
             moved
         });
@@ -314,9 +314,9 @@ impl Hosts {
         }
         if self.all.len() > 1 {
             // The sender is in `self`.
-            let mut view = self.view.subscribe();
-            let is_complete = || self.view.borrow().complete;
-            while !is_complete() && view.changed().await.is_ok() {}
+            let mut state = self.state.subscribe();
+            let is_complete = || self.state.borrow().complete;
+            while !is_complete() && state.changed().await.is_ok() {}
         }
     }
 
@@ -324,7 +324,7 @@ impl Hosts {
     async fn poll_all(&self, before: &mut Vec<SocketAddr>) {
         let PrimaryState {
             current, complete, ..
-        } = *self.view.borrow();
+        } = *self.state.borrow();
         let host = &self.all[current];
         let mut addresses = Vec::new();
         if is_dns_name(host)
@@ -374,8 +374,8 @@ async fn poll_until_dropped(hosts: Weak<Hosts>) {
     while let Some(hosts) = hosts.upgrade() {
         hosts.poll_all(&mut addresses).await;
         hosts
-            .view
-            .send_if_modified(|view| !std::mem::replace(&mut view.complete, true));
+            .state
+            .send_if_modified(|state| !std::mem::replace(&mut state.complete, true));
         drop(hosts);
         tokio::time::sleep(POLL_INTERVAL).await;
     }

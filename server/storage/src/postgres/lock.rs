@@ -24,12 +24,12 @@ pub(super) fn writer(run: Run) -> i32 {
 }
 
 /// The SQL condition that the row `l` of `pg_locks` is a granted lock with the keys `$1` and `$2` in this database.
-const HELD: &str = "l.locktype = 'advisory' AND l.granted AND l.classid = $1::bigint::oid
+const IS_LOCK: &str = "l.locktype = 'advisory' AND l.granted AND l.classid = $1::bigint::oid
      AND l.objid = ($2::bigint & 4294967295)::oid AND l.objsubid = 2
      AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())";
 
 /// The SQL condition that the row `l` of `pg_locks` is a granted lock of the run with the key `$1` in this database.
-const SHARED: &str = "l.locktype = 'advisory' AND l.granted AND l.mode = 'ShareLock' AND l.objsubid = 1
+const IS_RUN_LOCK: &str = "l.locktype = 'advisory' AND l.granted AND l.mode = 'ShareLock' AND l.objsubid = 1
      AND l.classid = ($1::bigint >> 32 & 4294967295)::oid AND l.objid = ($1::bigint & 4294967295)::oid
      AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())";
 
@@ -69,25 +69,25 @@ pub(super) async fn is_free(lease: &mut Lease, key: i64) -> Result<bool, Error> 
 
 /// Terminates the connections that share a run's lock.
 pub(super) async fn terminate_holders(lease: &mut Lease, key: i64) -> Result<(), Error> {
-    let sql = format!("SELECT pg_terminate_backend(pid) FROM pg_locks l WHERE {SHARED}");
+    let sql = format!("SELECT pg_terminate_backend(pid) FROM pg_locks l WHERE {IS_RUN_LOCK}");
     let statement = sqlx::query(AssertSqlSafe(sql)).bind(key);
     lease.all(statement).await.map(drop)
 }
 
 /// For how many seconds all connections that share a run's lock have been idle; `None` if there are none.
-pub(super) async fn silence(lease: &mut Lease, key: i64) -> Result<Option<f64>, Error> {
+pub(super) async fn idle_seconds(lease: &mut Lease, key: i64) -> Result<Option<f64>, Error> {
     // If PostgreSQL does not track connection activity, the result is 0.
     let sql = format!(
         "SELECT CASE WHEN count(*) = 0 THEN NULL WHEN bool_or(a.state = 'active') THEN 0
          ELSE coalesce(extract(epoch FROM clock_timestamp() - max(a.state_change)), 0) END::float8
-         FROM pg_locks l JOIN pg_stat_activity a ON a.pid = l.pid WHERE {SHARED}"
+         FROM pg_locks l JOIN pg_stat_activity a ON a.pid = l.pid WHERE {IS_RUN_LOCK}"
     );
     let statement = sqlx::query(AssertSqlSafe(sql)).bind(key);
     Ok(scalar(lease.optional(statement).await?)?.flatten())
 }
 
 /// The client addresses of the connections that share a lock whose key begins with `tag`.
-pub(super) async fn sharers(lease: &mut Lease, tag: i64) -> Result<Vec<String>, Error> {
+pub(super) async fn holder_addresses(lease: &mut Lease, tag: i64) -> Result<Vec<String>, Error> {
     let sql = "SELECT DISTINCT coalesce(host(a.client_addr), 'this machine')
          FROM pg_locks l JOIN pg_stat_activity a ON a.pid = l.pid
          WHERE l.locktype = 'advisory' AND l.granted AND l.mode = 'ShareLock' AND l.objsubid = 1
@@ -103,7 +103,8 @@ pub(super) async fn terminate_holder(
     lock: i32,
     backend: i32,
 ) -> Result<(), Error> {
-    let sql = format!("SELECT pg_terminate_backend(pid) FROM pg_locks l WHERE {HELD} AND pid = $3");
+    let sql =
+        format!("SELECT pg_terminate_backend(pid) FROM pg_locks l WHERE {IS_LOCK} AND pid = $3");
     sqlx::query(AssertSqlSafe(sql))
         .bind(i64::from(CLASS))
         .bind(i64::from(lock))
@@ -123,7 +124,7 @@ pub(super) async fn holder(
         "SELECT format('%sconnected from %s since %s, process %s of PostgreSQL',
          CASE l.mode WHEN 'ShareLock' THEN 'a member of a cluster, ' END, coalesce(host(a.client_addr), 'this machine'),
          date_trunc('second', a.backend_start), l.pid)
-         FROM pg_locks l JOIN pg_stat_activity a ON a.pid = l.pid WHERE {HELD} LIMIT 1"
+         FROM pg_locks l JOIN pg_stat_activity a ON a.pid = l.pid WHERE {IS_LOCK} LIMIT 1"
     );
     let row = sqlx::query(AssertSqlSafe(sql))
         .bind(i64::from(CLASS))

@@ -27,7 +27,7 @@ pub(super) const CONSOLE_DEADLINE: Duration = Duration::from_secs(12 * 3600);
 
 impl Postgres {
     /// A dedicated connection for maintenance that can take hours. Commands need the console pool meanwhile.
-    async fn long_upkeep(&self) -> Result<Lease, Error> {
+    async fn maintenance_connection(&self) -> Result<Lease, Error> {
         self.check_not_taken_over()?;
         Postgres::console(&self.config).await
     }
@@ -156,13 +156,13 @@ impl Maintenance for Postgres {
 
     async fn prepare_ahead(&self, now: Timestamp) -> Result<(), Error> {
         let month = month_of(now);
-        let mut lease = self.long_upkeep().await?;
+        let mut lease = self.maintenance_connection().await?;
         partitions::create(&mut lease, &[month, month + 1]).await?;
         partitions::close_past(&mut lease, now).await
     }
 
     async fn reclaim_space(&self) -> Result<(), Error> {
-        partitions::drop_sparse(&mut self.long_upkeep().await?).await
+        partitions::drop_sparse(&mut self.maintenance_connection().await?).await
     }
 
     async fn sweep(&self, resend_keys_before: Timestamp) -> Result<u64, Error> {

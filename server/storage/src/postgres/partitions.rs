@@ -129,7 +129,7 @@ pub(super) async fn drop_sparse(lease: &mut Lease) -> Result<(), Error> {
             cursor = lease.end(moved).await?;
             tokio::time::sleep(PAUSE).await;
         }
-        if !outlast_snapshots(lease).await? {
+        if !wait_for_older_snapshots(lease).await? {
             return Ok(());
         }
         // Remove the dead index entries first, so that the check for remaining rows is fast while it holds the lock.
@@ -153,7 +153,7 @@ pub(super) async fn drop_sparse(lease: &mut Lease) -> Result<(), Error> {
 
 /// Waits briefly for the transactions that are reading now, and returns whether they have ended. Their snapshots may still see the
 /// moved rows in the old partition. They may not have locked it yet: `archive_scan` and the backups of 0.1.0 lock late.
-async fn outlast_snapshots(lease: &mut Lease) -> Result<bool, Error> {
+async fn wait_for_older_snapshots(lease: &mut Lease) -> Result<bool, Error> {
     let clock = sqlx::query(AssertSqlSafe(format!("SELECT {NOW_US}")));
     let now: i64 = get(&lease.one(clock).await?, 0)?;
     let sql = "SELECT 1 FROM pg_stat_activity WHERE datname = current_database() AND backend_type = 'client backend'

@@ -253,7 +253,7 @@ impl Lease {
     }
 
     /// Runs a statement until the deadline or a failover. With `commits`, a missing response means that the outcome is unknown.
-    async fn guarded<T>(
+    async fn run_with_deadline<T>(
         &mut self,
         commits: bool,
         run: impl AsyncFnOnce(&mut PgConnection) -> Result<T, sqlx::Error>,
@@ -289,7 +289,7 @@ impl Lease {
     /// Executes a statement that does not commit, and returns the number of changed rows.
     pub(crate) async fn execute(&mut self, statement: Statement<'_>) -> Result<u64, Error> {
         let done = self
-            .guarded(false, async |c: &mut PgConnection| {
+            .run_with_deadline(false, async |c: &mut PgConnection| {
                 statement.execute(c).await
             })
             .await?;
@@ -298,7 +298,7 @@ impl Lease {
 
     /// Runs several statements that have no parameters.
     pub(crate) async fn script(&mut self, sql: AssertSqlSafe<String>) -> Result<(), Error> {
-        self.guarded(false, async |c: &mut PgConnection| {
+        self.run_with_deadline(false, async |c: &mut PgConnection| {
             sqlx::raw_sql(sql).execute(c).await
         })
         .await?;
@@ -309,7 +309,7 @@ impl Lease {
         &mut self,
         statement: Statement<'_>,
     ) -> Result<Option<PgRow>, Error> {
-        self.guarded(false, async |c: &mut PgConnection| {
+        self.run_with_deadline(false, async |c: &mut PgConnection| {
             statement.fetch_optional(c).await
         })
         .await
@@ -322,7 +322,7 @@ impl Lease {
     }
 
     pub(crate) async fn all(&mut self, statement: Statement<'_>) -> Result<Vec<PgRow>, Error> {
-        self.guarded(false, async |c: &mut PgConnection| {
+        self.run_with_deadline(false, async |c: &mut PgConnection| {
             statement.fetch_all(c).await
         })
         .await
@@ -345,7 +345,7 @@ impl Lease {
     }
 
     async fn commit(&mut self) -> Result<(), Error> {
-        self.guarded(true, async |c: &mut PgConnection| {
+        self.run_with_deadline(true, async |c: &mut PgConnection| {
             sqlx::query("COMMIT").execute(c).await
         })
         .await?;
@@ -371,7 +371,7 @@ impl Lease {
 
     /// Runs one statement as its own transaction. Returns `Unknown` if it fails but may have committed.
     pub(crate) async fn write(&mut self, statement: Statement<'_>) -> Result<Vec<PgRow>, Error> {
-        self.guarded(true, async |c: &mut PgConnection| {
+        self.run_with_deadline(true, async |c: &mut PgConnection| {
             statement.fetch_all(c).await
         })
         .await

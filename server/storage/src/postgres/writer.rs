@@ -110,7 +110,7 @@ impl Writer {
             cleared: ClearedCache::default(),
             next_message: 0,
             block_end: 0,
-            open: None,
+            unresolved: None,
         };
         let task = Mutex::new(Some(tokio::spawn(task.run(receiver, waiting.clone()))));
         let sender = Mutex::new(Some(sender));
@@ -157,7 +157,7 @@ impl Writer {
     }
 
     pub(crate) fn resolve(&self, unknown: &Unknown) -> Result<Option<Vec<Position>>, Error> {
-        let outcome = self.ledger.lock().ask(unknown.ticket);
+        let outcome = self.ledger.lock().take_outcome(unknown.ticket);
         // A fenced member never learns the outcome; only its successor does.
         match &outcome {
             Err(Error::Unavailable(_)) => self.setup.check_fence().and(outcome),
@@ -232,7 +232,7 @@ enum Attempt {
     Done(Vec<Position>),
     /// Nothing was stored, and a retry would not help.
     Failed(Error),
-    /// Retry: the commit failed, or its outcome is unknown (then `Task::open` is set).
+    /// Retry: the commit failed, or its outcome is unknown (then `Task::unresolved` is set).
     Retry(Error),
 }
 
@@ -257,7 +257,7 @@ struct Task {
     cleared: ClearedCache,
     next_message: i64,
     block_end: i64,
-    open: Option<Unresolved>,
+    unresolved: Option<Unresolved>,
 }
 
 impl Task {
@@ -285,11 +285,11 @@ impl Task {
                 }
             }
         }
-        self.hang_up().await;
+        self.close_connection().await;
     }
 
     /// Closes the connection explicitly, so that the lock is released without waiting for PostgreSQL to notice.
-    async fn hang_up(&mut self) {
+    async fn close_connection(&mut self) {
         self.locking = None;
         *self.problem.lock() = None;
         if let Some(connection) = self.connection.take() {
@@ -300,10 +300,11 @@ impl Task {
 
     async fn release(&mut self) -> Result<(), Error> {
         // The next writer must not start while one of our commits could still complete.
-        if self.open.is_some() {
-            self.ready(Instant::now() + RELEASE_MAX).await?;
+        if self.unresolved.is_some() {
+            self.connect_and_resolve(Instant::now() + RELEASE_MAX)
+                .await?;
         }
-        self.hang_up().await;
+        self.close_connection().await;
         self.claimed = false;
         *self.taken_by.lock() = None;
         Ok(())
@@ -312,7 +313,7 @@ impl Task {
     /// Waits for the next request. While idle, it resolves a commit whose outcome is unknown and keeps the writer's lock.
     async fn next(&mut self, receiver: &mut mpsc::Receiver<Request>) -> Option<Request> {
         loop {
-            let interval = match &self.open {
+            let interval = match &self.unresolved {
                 Some(_) => RETRY_DELAY,
                 _ if !self.claimed && self.connection.is_none() => {
                     self.locking = None;
@@ -326,11 +327,13 @@ impl Task {
             if !self.server.is_current() {
                 self.disconnect();
             }
-            if !self.claimed && self.open.is_none() {
+            if !self.claimed && self.unresolved.is_none() {
                 continue;
             }
             let deadline = || Instant::now() + IDLE_CHECK_TIMEOUT;
-            if self.ready(deadline()).await.is_err() || !self.is_alive(deadline()).await {
+            if self.connect_and_resolve(deadline()).await.is_err()
+                || !self.is_alive(deadline()).await
+            {
                 self.disconnect();
             }
         }
@@ -369,8 +372,12 @@ impl Task {
                 tokio::time::sleep(RETRY_DELAY).await;
                 continue;
             }
-            if self.open.as_ref().is_some_and(|open| open.ticket == ticket) {
-                self.ledger.lock().open(ticket);
+            if self
+                .unresolved
+                .as_ref()
+                .is_some_and(|unresolved| unresolved.ticket == ticket)
+            {
+                self.ledger.lock().mark_pending(ticket);
                 return Err(CommitError::Unknown(Unknown { ticket }));
             }
             return Err(match failure {
@@ -382,7 +389,7 @@ impl Task {
 
     /// Makes one attempt to write a batch, unless the previous attempt turns out to have stored it.
     async fn attempt(&mut self, batch: &Commit, ticket: u64, deadline: Instant) -> Attempt {
-        match self.ready(deadline).await {
+        match self.connect_and_resolve(deadline).await {
             Ok(Some((settled, stored))) if settled == ticket => {
                 if let Some(positions) = stored {
                     return Attempt::Done(positions);
@@ -393,7 +400,10 @@ impl Task {
         }
         let deadline = deadline + self.setup.latency().extension(COMMIT_ROUND_TRIPS);
         let server = self.server.clone();
-        let places = match server.answer(deadline, Box::pin(self.places(batch))).await {
+        let places = match server
+            .answer(deadline, Box::pin(self.allocate(batch)))
+            .await
+        {
             Ok(Ok(places)) => places,
             Ok(Err(failure @ Error::Other(_))) => {
                 self.heads.clear();
@@ -449,7 +459,7 @@ impl Task {
             return Attempt::Failed(failure);
         }
         let probe = Probe::of(batch, &positions);
-        self.open = Some(Unresolved {
+        self.unresolved = Some(Unresolved {
             ticket,
             positions,
             probe,
@@ -459,7 +469,7 @@ impl Task {
 
     /// Connects if necessary and resolves a commit whose outcome is unknown. Returns its ticket, and its positions if it was
     /// stored.
-    async fn ready(
+    async fn connect_and_resolve(
         &mut self,
         deadline: Instant,
     ) -> Result<Option<(u64, Option<Vec<Position>>)>, Error> {
@@ -473,10 +483,10 @@ impl Task {
             }
             connected?;
         }
-        let (Some(open), Some(connection)) = (&self.open, &mut self.connection) else {
+        let (Some(unresolved), Some(connection)) = (&self.unresolved, &mut self.connection) else {
             return Ok(None);
         };
-        let exists = match open.probe {
+        let exists = match unresolved.probe {
             None => false,
             Some(row) => {
                 let deadline = deadline + self.setup.latency().extension(COMMIT_ROUND_TRIPS);
@@ -486,12 +496,14 @@ impl Task {
                 found.await.map_err(|e| Error::Unavailable(e.into()))??
             }
         };
-        let Some(open) = self.open.take() else {
+        let Some(unresolved) = self.unresolved.take() else {
             return Ok(None);
         };
-        let stored = exists.then_some(open.positions);
-        self.ledger.lock().settle(open.ticket, stored.clone());
-        Ok(Some((open.ticket, stored)))
+        let stored = exists.then_some(unresolved.positions);
+        self.ledger
+            .lock()
+            .record_outcome(unresolved.ticket, stored.clone());
+        Ok(Some((unresolved.ticket, stored)))
     }
 
     fn disconnect(&mut self) {
@@ -555,7 +567,7 @@ impl Task {
     }
 
     /// Assigns positions to a batch's rows, and ids to its messages. Loads the owners that are not cached.
-    async fn places(&mut self, batch: &Commit) -> Result<Allocation, Error> {
+    async fn allocate(&mut self, batch: &Commit) -> Result<Allocation, Error> {
         let Some(connection) = &mut self.connection else {
             return Err(Error::Unavailable("not connected".into()));
         };

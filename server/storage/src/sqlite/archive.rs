@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 
 use super::archive_commit::{self, delete_row, raise_floor};
 use super::archive_query::{self, first_at_or_after};
-use super::worker::{Stage, withdraw};
+use super::worker::{Stage, cancel_write};
 use super::{Sqlite, all, blob, optional, resend_keys};
 use crate::packing::stanza_of;
 use crate::{
@@ -36,18 +36,18 @@ impl Archive for Sqlite {
             move |result| {
                 // If the caller has timed out, record the outcome under its ticket for `archive_resolve`.
                 if let Err(result) = answer.send(result) {
-                    ledger.lock().settle(ticket, result.ok());
+                    ledger.lock().record_outcome(ticket, result.ok());
                 }
             },
         )?;
         if let Ok(answer) = tokio::time::timeout(self.config.deadline, &mut answered).await {
             return Ok(answer.map_err(|_| Error::Unavailable("database is closed".into()))??);
         }
-        let failure = withdraw(&stage);
+        let failure = cancel_write(&stage);
         if !matches!(failure, Error::Unknown(_)) {
             return Err(failure.into());
         }
-        self.ledger.lock().open(ticket);
+        self.ledger.lock().mark_pending(ticket);
         // After the channel is closed, the writer records the outcome in the ledger. An earlier result is still in the channel.
         answered.close();
         if let Ok(answer) = answered.try_recv() {
@@ -58,7 +58,7 @@ impl Archive for Sqlite {
     }
 
     async fn archive_resolve(&self, unknown: &Unknown) -> Result<Option<Vec<Position>>, Error> {
-        self.ledger.lock().ask(unknown.ticket)
+        self.ledger.lock().take_outcome(unknown.ticket)
     }
 
     async fn archive_debts(

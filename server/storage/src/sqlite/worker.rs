@@ -219,7 +219,7 @@ impl Writer {
         match tokio::time::timeout(self.0.deadline, answered).await {
             Ok(Ok(result)) => result,
             Ok(Err(_)) => Err(Error::Unavailable("database is closed".into())),
-            Err(_) => Err(withdraw(&stage)),
+            Err(_) => Err(cancel_write(&stage)),
         }
     }
 
@@ -233,7 +233,7 @@ impl Writer {
 }
 
 /// Cancels a write unless it has begun, and returns the error for its caller.
-pub(crate) fn withdraw(stage: &StageCell) -> Error {
+pub(crate) fn cancel_write(stage: &StageCell) -> Error {
     let mut stage = stage.lock();
     if *stage == Stage::Running {
         return Error::Unknown("the disk is not responding".into());

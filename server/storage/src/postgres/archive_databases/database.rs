@@ -21,10 +21,11 @@ const SCHEMA: &str = concat!(
 const MOVER_DEADLINE: Duration = Duration::from_secs(60);
 
 pub(super) const NOT_CONFIGURED: &str = "it holds messages, but is not in storage.archives";
-pub(super) const SET_BACK: &str =
+pub(super) const LACKS_MESSAGES: &str =
     "it lacks messages that were moved to it, so it was probably restored from an old backup";
 const EMPTY: &str = "it is empty, although messages were moved to it";
-const FOREIGN: &str = "its dsn leads to a database that belongs to another name or installation";
+const WRONG_DATABASE: &str =
+    "its dsn leads to a database that belongs to another name or installation";
 
 /// The error for an archive database that cannot be used. It is always temporary, so that clients try again instead of concluding
 /// that they have no history.
@@ -52,7 +53,7 @@ pub(super) fn settings(main: &PostgresConfig, url: &str) -> PostgresConfig {
 pub(super) async fn identify(lease: &mut Lease, id: &str) -> Result<i64, Error> {
     let sql = "SELECT generation FROM archive_identity WHERE id = $1";
     let row = lease.optional(sqlx::query(sql).bind(id)).await?;
-    get(&row.ok_or_else(|| Error::Other(FOREIGN.into()))?, 0)
+    get(&row.ok_or_else(|| Error::Other(WRONG_DATABASE.into()))?, 0)
 }
 
 /// Whether an archive database's tables have been created. Fails if the connection leads to a main database instead.
@@ -61,7 +62,7 @@ async fn has_tables(lease: &mut Lease) -> Result<bool, Error> {
         "SELECT to_regclass('archive_identity') IS NOT NULL, to_regclass('archive') IS NOT NULL";
     let row = lease.one(sqlx::query(sql)).await?;
     match (get::<bool>(&row, 0)?, get::<bool>(&row, 1)?) {
-        (false, true) => Err(Error::Other(FOREIGN.into())),
+        (false, true) => Err(Error::Other(WRONG_DATABASE.into())),
         (has_identity, _) => Ok(has_identity),
     }
 }
@@ -152,7 +153,7 @@ impl Database {
     pub(super) async fn check(&self, known: &Registration) -> Option<String> {
         let failure = self.probe(known).await.err().map(reason);
         self.failure.lock().clone_from(&failure);
-        failure.or_else(|| known.has_missing.then(|| SET_BACK.to_owned()))
+        failure.or_else(|| known.has_missing.then(|| LACKS_MESSAGES.to_owned()))
     }
 
     pub(super) async fn size(&self) -> Result<u64, Error> {

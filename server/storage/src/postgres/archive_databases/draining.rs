@@ -25,7 +25,7 @@ impl ArchiveMover<'_> {
             return self.relocate(placement, next).await;
         }
         if !placement.has_moved_rows() || self.known.iter().all(|one| one.is_draining) {
-            return self.bring_back(placement).await;
+            return self.return_to_main(placement).await;
         }
         let Some(name) = self.choose(placement.owner).await? else {
             return self.postpone(placement).await;
@@ -106,7 +106,7 @@ impl ArchiveMover<'_> {
     }
 
     /// Copies the newest batch of moved rows back to the main database. Once none are left, clears the placement's database.
-    async fn bring_back(&mut self, placement: &Placement) -> Result<(), Error> {
+    async fn return_to_main(&mut self, placement: &Placement) -> Result<(), Error> {
         let batch = self.read_moved(placement, 0, Direction::Backward).await?;
         let Some(first) = batch.first() else {
             if self.waits_for_grace(placement).await? {

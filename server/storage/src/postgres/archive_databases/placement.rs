@@ -4,7 +4,7 @@
 use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
 
-use super::database::{SET_BACK, unusable};
+use super::database::{LACKS_MESSAGES, unusable};
 use crate::clock_steps::{self, ClockSteps};
 use crate::postgres::partitions::YIELD_TO_COMMITS;
 use crate::postgres::pool::{Lease, Statement};
@@ -156,7 +156,7 @@ impl Placement {
     pub(super) async fn verified_state(&self, archive: &mut Lease) -> Result<CopyState, Error> {
         let state = self.current.state(archive, self.owner).await?;
         let state = state.filter(|state| state.copied_up_to >= self.moved_up_to);
-        state.ok_or_else(|| unusable(&self.current.name, SET_BACK))
+        state.ok_or_else(|| unusable(&self.current.name, LACKS_MESSAGES))
     }
 
     /// An `UPDATE` with the `SET` clause `assignments`, which has no effect if the placement has changed since it was read. The
