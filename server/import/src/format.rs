@@ -91,18 +91,18 @@ pub fn recognise(path: &Path) -> Result<Recognised, Error> {
             // This is pg_dump's directory format. Opening it fails with instructions for converting it.
             Dump::open(path)?;
         }
-        let mut survey = Survey::default();
-        survey.visit(path, 0).map_err(unreadable)?;
-        return match survey {
-            _ if prosody::is_directory(path) => found(Format::Prosody, survey.prosody),
-            Survey {
+        let mut contents = DirectoryContents::default();
+        contents.visit(path, 0).map_err(unreadable)?;
+        return match contents {
+            _ if prosody::is_directory(path) => found(Format::Prosody, contents.prosody),
+            DirectoryContents {
                 openfire: Some(script),
                 ..
             } => recognise(&script),
-            Survey {
+            DirectoryContents {
                 xml: Some(bytes), ..
             } => found(Format::Xep0227, bytes),
-            Survey {
+            DirectoryContents {
                 has_mnesia: true, ..
             } => Err(refused(
                 "this is a Mnesia database; export it with `ejabberdctl export2sql HOST FILE`",
@@ -151,14 +151,14 @@ fn database_format(path: &Path) -> Result<Option<Format>, Error> {
 
 /// The files found in a directory. `prosody` and `xml` are the total sizes of Prosody's files and of XML files.
 #[derive(Default)]
-struct Survey {
+struct DirectoryContents {
     prosody: u64,
     xml: Option<u64>,
     openfire: Option<PathBuf>,
     has_mnesia: bool,
 }
 
-impl Survey {
+impl DirectoryContents {
     /// Scans a directory tree, without following links. Unreadable subdirectories are ignored here, and reported by the reader.
     fn visit(&mut self, directory: &Path, depth: usize) -> io::Result<()> {
         for entry in directory.read_dir()? {

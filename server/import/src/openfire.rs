@@ -44,7 +44,10 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
         properties: BTreeMap::new(),
         passwords: passwords::Passwords::default(),
     };
-    let mut first: Vec<&str> = tables::HELD.iter().map(|held| table_of(held.0)).collect();
+    let mut first: Vec<&str> = tables::LOOKUPS
+        .iter()
+        .map(|held| table_of(held.0))
+        .collect();
     first.extend(["ofproperty", "ofuser", "ofmucconversationlog"]);
     let tables = reader.pass(&dump, &first, Reader::collect)?;
     reader.prepare(&tables)?;
@@ -134,7 +137,7 @@ impl<'a> Reader<'a> {
             "ofmucconversationlog" => self.hold_logged(row)?,
             _ => {}
         }
-        for (name, key, columns) in tables::HELD
+        for (name, key, columns) in tables::LOOKUPS
             .iter()
             .filter(|held| table_of(held.0) == row.table())
         {
@@ -177,7 +180,7 @@ impl<'a> Reader<'a> {
                 ))?;
             }
         }
-        for (table, kinds) in tables::COVERING {
+        for (table, kinds) in tables::COMPLETE_IF_PRESENT {
             if tables.contains(table) {
                 self.sink.covers(&Owner::host(&self.host), kinds)?;
             }
@@ -252,7 +255,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// The table of an entry in `tables::HELD`. The entry's name is `TABLE`, or `TABLE by COLUMN` if the table has a second key.
+/// The table of an entry in `tables::LOOKUPS`. The entry's name is `TABLE`, or `TABLE by COLUMN` if the table has a second key.
 fn table_of(held: &str) -> &str {
     held.split(' ').next().unwrap_or(held)
 }

@@ -7,7 +7,7 @@ use crate::record::{Fields, Item, Node, Record};
 const NOT_PEP: &str = "it belongs to a publish-subscribe service, not to an account";
 
 /// Boolean columns, and their form fields without the prefix `pubsub#`.
-const SWITCHES: [(&str, &str); 4] = [
+const BOOLEAN_FIELDS: [(&str, &str); 4] = [
     ("deliverpayloads", "deliver_payloads"),
     ("notifyconfigchanges", "notify_config"),
     ("notifydelete", "notify_delete"),
@@ -97,7 +97,7 @@ fn configuration(row: &Row) -> Result<Fields, String> {
             config.insert(format!("pubsub#{field}"), vec![value.to_owned()]);
         }
     };
-    for (column, field) in SWITCHES {
+    for (column, field) in BOOLEAN_FIELDS {
         set(field, if row.boolean(column)? { "1" } else { "0" });
     }
     set("access_model", row.text("accessmodel")?);

@@ -7,7 +7,7 @@ use crate::dump::Row;
 use crate::record::{Affiliation, Fields, Owner, Record, Room, Subject};
 
 /// Boolean columns, and their form fields without the prefix `muc#roomconfig_`.
-const SWITCHES: [(&str, &str); 5] = [
+const BOOLEAN_FIELDS: [(&str, &str); 5] = [
     ("canchangesubject", "changesubject"),
     ("publicroom", "publicroom"),
     ("moderated", "moderatedroom"),
@@ -16,7 +16,7 @@ const SWITCHES: [(&str, &str); 5] = [
 ];
 
 /// Boolean columns for Openfire's own fields, which start with `x-muc#roomconfig_`.
-const OWN_SWITCHES: [(&str, &str); 3] = [
+const OPENFIRE_FIELDS: [(&str, &str); 3] = [
     ("usereservednick", "reservednick"),
     ("canchangenick", "canchangenick"),
     ("canregister", "registration"),
@@ -31,7 +31,7 @@ impl Reader<'_> {
             config.insert(format!("muc#roomconfig_{field}"), values.collect());
         };
         let flag = |on: bool| [if on { "1" } else { "0" }];
-        for (column, field) in SWITCHES {
+        for (column, field) in BOOLEAN_FIELDS {
             set(field, &flag(row.boolean(column)?));
         }
         let password = optional(row, "roompassword")?;
@@ -69,7 +69,7 @@ impl Reader<'_> {
                 owner.name
             ))?;
         }
-        for (column, field) in OWN_SWITCHES {
+        for (column, field) in OPENFIRE_FIELDS {
             let value = flag(row.boolean(column)?).map(str::to_owned);
             config.insert(format!("x-muc#roomconfig_{field}"), value.into());
         }

@@ -13,7 +13,7 @@ pub(super) struct Table {
 }
 
 /// The rows that the first pass saves for lookups in the second: the table, the key columns, and the value columns.
-pub(super) const HELD: [(&str, &str, &str); 15] = [
+pub(super) const LOOKUPS: [(&str, &str, &str); 15] = [
     (
         "ofuserscram",
         "username",
@@ -45,7 +45,7 @@ pub(super) const EXPECTED: [(&str, Kind); 5] = [
 ];
 
 /// If the dump has one of these tables, it has all data of these kinds, even if the table is empty (see `Sink::covers`).
-pub(super) const COVERING: [(&str, &[Kind]); 4] = [
+pub(super) const COMPLETE_IF_PRESENT: [(&str, &[Kind]); 4] = [
     ("ofuserflag", &[Kind::Account]),
     ("ofroster", &[Kind::Contact, Kind::Request]),
     ("ofprivacylist", &[Kind::Blocked, Kind::PrivacyList]),
