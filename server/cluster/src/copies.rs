@@ -73,7 +73,7 @@ pub(crate) async fn check_database(
                 return Err(Error::OtherDatabase(unseen.join(", ")));
             }
             Ok(_) => {}
-            // Nobody is connected to a database that is down.
+            // No member can be seen on a database that is down, so the wait starts again.
             Err(Error::Database(error)) if error.is_transient() => {
                 deadline = new_deadline();
             }
@@ -107,7 +107,7 @@ async fn unseen(store: &Store, members: &Members, own: Run) -> Result<Vec<String
     Ok(running.into_iter().flatten().collect())
 }
 
-/// A refused connection shows that a member has exited, without waiting for its lease to expire.
+/// Returns `address` unless it refuses connections. A refusal shows that the member has exited, even before its lease expires.
 async fn unless_exited(address: String) -> Option<String> {
     match timeout(POLL_INTERVAL * 10, TcpStream::connect(&address)).await {
         Ok(Err(error)) if error.kind() == std::io::ErrorKind::ConnectionRefused => None,

@@ -75,7 +75,7 @@ pub struct KeeperElection {
     linked: Mutex<BTreeSet<Incarnation>>,
     /// Live runs without a link, each with its member and the time since which it has had none.
     unlinked: Mutex<BTreeMap<Incarnation, (MemberId, Instant)>>,
-    /// How long each home has been silent on the database.
+    /// How long each run that serves slots has been silent on the database.
     unheard: Mutex<BTreeMap<Incarnation, takeover::Silence>>,
     /// This run has started to act as the keeper.
     begun: AtomicBool,

@@ -28,11 +28,11 @@ pub enum KeeperLocation {
 /// The keeper's state. The numbers of the variants are stored, so their order must not change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum State {
-    /// It has finished writing and given up the role.
+    /// The keeper has finished writing and given up the role.
     Over,
-    /// It is running normally.
+    /// The keeper is running normally.
     Serves,
-    /// It is saving its sessions to shut down. New logins wait for the next keeper.
+    /// The keeper is saving its sessions to shut down. New logins wait for the next keeper.
     Ends,
 }
 

@@ -32,7 +32,7 @@ enum Queued {
     Now(Frame),
     /// A frame that may wait briefly to share the write of another.
     Soon(Frame),
-    /// The frames before it must wait no longer.
+    /// Writes the frames that were queued before, even those that may wait.
     Flush,
 }
 

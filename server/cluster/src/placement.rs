@@ -14,15 +14,15 @@ use crate::slot_table::{KEEPERS, Table};
 /// Whether a member can and wants to take slots, according to its published record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Standing {
-    /// It has not published a record yet.
+    /// The member has not published a record yet.
     Unknown,
-    /// It has `cluster.spread` off, so the keeper must have all slots.
+    /// The member has `cluster.spread` off, so the keeper must have all slots.
     SpreadOff,
-    /// It cannot reach another member, so it gets slots only if no connected member can take them.
+    /// The member cannot reach another member, so it gets slots only if no connected member can take them.
     Partitioned,
-    /// It is not ready for its share yet, for example because it has just started.
+    /// The member is not ready for its share yet, for example because it has just started.
     NotReady,
-    /// It takes its share of the slots.
+    /// The member takes its share of the slots.
     Ready,
 }
 
@@ -80,7 +80,7 @@ impl ClusterSnapshot {
         }
     }
 
-    /// The view that the rest of the server routes by.
+    /// Computes the view that the rest of the server routes by: each slot's home and successor. `own` is this member's run.
     pub fn view(&self, own: Run) -> View {
         let others = self.living.iter().filter(|(run, _)| **run != self.keeper);
         // The next keeper, in the same order as in `keeper/order.rs`.
@@ -150,7 +150,8 @@ impl Candidates<'_> {
         Some(self.ranks(slot, except).filter(|rank| *rank > own).count())
     }
 
-    /// The desired table entry for a slot whose home is alive.
+    /// The desired table entry for a slot whose home is alive: the candidate with the highest rank. If that candidate is not ready,
+    /// the slot stays where it is, unless the slot is pinned or its home is leaving or partitioned.
     pub fn wanted(&self, slot: Slot) -> Run {
         if !self.is_spread {
             return KEEPERS;

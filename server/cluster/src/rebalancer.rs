@@ -82,7 +82,7 @@ pub struct Rebalancer {
     keepers: Mutex<Vec<Run>>,
     /// For each dead run that has slots, the time from which the turns for taking them are counted.
     failed_since: Mutex<BTreeMap<Run, Instant>>,
-    /// Each slot's successor as of the last contact with its home. That run has the mirrors.
+    /// Each slot's successor as of the last contact with its home. That run has the *mirrors*: the backups of the slot's sessions.
     heirs: Mutex<Vec<Run>>,
     /// Wakes the task that follows the table (0), and the task that gives slots away (1).
     news: [Notify; 2],
@@ -227,6 +227,8 @@ impl Rebalancer {
         }
     }
 
+    /// Applies the current snapshot to this member: opens the slots that it has gained, passes the new view on, and closes the
+    /// domain slots that it has lost. Exits the process if the other members have declared this run dead.
     async fn refresh(&self) {
         let mut own = self.own.lock().await;
         let Some(snapshot) = self.snapshot() else {

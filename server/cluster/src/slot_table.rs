@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 
 /// The table's key in the Raft store.
 pub const KEY: &[u8] = b"slots";
-/// The entry for a slot that belongs to the current keeper. The keeper has all slots until they are spread, and while any member
-/// does not support slots.
+/// The entry for a slot that belongs to the current *keeper*, the run with the cluster's singleton services. The keeper has all
+/// slots until they are spread over the members, and while any member does not support slots.
 pub const KEEPERS: Run = 0;
 const VERSION: u8 = 1;
 
@@ -27,7 +27,7 @@ pub struct Table {
     pub pins: Pins,
     /// Runs that are shutting down and take no slots.
     pub leaving: BTreeSet<Run>,
-    /// Runs that are fenced or have shut down cleanly, but whose leases have not expired yet.
+    /// Runs that are fenced (refused by the database) or have shut down cleanly, but whose leases have not expired yet.
     pub fenced: BTreeSet<Run>,
 }
 

@@ -192,6 +192,8 @@ impl Opened {
         })
     }
 
+    /// Waits until the Raft store has registered this run, and returns the run's id. Meanwhile, reports what the store is waiting
+    /// for and which members are unreachable.
     async fn registered(
         &self,
         config: &Config,
@@ -288,7 +290,8 @@ async fn open_store(
     copies::check_directory(&port, &members, &reachable).await?;
     let mut settings = Settings::new(dir);
     settings.segment_bytes = SEGMENT_BYTES;
-    // At least a second: a learner that is still catching up counts as steady for zero seconds.
+    // Wait at least a second. Otherwise a learner that is still catching up, and so has been steady for zero seconds, would qualify
+    // as a voter.
     let settle = Duration::from_secs(cluster.settle_seconds.max(1).into());
     settings.rules.steady = settings.rules.steady.min(settle);
     settings.rules.remove_stopped = Duration::from_secs(cluster.remove_stopped_seconds.into());
@@ -320,7 +323,8 @@ fn secret(cluster: &Cluster) -> Result<JoinSecret, Error> {
     })
 }
 
-/// The configured address, or else the local address of the route to the database, whose network the other members share.
+/// This member's IP address: the configured one, or else the local address of the route to the database. The other members are
+/// assumed to share that network.
 fn own_address(config: &Config) -> Result<IpAddr, Error> {
     let invalid = |what: String| Error::Setting {
         key: "address",

@@ -1,8 +1,9 @@
 //! A wire: one of many byte streams on the link between two cluster members, for example between a client's socket on one member
 //! and its session on the other.
 //!
-//! The two ends are symmetric. Sending consumes credit, which the other end returns once it has passed the bytes on. A wire that
-//! nobody reads therefore buffers a bounded amount, and a completed flush means that everything has been passed on.
+//! The two ends are symmetric. Sending consumes *credit*, which the other end returns once it has passed the bytes on. A wire that
+//! nobody reads therefore buffers a bounded amount, and a completed flush means that everything has been passed on. An end that is
+//! *relaxed* does not wait for that in a flush.
 
 use std::io;
 use std::pin::Pin;
@@ -126,7 +127,7 @@ impl Wire {
         }
     }
 
-    /// Records that the peer has given the client back.
+    /// Records that the peer has called [`WireEnd::give_back`], so the bytes that arrive from now on are not for the client.
     pub fn given_back(&self) {
         let mut state = self.state.lock();
         state.back = Some(state.arrived.len());

@@ -89,6 +89,7 @@ impl KeeperElection {
         }
     }
 
+    /// Keeps a link to `run` until that run is gone, and then forgets everything about the run.
     async fn keep_linked(self: Arc<Self>, member: MemberId, run: Incarnation, home: Arc<dyn Home>) {
         let is_gone = |up: &BTreeMap<MemberId, Incarnation>| up.get(&member) != Some(&run);
         let mut up = self.up.subscribe();

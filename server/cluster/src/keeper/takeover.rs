@@ -44,7 +44,7 @@ impl Runs for Members {
 /// The combined result of the recent queries about one run.
 #[derive(Clone, Copy)]
 pub(super) struct Silence {
-    /// The start of the run's silence on the database. A healthy home pings the database every second.
+    /// The start of the run's silence on the database. A healthy run that serves slots pings the database every second.
     since: Instant,
     /// The time since which the run has had no database connection.
     gone: Option<Instant>,

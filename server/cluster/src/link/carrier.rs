@@ -223,6 +223,7 @@ impl Connection<'_> {
         waiting.recv().await
     }
 
+    /// Queues a frame on the connection, and keeps it for resending until the peer confirms it.
     async fn queue(&self, frame: Frame, bytes: &mut BytesMut) -> Result<(), SendError> {
         frame.encode(bytes);
         let id = frame.id();
@@ -239,6 +240,7 @@ impl Connection<'_> {
         }
     }
 
+    /// Passes received frames to their wires and confirms them, until the connection closes.
     async fn read(&self, mut from: ChannelReceiver, opened: &Opened) {
         let mut unconfirmed = 0;
         while let Ok(bytes) = from.receive().await {

@@ -18,7 +18,7 @@ const HELD_BYTES: usize = WINDOW_BYTES / 4;
 /// When the queued frames must be written.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Due {
-    /// There are none.
+    /// No frames are queued.
     Nothing,
     Now,
     At(Instant),
