@@ -121,7 +121,7 @@ pub(crate) async fn run(setup: Setup) -> Result<(), Error> {
     let (store, home) = (joined.store.clone(), member.clone());
     let started = async move {
         let election = KeeperElection::start(store, members, joined.run, home.clone());
-        // This must be set before any slot arrives.
+        // The member needs the election before the rebalancer gives it any slots.
         let _ = home.election.set(election.clone());
         (election.clone(), Rebalancer::start(election, home))
     };
@@ -131,7 +131,7 @@ pub(crate) async fn run(setup: Setup) -> Result<(), Error> {
     exit_on_lease_loss(&joined.runtime, &member, joined.store.clone(), joined.fatal);
 
     let setup = &member.setup;
-    // The other members could not notify this one while it was starting.
+    // Reload the hosts, because the other members could not notify this member of changes while it was starting.
     eider_admin::hosts::refresh(&*member.storage, &setup.reloader).await;
     let serving = member.clone();
     let serve = move |authenticated| serving.clone().serve(authenticated);
@@ -261,6 +261,7 @@ fn cluster_commands(
     cluster_commands
 }
 
+/// Opens the store for uploaded files, if there is one that all members share, and ties this member's readiness to it.
 async fn open_files(setup: &Setup, storage: &Arc<dyn Storage>) -> Option<Arc<Files>> {
     let files = server::open_files(&setup.reloader.current(), storage, &setup.lifecycle).await;
     match &files {
@@ -505,7 +506,7 @@ impl Member {
         }
     }
 
-    /// Once no member is left to take over, sessions stop waiting for answers from other homes.
+    /// Waits until no member is left to take over, and then makes sessions stop waiting for answers from other members.
     async fn abandon_peers(&self, rebalancer: &Rebalancer, no_majority: &CancellationToken) {
         loop {
             tokio::time::sleep(PEER_ANSWER_TIMEOUT).await;

@@ -19,7 +19,7 @@ const LOG_TARGET: &str = "eider::cli::serve";
 /// # Errors
 /// If the server cannot start, or has to stop because of an error.
 pub fn run(global: &Global) -> Result<(), Failure> {
-    // After an upgrade has replaced the file, the system no longer reports its path.
+    // Read the binary's path now, for a restart. After an upgrade has replaced the file, the system no longer reports the path.
     let binary = std::env::current_exe();
     let config = global.load()?;
     let log = log::start(&config.logging);
@@ -49,7 +49,7 @@ pub fn run(global: &Global) -> Result<(), Failure> {
         program: global.program(),
     };
     let result = runtime.block_on(server::run(start));
-    // Threads that still read a file or resolve a name are not waited for.
+    // Do not wait long for threads that are still reading a file or resolving a name.
     runtime.shutdown_timeout(std::time::Duration::from_secs(1));
     if result.is_ok() && lifecycle::restarts() {
         tracing::info!(target: LOG_TARGET, "restarting");

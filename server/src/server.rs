@@ -1,4 +1,5 @@
-//! The composition root: builds the server from its configuration, runs it, and shuts it down gracefully (the *drain*).
+//! The composition root: builds the server from its configuration, runs it, and shuts it down gracefully (the *drain*). The drain
+//! starts at the *soft stop* signal of the `Lifecycle`, and the *hard stop* cuts it short.
 //!
 //! A single server is assembled here. A cluster member is assembled from the same parts in `member.rs`.
 
@@ -133,6 +134,8 @@ pub async fn run(start: Start) -> Result<(), Error> {
     }
 }
 
+/// Does the first steps of a start, which need no database: locks the data directory, and opens the control socket and the
+/// listeners for probes.
 async fn begin(start: Start) -> Result<Setup, Error> {
     let started = Instant::now();
     let (config, log) = (start.config, start.log);

@@ -42,7 +42,7 @@ impl Machine {
             tasks::spawn(async move {
                 let group = retry(|| Group::of_this_machine(&name)).await;
                 let launch = async {
-                    // After a restart of only the server, the hook never opens.
+                    // If only the server was restarted, and not the instance, the launch hook never opens.
                     if complete(&group, BEGINS).await {
                         tracing::info!(
                             "reported this instance as ready to the Auto Scaling group {name}"
@@ -151,7 +151,7 @@ async fn leave_cluster(
     false
 }
 
-/// Tries until it succeeds; each new reason is logged.
+/// Repeats a request to AWS until it succeeds. An error is logged if it differs from the previous one.
 async fn retry<T, F: Future<Output = Result<T, String>>>(request: impl Fn() -> F) -> T {
     let mut known = String::new();
     loop {

@@ -81,7 +81,7 @@ impl SharedRecords {
         matches!(put.await, Ok(WriteOutcome::Written(_)))
     }
 
-    /// Leaves ordering to another member.
+    /// Releases the lock, if this process holds it, so that another member orders the certificates.
     pub async fn leave(&self) {
         if let (Ok((Some(entry), _)), Some(own)) =
             (self.store.get(ORDERER), self.store.incarnation())

@@ -92,6 +92,8 @@ impl Member {
             .drive(Box::pin(self.next_for_forwarded(state, since, socket)))
     }
 
+    /// Carries out the decision that `next` makes for a client. If a relayed client is given back because its slot has moved,
+    /// routes the client again.
     async fn drive(self: Arc<Self>, mut next: BoxFuture<'static, Next>) {
         loop {
             let (mut client, home) = match next.await {
@@ -126,6 +128,8 @@ impl Member {
         }
     }
 
+    /// Rebuilds a forwarded client's stream from its `state`, once this member has seen slot table revision `since`. `None` if that
+    /// fails or times out.
     async fn handed_on(
         &self,
         state: Bytes,
@@ -149,7 +153,9 @@ impl Member {
         Authenticated::handed_on(state, socket, &home).await
     }
 
-    /// A stopping member still returns forwarded streams until the hard stop, because their sockets are on other members.
+    /// The shutdown signal at which this member stops routing a client. That is the start of the shutdown (soft stop), unless the
+    /// stream can be given back to the member that has its socket. Such a stream is still given back until the shutdown's deadline
+    /// (hard stop).
     fn stop_for(&self, is_given_back: bool) -> &CancellationToken {
         if is_given_back {
             self.setup.lifecycle.hard_stop()
@@ -158,6 +164,8 @@ impl Member {
         }
     }
 
+    /// Decides where a client goes. If this member is the home, it serves the client. Otherwise it redirects the client to the
+    /// home, gives the stream back to the member that has the socket, or relays the stream to the home.
     async fn next(self: Arc<Self>, mut authenticated: Authenticated) -> Next {
         let slot = self.peers.slot(authenticated.identity.account.as_str());
         let has_request = authenticated.goes_on.is_some() || authenticated.inline.is_some();

@@ -87,7 +87,7 @@ const ROLES: [Role; 6] = [
 ];
 
 impl MemberCommands {
-    /// Has the metrics show the cluster as this member sees it.
+    /// Updates the cluster's metrics at every scrape, from this member's view.
     pub fn show(self: &Arc<Self>, metrics: &Metrics) {
         // Weak, because the metrics must not keep the store alive.
         let cluster_commands = Arc::downgrade(self);
@@ -197,6 +197,7 @@ impl MemberCommands {
         self.rebalancer.get()?.snapshot()
     }
 
+    /// The cluster's status as this member sees it, without asking the leader.
     fn local_status(&self, status: &Status) -> ClusterStatus {
         let snapshot = self.snapshot();
         let count = |member: &MemberStatus, slots: &mut dyn Iterator<Item = Slot>| {

@@ -77,7 +77,8 @@ impl Taker for Dispatcher {
             let bytes = push.stanza.as_bytes().len();
             peers.count_pushed(from.domain(), session.bare.domain(), bytes);
         }
-        // The session has left the room. A room does the same directly for sessions on its own member.
+        // If the stanza ends the session's stay in a room, forget the session's directed presence to the room. A room does that
+        // itself for sessions on its own member.
         if let Some((session, from)) = session.zip(push.stanza.from())
             && origin(push) == Some(Origin::Answer)
             && is_farewell(&push.stanza)
@@ -114,7 +115,8 @@ impl Taker for Dispatcher {
         if homes.is_empty() {
             return Vec::new();
         }
-        // The new homes have restored what they could. Mirrors left here could later bring back sessions that have ended.
+        // Drop the mirrors of dead runs for the moved slots. The new homes have restored what they could, and mirrors left here
+        // could later bring back sessions that have ended.
         let is_dead = |run| dead.contains(&run) || sessions.peers.mailboxes(run).is_none();
         drop(self.mirrors.inherit(is_dead, homes));
         self.seats(|room, own| homes.contains(&room) || homes.contains(&own))

@@ -54,7 +54,7 @@ pub(super) fn peers(
                     .open(requests::purpose(FORWARDED_CHANNEL, &runs))
             }
         };
-        // The channel tracks delivery itself.
+        // Flushes need not wait for the other member, because the channel tracks delivery itself.
         wire.relax();
         wire.cork();
         Some(Box::new(wire) as Box<dyn Pipe>)
@@ -101,8 +101,8 @@ impl Member {
         }
     }
 
-    /// Retries until the database operation succeeds. Returns `None` if the server is told to stop meanwhile, and exits if this
-    /// run has been fenced.
+    /// Retries until the database operation succeeds. Returns `None` if the server is told to stop meanwhile. Exits if this run has
+    /// been *fenced*: the other members have declared it dead, and the database refuses it.
     async fn retry<T, F>(&self, mut attempt: impl FnMut() -> F) -> Option<T>
     where
         F: Future<Output = Result<T, eider_storage::Error>>,
@@ -115,6 +115,7 @@ impl Member {
         }
     }
 
+    /// Pauses after a database error, or exits if the error says that this run is fenced. `None` if the server is told to stop.
     async fn wait_after(&self, error: &eider_storage::Error) -> Option<()> {
         if *error == eider_storage::Error::Fenced {
             eider_cluster::Home::end(self, "the other members have declared it dead");
@@ -159,6 +160,7 @@ impl Member {
         domains.and(names)
     }
 
+    /// Takes over slots of remote domains, and resumes delivery from their outbox.
     async fn take_domains(&self, core: &Core, slots: &Slots) -> Option<()> {
         if !slots.is_empty() {
             // Duplicate detection caches an account's outgoing messages for all domains together. That cache lacks the messages
@@ -170,7 +172,7 @@ impl Member {
         Some(())
     }
 
-    /// When a member last took over slots of a failed one; the epoch if that is not known.
+    /// When a member last took over the slots of a failed member; the epoch if that is not known.
     fn last_takeover(&self) -> Timestamp {
         let found = self.store.get(TAKEOVER).ok().and_then(|(found, _)| found);
         let micros = found.and_then(|found| found.value.first_chunk().copied());
@@ -194,6 +196,9 @@ impl Member {
         now
     }
 
+    /// Takes over slots of accounts and rooms. Discards cached data about them, and restores their sessions from the database and
+    /// from this member's mirrors (backups of other members' sessions). Then recovers pending push notifications, and the presence
+    /// of sessions that were lost.
     async fn take_names(&self, core: &Core, slots: &Slots, runs: &BTreeSet<Run>) -> Option<()> {
         if slots.is_empty() {
             return Some(());
@@ -278,7 +283,7 @@ impl eider_cluster::Home for Member {
             let serving = self.serve_relayed(purpose, since.unwrap_or_default(), socket);
             tasks.spawn_on(serving, &main_runtime);
         } else {
-            // The drain must not wait for this task, because `eider trace` runs for as long as the server does.
+            // Not spawned on `tasks`, for which the shutdown waits, because `eider trace` runs for as long as the server does.
             let stop = self.setup.lifecycle.hard_stop().clone();
             let serving = async move { self.serve_wire(kind, purpose, end).await };
             main_runtime.spawn(stop.run_until_cancelled_owned(serving));

@@ -31,7 +31,7 @@ pub async fn share(election: Arc<KeeperElection>, attempts: Arc<Attempts>) {
         let now = Instant::now();
         let new = attempts.news(now);
         if !new.is_empty() {
-            // There may be no other member.
+            // Sending fails only if there is no other member.
             let _ = news.send(new.into());
         }
         let links = election.links();

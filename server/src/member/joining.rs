@@ -33,6 +33,7 @@ pub(super) async fn join(setup: &Setup) -> Result<Option<(Arc<Members>, Joined)>
     }
 }
 
+/// Opens the Raft store and waits to join. Meanwhile, `eider cluster recover` can replace a cluster that has no members left.
 async fn open_and_join(setup: &Setup, members: &Arc<Members>) -> Result<Joined, Error> {
     let config = setup.reloader.current();
     let opened = eider_cluster::open(&config, members.clone()).await?;

@@ -11,7 +11,8 @@ use crate::server::Error;
 /// The database entry with the CA, encrypted with a key derived from the join secret.
 const KEY: &str = "local_authority";
 
-/// Synchronises the CA in the data directory with the cluster's.
+/// Synchronises the CA in the data directory with the cluster's. The first member stores its CA in the database, and later members
+/// adopt that CA.
 pub async fn share(storage: &dyn Storage, config: &Config, now: SystemTime) -> Result<(), Error> {
     if !config.tls.local_authority {
         return Ok(());
@@ -23,7 +24,7 @@ pub async fn share(storage: &dyn Storage, config: &Config, now: SystemTime) -> R
     match seal.open(&stored) {
         Some(pem) if pem != own.to_pem() => Authority::adopt(&config.data_directory, &pem)?,
         Some(_) => {}
-        // It was encrypted with another join secret. Members that start later use this CA instead.
+        // The stored CA was encrypted with another join secret. Replace it with this member's CA, which later members then adopt.
         None => storage.meta_set(KEY, &sealed).await?,
     }
     tracing::debug!(file = %eider_tls::authority_file(&config.data_directory).display(), "one authority for all members");

@@ -18,7 +18,7 @@ use raft_store::ids::{ClusterId, MemberId};
 use raft_store::random::SystemRandom;
 use tokio::time::{Instant, sleep};
 
-/// After this long without a sign, no member is running. Each announces its address every ten seconds.
+/// If the database shows no activity for this long, no member is running. Each member announces its address every ten seconds.
 const SILENCE: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
@@ -29,7 +29,7 @@ pub(super) struct LostCluster {
     store: Store,
     own: MemberId,
     program: String,
-    /// `None`: the database did not answer, or belongs to no cluster.
+    /// The latest observation. `None` if the database did not answer, or belongs to no cluster.
     watched: Mutex<Option<Observation>>,
 }
 

@@ -40,7 +40,8 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 const HOSTS_MAX: usize = 200;
 /// A smaller change of the clock offset is not published.
 const CLOCK_TOLERANCE_MS: u64 = 100;
-/// The key of the last common feature level. A member that starts while another is down has no other way to learn it.
+/// The key under which the highest feature level that all members support is saved. A member that starts while another is down has
+/// no other way to learn that level.
 const COMMON_LEVEL: &[u8] = b"level";
 
 /// The sources of this member's record.
@@ -173,7 +174,8 @@ impl OwnRecord {
                     }
                 }
             };
-            // The reason can change every second, so a change of the reason alone waits for the next round.
+            // Wake up if the member becomes degraded or recovers. A change of the reason alone waits for the next round, because
+            // the reason can change every second.
             let has_changed = |now: &Readiness| now.reason().is_some() != is_degraded;
             tokio::select! {
                 () = sleep(pause) => {}
@@ -193,7 +195,8 @@ impl OwnRecord {
         let Some(part) = about.part.as_mut() else {
             return;
         };
-        // If slots are spread, the slot table tells the voter that this member is leaving.
+        // Rewrite the record only if it has an address to withdraw, or if slots are not spread. If they are spread, the slot table
+        // already tells the voter that this member is leaving.
         let had_relay = about.turn.take().is_some();
         if part.client_address.take().is_some() || had_relay || !part.spreads {
             part.takes_vote = false;
@@ -235,7 +238,7 @@ impl OwnRecord {
                     .clone()
                     .filter(|_| degraded.is_none()),
             }),
-            // A member's own name or address does not depend on the host.
+            // The host is left empty, because a member's own TURN address does not depend on it.
             turn: self
                 .calls
                 .endpoint(config, "")
@@ -244,6 +247,7 @@ impl OwnRecord {
         }
     }
 
+    /// The digest and expiry of each host's certificate, so that the certificates of different members can be compared.
     fn certificates(&self, config: &Config) -> BTreeMap<String, Certificate> {
         let presented = self.tls.current();
         let local = eider_tls::local::directory(&config.data_directory);

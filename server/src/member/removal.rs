@@ -28,7 +28,7 @@ impl MemberCommands {
             if member == status.member
                 && let Some(other) = self.links().pop()
             {
-                // Another member must do it, because this process exits before the removal completes.
+                // Ask another member to remove this member, because this process exits before the removal completes.
                 let member = Some(member.to_string());
                 let removing = async move { ask(&other, ClusterRemove { member }).await };
                 tasks::spawn(removing);
@@ -65,6 +65,6 @@ fn can_stop(status: &Status, member: MemberId) -> bool {
     };
     let members = || status.members.iter();
     let has_vote = members().filter(votes).any(|one| one.member == member);
-    // Five voters may become three.
+    // A cluster with five voters can spare a vote, because it can continue with three.
     !has_vote || members().filter(votes).count() >= 5 || members().any(|one| can_take_vote(&one))
 }

@@ -29,11 +29,11 @@ use tokio::time::timeout;
 
 use super::commands::MemberCommands;
 
-/// Wire kind (the first byte of a wire): a registration.
+/// Wire kind (the first byte of a wire): an in-band registration.
 pub const REGISTRATION: u8 = b'r';
-/// A command of an administrator.
+/// Wire kind: an administrator's command.
 pub const COMMAND: u8 = b'a';
-/// A BOSH request whose session is not on the member that received it.
+/// Wire kind: a BOSH request whose session is not on the member that received it.
 pub const BOSH: u8 = b'b';
 
 /// How long to wait for a keeper, and then for its answer.
@@ -121,7 +121,7 @@ impl BeforeLogin for Registrations {
     }
 }
 
-/// Answers a forwarded registration request. Sends nothing if the stanza is not one.
+/// Answers a forwarded registration request. Sends nothing if the stanza is not a registration request.
 pub async fn register(registration: &dyn BeforeLogin, payload: &[u8], mut requester: WireEnd) {
     let Ok(forwarded) = serde_json::from_slice::<RegistrationRequest>(payload) else {
         return;
@@ -136,7 +136,7 @@ pub async fn register(registration: &dyn BeforeLogin, payload: &[u8], mut reques
         // The requester may be gone.
         let _ = requester.write_all(answer.as_bytes()).await;
     }
-    // `shutdown` would wait until the other member has read the answer.
+    // Use `close`, because `shutdown` would wait until the other member has read the answer.
     requester.close();
 }
 
@@ -171,7 +171,7 @@ impl CommandForwarder for MemberForwarder {
                     match destination.map_or(Ok(None), |id| self.members.link_to(id)) {
                         Ok(link) => link.map(|link| Some(link.open(purpose(COMMAND, &[])))),
                         Err(failure) => {
-                            // The asker may be gone.
+                            // The requester may be gone.
                             let _ = replies.send(Reply::Failed { failure }).await;
                             return true;
                         }
@@ -197,7 +197,7 @@ impl CommandForwarder for MemberForwarder {
                 }
             };
             let failure = Failure::new(kind, what).hint("eider cluster status");
-            // The asker may be gone.
+            // The requester may be gone.
             let _ = replies.send(Reply::Failed { failure }).await;
             true
         })
@@ -228,7 +228,8 @@ pub async fn command(mut member: WireEnd, request: &Request, replies: &Replies) 
     false
 }
 
-/// Replaces the reply of a member that does not know an operation. Such a member has done nothing.
+/// If `reply` says that the member could not parse the request, replaces it with an error that names the cause: that member runs an
+/// older version, and has done nothing.
 fn explain_older(reply: Reply) -> Reply {
     let is_unknown = |failure: &Failure| {
         failure.kind == FailureKind::Usage
@@ -276,7 +277,7 @@ impl BoshForwarder for OtherMembers {
 /// Answers a forwarded BOSH request. Sends nothing if its session is not here.
 pub async fn bosh(bosh: &Bosh, request: &[u8], mut requester: WireEnd) {
     if let Some(answer) = bosh.ask(request).await {
-        // A requester that is gone repeats the request.
+        // If the write fails, the BOSH client repeats its request.
         let _ = requester.write_all(&answer).await;
     }
     requester.close();

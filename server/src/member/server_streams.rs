@@ -29,7 +29,7 @@ use crate::server::listeners::StreamKind;
 
 /// Wire kind (the first byte of a wire): a component, whose TLS terminates at the keeper.
 pub(crate) const COMPONENT: u8 = b'k';
-/// The same for a remote server, if either member does not support domain slots.
+/// Wire kind: a remote server whose TLS terminates at the keeper. Used if either member does not support domain slots.
 pub(crate) const SERVER: u8 = b's';
 /// Wire kind: a remote server whose TLS terminates at the forwarding member.
 pub(crate) const SERVER_HANDED: u8 = b'S';
@@ -68,7 +68,7 @@ impl StreamHandlers {
     }
 }
 
-/// A connection that a listener has let in, here or at another member.
+/// A connection that a listener has admitted, on this member or on another.
 struct Connection {
     socket: Box<dyn stream::Bytes>,
     peer: SocketAddr,
@@ -162,6 +162,7 @@ impl Member {
         self.serve_connection(connection, stream_kind).await
     }
 
+    /// Serves a connection here. If it turns out to be from a server whose domain has another home, forwards it there.
     async fn serve_connection(
         &self,
         connection: Connection,
@@ -176,7 +177,7 @@ impl Member {
         self.hand_on(&servers, onward).await
     }
 
-    /// Forwards the raw bytes to the keeper. However that ends, both sides see a broken stream and open a new one.
+    /// Forwards the raw bytes to the keeper. If forwarding ends for any reason, both sides see a broken stream and open a new one.
     async fn relay(
         &self,
         mut connection: Admitted,
@@ -214,7 +215,7 @@ impl Member {
             let home = self.peers.views()?.borrow().home(slot);
             if let Some(link) = self.election.get()?.link(home) {
                 let mut wire = link.open(requests::purpose(SERVER_HANDED, &onward.state));
-                // A member that accepts the stream answers its header.
+                // The first byte of the home's stream header shows that the home has accepted the stream.
                 if let Ok(first) = timeout_at(deadline, wire.read_u8()).await.ok()? {
                     onward.connection.write_u8(first).await.ok()?;
                     return self.relay_handed(onward, (home, wire)).await;

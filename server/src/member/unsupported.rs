@@ -37,7 +37,7 @@ fn runs(store: &Store, own: Run) -> Vec<(MemberId, Run)> {
     members.filter_map(|one| unsupported(one.member)).collect()
 }
 
-/// Fails if an unsupported member is running. The record of a stopped one lasts until its lease expires, so this waits for that.
+/// Fails if an unsupported member is running. If such a member has stopped, waits until its lease, and with it its record, expires.
 pub(super) async fn refuse(joined: &Joined, members: &Members) -> Result<(), Error> {
     let store = &joined.store;
     loop {
@@ -48,7 +48,7 @@ pub(super) async fn refuse(joined: &Joined, members: &Members) -> Result<(), Err
         for (member, run) in runs {
             let is_connected = matches!(members.silence(run).await, Ok(Some(_)));
             if is_connected {
-                // If this member has become the leader, the others need not wait for an election.
+                // Hand over the leadership, if this member has it, so that the others need not wait for an election.
                 let _ = store.drain(Instant::now() + STORE_TIMEOUT).await;
                 return Err(eider_storage::Error::UnsupportedMember(member.to_string()).into());
             }
@@ -57,6 +57,7 @@ pub(super) async fn refuse(joined: &Joined, members: &Members) -> Result<(), Err
     }
 }
 
+/// Whether a running 0.1.0 keeper has claimed all pubsub nodes: see [`NODE_CLAIM`].
 fn keeper_has_all_nodes(store: &Store) -> Result<bool, raft_store::Error> {
     let (claims, _) = store.scan(NODE_CLAIM.as_bytes(), None, usize::MAX)?;
     let mut claims = claims.iter().map(|claim| &claim.versioned);

@@ -79,14 +79,14 @@ async fn first_link(config: &Config, core: Core) -> Option<String> {
         return None;
     }
     let host = config.hosts.first()?;
-    // Invitees cannot choose an administrator's name themselves.
+    // If the host has an administrator, the invitation fixes that name, because invitees cannot choose such a name themselves.
     let mut admins = host
         .admins
         .iter()
         .filter_map(|admin| BareJid::parse(admin).ok());
     let admin = admins.find(|admin| admin.domain() == host.name);
     if let Some(admin) = &admin {
-        // The operator may have removed the only account to start again.
+        // Release the name if it is reserved. The operator may have removed the only account to start again.
         let account = Account::of(admin);
         Mark::Held(&account)
             .clear(&*core.parts.storage)

@@ -31,7 +31,7 @@ pub(super) async fn make(storage: &dyn Storage, changes: &AccountChanges, reload
         let add = Change::Add(Secret::reveal(password).to_owned());
         let added = changes.change(config.clone(), account.clone(), add, None);
         match added.await {
-            // An earlier run may have created it and crashed before recording that.
+            // The account exists if an earlier start created it and crashed before recording that.
             Ok(_) | Err(Error::Exists(_)) => {}
             Err(error) => return Err(error),
         }

@@ -59,7 +59,7 @@ pub(super) fn start(setup: &Setup, core: &Core, tls: &Arc<TlsContext>) {
     watch_archive_databases(setup, core);
 }
 
-/// Every member watches the archive databases, and the keeper also moves messages.
+/// Starts monitoring the archive databases. One member, the keeper, also moves messages to them.
 fn watch_archive_databases(setup: &Setup, core: &Core) {
     let peers = core.parts.sessions.peers.clone();
     let may_move =

@@ -13,7 +13,7 @@ use tokio::net::TcpListener;
 
 use super::Error;
 
-/// Opens the configured listeners until the hard stop, and returns a description of each.
+/// Opens the configured listeners, which stay open during a graceful shutdown. Returns a description of each.
 pub(super) async fn serve(
     config: &Config,
     state: &Arc<http::Internal>,

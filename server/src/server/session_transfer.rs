@@ -28,7 +28,8 @@ const PAGE: usize = 256;
 /// The timeout for those steps of a slot move that do not depend on a single session.
 const STEP_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Sessions that have been removed from the database, and that this process must now serve.
+/// Sessions that have been removed from the database, and that this process must now serve. Each comes with its account's
+/// `Watermark`, the stored record of the messages that the account has acknowledged.
 pub(crate) type Taken = Vec<(SavedSession, Watermark)>;
 
 /// Moves the saved sessions of the wanted accounts from the database into `taken`, together with those in `mirrored`. If a
@@ -61,8 +62,9 @@ pub(crate) fn restore(parts: &Arc<SessionParts>, taken: Taken) -> usize {
     let now = clock::timestamp();
     let limit = parts.config.borrow().limits.session_queue_bytes as usize;
     let waiting = taken.iter().filter(|one| one.0.expires_at > now).count();
-    // Expired sessions are restored along with the others, which have seen their presence. They then end like any session whose
-    // client does not return, so their unavailable presence precedes that of a new login.
+    // A single server restores nothing if all sessions have expired. Otherwise expired sessions are restored too, because the other
+    // sessions have seen their presence. They then end like any session whose client does not return, so their unavailable presence
+    // precedes that of a new login.
     if waiting == 0 && !parts.sessions.peers.is_member() {
         return 0;
     }
@@ -107,7 +109,8 @@ pub(crate) fn restore_anonymous(parts: &Arc<SessionParts>, all: Vec<Moving>) {
     }
 }
 
-/// Registers a restored session. Returns false if another session has its address.
+/// Registers a restored session with the session table, its account's ledger of undelivered messages, resumption and presence.
+/// `paid` is what the account has acknowledged. Returns false if another session has the same full JID.
 fn enter(parts: &SessionParts, id: &str, restored: &Restored, paid: &Acknowledged) -> bool {
     let (handle, sessions) = (&restored.handle, &parts.sessions);
     let is_young = (restored.sm.handled as usize) < parts.config.borrow().limits.uncounted();
@@ -168,10 +171,11 @@ pub(crate) async fn give_away(
     let peers = &parts.sessions.peers;
     let slot = |handle: &SessionHandle| peers.slot(handle.bare.as_str());
     peers.leave(&slots);
-    // A page of pubsub notifications may have subscribers in these slots, so it must end while they are open.
+    // Let pubsub finish its current pages of notifications first, because they may have subscribers in these slots. A slot whose
+    // page does not finish in time stays.
     let notifying = parts.router.pubsub().finish_pages(&slots, time_limit).await;
     slots = &slots - &notifying;
-    // The slots must still be open, because these sessions may still send to each other.
+    // Let the sessions finish their inboxes. The slots must still be open, because these sessions may still send to each other.
     let sessions = sessions_of(parts, &slots);
     let quiet = sessions
         .iter()

@@ -1,4 +1,7 @@
-//! The handler of each message from another cluster member. `home` is this member, and `receipt` sends the reply.
+//! The handler of each message from another cluster member. `eider_core::peers::messages` says what the messages mean.
+//!
+//! `home` holds the parts of this member, `source` names the sending process, and `receipt` sends the reply. A *doubt* marks a
+//! stanza that may be a duplicate, and a *guest* is the local stand-in for a session on another member.
 
 use std::sync::Arc;
 
@@ -18,7 +21,8 @@ use eider_xmpp::stanza::{Kind, PresenceType};
 
 use super::Dispatcher;
 
-/// Spawns work that may wait, so that it delays neither later messages nor a move of its slot. `None` reports a failure.
+/// Spawns work that may wait, so that it delays neither later messages nor a move of its slot. The work's result is the reply. If
+/// it returns `None`, `receipt` is dropped, which reports a failure.
 pub(super) fn spawn_handler<K: ReplyKind>(
     receipt: Receipt<K>,
     work: impl Future<Output = Option<K::Value>> + Send + 'static,
@@ -298,7 +302,7 @@ impl Handle<Dispatcher> for messages::AccountGone {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         let rooms = home.parts.router.rooms();
         rooms.account_gone_locally(&self.account).await;
-        // Its nodes may have been deleted.
+        // Wake the pubsub service, because the account's nodes may have been deleted.
         home.parts.router.pubsub().wake_here();
         receipt.done();
     }

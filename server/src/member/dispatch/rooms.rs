@@ -1,4 +1,4 @@
-//! The handlers of peer messages about rooms and their subscribers.
+//! The handlers of messages from other cluster members about rooms and their subscribers. `handlers.rs` explains the parameters.
 
 use std::sync::Arc;
 
