@@ -88,7 +88,7 @@ pub fn names_of(config: &Config, host: &str) -> Vec<String> {
     let mut names = vec![ascii(&host.name)];
     let upload_domain = host.upload_address.as_deref().and_then(domain_of);
     let further = host.further_names.iter().map(String::as_str);
-    // One certificate is enough for the name that all hosts share.
+    // Only the first host's certificate gets `public_name`, the name that all hosts share.
     let is_first = config
         .hosts
         .first()

@@ -36,8 +36,8 @@ pub fn ascii(domain: &str) -> String {
 }
 
 impl CertificateSet {
-    /// Loads the directory, adds the `ordered` (ACME) certificates, and fills the remaining gaps from the local CA. Returns
-    /// the set and its problems. Certificates from `old` stay in use if their files are now broken.
+    /// Loads the directory, adds the `ordered` (ACME) certificates, and has the local CA issue certificates for the names that
+    /// still have none. Returns the set and its problems. Certificates from `old` stay in use if their files are now broken.
     pub(crate) fn load(
         config: &Config,
         factory: &ConfigFactory,
@@ -55,8 +55,9 @@ impl CertificateSet {
             ignored_files,
             ..CertificateSet::default()
         };
-        // An unreadable file blocks the local CA, unless ACME will soon replace the local certificate or the name already had
-        // a certificate before this load.
+        // An unreadable file may contain a host's certificate. The loop below then reports an error, and does not substitute a
+        // certificate from the local CA. There are two exceptions: ACME is enabled and will soon replace the local certificate, or
+        // the name already had a certificate before this load.
         let unread = faults.iter().find(|file| file.is_unread);
         let unread = unread.filter(|_| !config.acme.agree_terms).cloned();
         let mut findings = Vec::new();
@@ -83,7 +84,8 @@ impl CertificateSet {
                     .is_some_and(|one| one.origin != Origin::Local);
                 let issued = match set.find(&name) {
                     Some(_) => continue,
-                    // More remote servers accept the host's certificate for a service than one from an unknown CA.
+                    // Issue no local certificate for a service of a host with a real certificate. More remote servers accept the
+                    // host's certificate for a service than a certificate from an unknown CA.
                     None if is_certified && services.contains(&name) => continue,
                     None if config.tls.local_authority => match &unread {
                         Some(file) if old.find(&name).is_none() => Err(Error::Unread {

@@ -43,7 +43,7 @@ pub struct Directory {
     pub usable: Vec<Usable>,
     /// The files that are ignored.
     pub passed_over: Vec<IgnoredFile>,
-    /// The files as they were before they were read.
+    /// The directory listing from before the files were read, for detecting changes.
     pub(crate) listed: Vec<Listed>,
     /// Maps names to indices in `usable`.
     choice: Choice<usize>,
@@ -120,7 +120,7 @@ impl Directory {
 
 /// The certificates in use, for explaining why other files are ignored.
 struct InUse<'a> {
-    /// In ASCII form.
+    /// The hosts' names, in ASCII form.
     hosts: Vec<String>,
     usable: &'a [Usable],
     choice: &'a Choice<usize>,
@@ -168,7 +168,7 @@ pub(crate) fn read_bytes(path: &Path, bytes: &[u8], now: SystemTime) -> Result<U
     }
 }
 
-/// All certificates and keys that were read, without duplicates.
+/// All certificates and keys that were read, without duplicates. Files and certificates refer to each other by index.
 #[derive(Default)]
 struct Pool {
     /// In the order of their paths.
@@ -198,11 +198,11 @@ enum Verdict {
     Good,
     /// Ignored without an error, for example a backup or a file without certificates and keys.
     Ignored(String),
-    /// It is encrypted or in an unsupported format. That is an error only if some host has no valid certificate.
+    /// The file is encrypted or in an unsupported format. That is an error only if some host has no valid certificate.
     Unsupported(String),
-    /// It should contain a certificate or key, but is invalid.
+    /// The file should contain a certificate or key, but is invalid.
     Broken(String),
-    /// Reading it failed.
+    /// The file could not be read.
     Unread(String),
 }
 
@@ -256,6 +256,7 @@ impl Pool {
         });
     }
 
+    /// Adds a parsed file with its certificates and keys. If any of them is invalid, the file is marked as broken.
     fn add_contents(&mut self, path: &Path, contents: Result<pem::Contents, String>) {
         let contents = match contents {
             Ok(contents) => contents,
@@ -316,7 +317,8 @@ impl Pool {
         Ok(self.certificates.len() - 1)
     }
 
-    /// The certificates that are presented for some name, best first, and the indices of all certificates in their chains.
+    /// Matches certificates to keys, ranks them, and builds their chains. Returns the certificates that are presented for some
+    /// name, best first, and the indices of all certificates in their chains.
     fn usable(&self, directory: &Path, now: SystemTime) -> (Vec<Usable>, HashSet<usize>) {
         let mut by_subject: HashMap<&[u8], Vec<usize>> = HashMap::new();
         for (at, one) in self.certificates.iter().enumerate() {
@@ -425,7 +427,7 @@ impl Pool {
         chain
     }
 
-    /// Lists the ignored files. `used` contains the certificates that are presented.
+    /// Lists the files that are not used, each with the reason. `used` contains the indices of the certificates that are presented.
     fn passed_over(&self, in_use: &InUse<'_>, used: &HashSet<usize>) -> Vec<IgnoredFile> {
         let has_unserved_host = in_use.has_unserved_host();
         let shown_keys: HashSet<&Vec<u8>> = used
@@ -535,7 +537,7 @@ fn verdict(path: &Path, contents: &pem::Contents) -> Verdict {
     }
 }
 
-/// Whether the key of one certificate signed the other.
+/// Whether `child` was signed with the key of `by`.
 fn is_signed(child: &CertificateDer<'_>, by: &CertificateDer<'_>) -> bool {
     let (Ok((_, child)), Ok((_, by))) = (
         X509Certificate::from_der(child),

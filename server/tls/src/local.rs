@@ -64,7 +64,7 @@ pub struct Authority {
 }
 
 impl Authority {
-    /// Reads the CA, or makes one on first use.
+    /// Reads the CA, or creates it on first use.
     ///
     /// # Errors
     /// [`Error`] if files cannot be read or written.
@@ -116,7 +116,7 @@ impl Authority {
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         let signed = params.self_signed(&pair)?;
-        // The key first: a certificate without its key would be made again anyway.
+        // Write the key first. If the process crashes between the two writes, the next start creates the CA again.
         write(key, pair.serialize_pem(), 0o600)?;
         write(certificate, signed.pem(), 0o644)
     }
@@ -141,7 +141,7 @@ fn params(
 ) -> Result<CertificateParams, Error> {
     let mut params = CertificateParams::new(names)?;
     let mut subject = DistinguishedName::new();
-    // X.520 bounds a common name to 64 characters; identity is in the SAN alone.
+    // X.520 limits a common name to 64 characters. Truncating is safe, because clients check only the subjectAltName.
     subject.push(
         DnType::CommonName,
         common_name.chars().take(64).collect::<String>(),

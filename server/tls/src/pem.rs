@@ -101,7 +101,7 @@ fn der(bytes: &[u8]) -> Result<Contents, String> {
         contents.certificates.push(bytes.to_vec().into());
         return Ok(contents);
     }
-    // After the outer length: a PFX begins with its version 3 (RFC 7292 §4), keys with 0 or 1.
+    // Look at the version that follows the outer length: PKCS#12 has version 3 (RFC 7292 §4), and keys have 0 or 1.
     let inner = bytes
         .get(2 + usize::from(bytes[1] & 0x7f)..)
         .unwrap_or_default();

@@ -182,22 +182,22 @@ pub enum Unproven {
     /// A certificate in the chain has expired.
     #[error("certificate expired on {0}")]
     Expired(Date),
-    /// It is not valid yet.
+    /// The certificate is not valid yet.
     #[error("certificate not valid before {0}")]
     Early(Date),
-    /// It is self-signed.
+    /// The certificate is self-signed.
     #[error("self-signed certificate")]
     SelfSigned,
-    /// Its CA is not trusted, or the chain to a trusted one is incomplete.
+    /// The certificate's CA is not trusted, or the chain to a trusted CA is incomplete.
     #[error("certificate from an unknown CA: {0}")]
     Authority(String),
-    /// It is for clients, or for signing mail.
+    /// The certificate is for clients, or for signing mail.
     #[error("the certificate is not valid for server authentication")]
     Use,
-    /// It is for other domains.
+    /// The certificate is for other domains.
     #[error("the certificate is for {0}")]
     Name(String),
-    /// It names no domain.
+    /// The certificate names no domain.
     #[error("the certificate names no domain (subjectAltName)")]
     Nameless,
     /// Any other error.
@@ -284,7 +284,7 @@ impl PeerChain {
             .any(|one| match X509Certificate::from_der(one) {
                 Ok((_, x509)) => {
                     let issuer = x509.issuer().as_raw();
-                    // The anchor's name comes without its tag and length.
+                    // Compare only the end, because a trust anchor's subject is stored without its DER tag and length.
                     let has_constrained_root = constrained
                         .iter()
                         .any(|anchor| issuer.ends_with(&anchor.subject));

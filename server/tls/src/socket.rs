@@ -52,6 +52,8 @@ impl<T> TlsSocket<T> {
         self.is_established = true;
     }
 
+    /// Follows the record boundaries in bytes that were just read. Fails at a handshake record if the handshake is already
+    /// complete.
     fn inspect(&mut self, mut bytes: &[u8]) -> io::Result<()> {
         while let Some(&byte) = bytes.first() {
             if self.header_read == HEADER_BYTES {

@@ -100,7 +100,7 @@ impl Identity {
         if let (Some(id), Some(secret)) = (&config.external_account, &config.external_account_key) {
             registration["externalAccountBinding"] = binding(id, secret, url, &public)?;
         }
-        // A CA may reject a nonce that it has forgotten.
+        // Retry on `badNonce`, because a CA may reject a nonce that it has forgotten.
         for _ in 0..3 {
             let nonce = send_request(http, Method::HEAD, &directory.new_nonce, Vec::new()).await?;
             let nonce = header_value(&nonce, "replay-nonce")

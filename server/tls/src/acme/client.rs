@@ -89,6 +89,8 @@ impl Http {
         Ok(Http { https, retry_after })
     }
 
+    /// Sends a request to the CA, and remembers the response's `Retry-After`. An error status becomes an `Err`, unless the ACME
+    /// library can parse the response itself.
     async fn exchange(
         self,
         mut request: Request<BodyWrapper<Bytes>>,

@@ -1,7 +1,7 @@
 //! Orders, renews and stores the certificates of all hosts, by performing the steps that `orders` decides on.
 //!
-//! Each step starts from the stored record, so it does not matter which process performed the previous one. Hosts do not wait
-//! for each other.
+//! Each step starts from the stored record, so it does not matter which process performed the previous step. Hosts do not wait for
+//! each other. The calls of `fault::reached` mark the points at which tests can make the process crash.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
@@ -250,7 +250,8 @@ impl HostOrderer {
                 if replaced.is_none() || is_busy {
                     return Err(refusal.into());
                 }
-                // The old certificate is already replaced or from another CA, or this CA does not support replacement.
+                // Submit the order again without naming the old certificate. That certificate is already replaced or from another
+                // CA, or this CA does not support replacement.
                 tracing::debug!(
                     host = self.name,
                     "orders without naming the old certificate: {refusal}"
@@ -351,7 +352,7 @@ impl HostOrderer {
             Ok(()) => Ok(()),
             Err(error) => match http.refusal(error) {
                 refusal if refusal.retry_after.is_some() => Err(refusal),
-                // The next poll reports the errors of all challenges.
+                // Ignore other errors here, because the next poll reports the errors of all challenges.
                 _ => Ok(()),
             },
         }
@@ -366,6 +367,7 @@ impl HostOrderer {
         }
     }
 
+    /// Logs why the order failed, drops the order, and stores the backoff. `names` are the failed names, each with its error.
     async fn give_up(
         &mut self,
         names: Vec<(String, String)>,
@@ -477,6 +479,7 @@ impl HostOrderer {
         })
     }
 
+    /// Forgets the account's URL but keeps its key, so that the next session registers the account again.
     async fn forget_account(&self, acme: &Acme) -> Result<(), records::Error> {
         let key = super::account_key(acme);
         let (mut identity, version) = self.vault.read::<Identity>(&key).await?;

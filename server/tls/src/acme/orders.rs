@@ -36,7 +36,7 @@ pub struct Record {
     pub certificates: Vec<Issued>,
     /// The order in progress.
     pub order: Option<Order>,
-    /// The times of recent orders, for the daily limit.
+    /// The times at which recent orders were submitted, for the daily limit.
     pub ordered: Vec<u64>,
     /// Names whose validation failed.
     pub unproven: BTreeMap<String, Failure>,
@@ -83,7 +83,7 @@ pub struct Order {
     pub began: u64,
     /// Whether the CA is told which certificate it replaces.
     pub replaces: bool,
-    /// The order's URL at the CA.
+    /// The order's URL at the CA, once the order has been submitted.
     pub url: Option<String>,
     /// The challenge responses.
     pub answers: Vec<Answer>,
@@ -155,7 +155,7 @@ pub enum Next {
     Answer(Vec<Answer>),
     /// Ask the CA to validate the challenges.
     ReportReady,
-    /// Ask again later.
+    /// Poll the order again later.
     Wait,
     /// Send the CSR for the stored key.
     Finalise,
@@ -308,8 +308,8 @@ impl Record {
         self.ordered.push(now);
     }
 
-    /// Forgets the waits and the count of orders: the operator has fixed something and wants a certificate now. Only a wait that
-    /// the CA demanded stays.
+    /// Clears the backoffs and the count of orders, because the operator has fixed something and wants a certificate now. Only a
+    /// wait that the CA demanded stays.
     pub fn request_renewal_now(&mut self) {
         self.ordered.clear();
         self.is_wanted = true;
@@ -339,7 +339,8 @@ impl Record {
         if names.is_empty() {
             return self.refuse(what, now, None);
         }
-        // CAs issue only a few certificates a week for the same names.
+        // Drop a request for a new certificate if one was issued recently. The next order, without the failed names, would
+        // duplicate that certificate, and CAs issue only a few certificates a week for the same names.
         self.is_wanted &= self.issued_at.saturating_add(NO_DUPLICATE_SECONDS) <= now;
         for (name, what) in names {
             let previous = self.unproven.get(&name);

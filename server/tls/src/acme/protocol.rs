@@ -105,6 +105,7 @@ pub async fn ca_state(
     })
 }
 
+/// The validation status of one name, read from its authorization. `proof` is the type of challenge to use.
 fn validation<'a>(
     one: &'a mut AuthorizationHandle<'a>,
     name: &str,

@@ -1,6 +1,7 @@
 //! Storage for ACME accounts, orders and certificates.
 //!
-//! A single server uses rows in its database, and a cluster uses the Raft store. Records are encrypted in both cases.
+//! A single server uses rows in its database ([`Rows`]), and a cluster uses the Raft store. In both cases, a [`Vault`] encrypts the
+//! records.
 
 use std::collections::HashMap;
 use std::path::Path;

@@ -50,6 +50,7 @@ pub async fn respond(
     }
 }
 
+/// Builds a configuration that presents a self-signed certificate with the digest of the challenge response (§3).
 fn config(answer: &Answer) -> Result<ServerConfig, Error> {
     let proof = digest::digest(&digest::SHA256, answer.text.as_bytes());
     let mut params = CertificateParams::new([answer.name.clone()])?;
