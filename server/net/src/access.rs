@@ -73,7 +73,8 @@ impl Policy {
         self.allows(Action::Connect, &subject)
     }
 
-    /// Whether an account may administer a host; see [`Rules::may_administer`].
+    /// Whether an account may administer a host; see [`Rules::may_administer`]. An account that its source makes an administrator
+    /// may administer its own host too, unless an access rule decides.
     pub fn may_administer(&self, host: &str, subject: &Subject<'_>) -> bool {
         let current = self.current.read();
         let is_named = subject.host == Some(host)

@@ -1,7 +1,7 @@
-//! STUN and TURN for calls: the built-in relay's life cycle, and the servers and credentials that clients are told of.
+//! STUN and TURN for calls: the built-in relay's life cycle, and the servers and credentials that are offered to clients.
 //!
-//! The relay is the crate `eider-turn`, and `xep/src/external_services.rs` answers the clients. Each member of a cluster runs
-//! its own relay. They share only the secret, so any member can issue credentials for all.
+//! The relay is the crate `eider-turn`, and `xep/src/external_services.rs` answers the clients. Each member of a cluster runs its
+//! own relay. The members share only the secret, so any member can issue credentials for all relays.
 
 mod addresses;
 mod listeners;
@@ -129,7 +129,8 @@ fn configured_secret(config: &Config) -> Option<Secret> {
     Some(Secret::new(secret.reveal().as_bytes()))
 }
 
-/// The DNS name of this machine. In a cluster, the service's name leads to any member, so it does not count.
+/// The DNS name of this machine: `calls.name`, or else the server's name for `host`. A cluster member does not use the server's
+/// name, because that name can resolve to any member.
 fn own_name(config: &Config, host: &str) -> Option<String> {
     let of_service = || (!config.cluster.is_on()).then(|| config.server_name(host));
     config

@@ -1,7 +1,8 @@
 //! Limits on login attempts per account and per address, and the time that a refused client must wait.
 //!
 //! A wrong password counts against both its account and its address. The recent failures of one account or address are called its
-//! lane. `lane.rs` delays attempts before a limit is reached, and `news.rs` shares the results with other cluster members.
+//! *lane*. `lane.rs` delays attempts before a limit is reached: such an attempt waits for its *turn*. `news.rs` shares the results
+//! with other cluster members.
 
 mod lane;
 mod news;
@@ -126,7 +127,7 @@ pub struct Attempt {
     account: AccountKey,
     address: AddressKey,
     limits: AttemptLimits,
-    /// Set while the attempt waits for its password check.
+    /// Set while the attempt waits for its turn.
     ticket: Option<Ticket>,
     has_turn: bool,
     /// Set after a failure: until this time, the next attempt for the account is assumed to be this client's retry, and is
@@ -248,7 +249,7 @@ impl Attempt {
     /// Checks whether the password may be verified now. Call it until it succeeds.
     ///
     /// # Errors
-    /// When to ask again; its turn may come earlier.
+    /// How long to wait before calling again. The attempt's turn may come earlier.
     pub fn turn(&mut self, now: Instant) -> Result<(), Duration> {
         if self.has_turn {
             return Ok(());
@@ -408,7 +409,7 @@ impl<K: Eq + Hash + Clone> Lanes<K> {
         self.lanes.get(key).map_or(0, |lane| lane.in_progress)
     }
 
-    /// Counts an attempt in progress. Its lane is kept until it ends.
+    /// Counts an attempt in progress. The key's lane is kept until the attempt ends.
     fn begin(&mut self, key: &K, window: Duration, now: Instant) {
         if self.lanes.len() >= MAX_ENTRIES && !self.lanes.contains_key(key) {
             self.evict(window, now);

@@ -27,7 +27,7 @@ struct HostRules {
     allowlist: HashSet<String>,
 }
 
-/// Whether a list has the address in one of the forms of XEP-0191 §2.1, or has a domain above it.
+/// Whether a list contains the address in one of the forms of XEP-0191 §2.1, or a parent of its domain.
 fn is_listed(list: &HashSet<String>, jid: &Jid) -> bool {
     let mut domains = std::iter::successors(Some(jid.domain()), |domain| {
         domain.split_once('.').map(|(_, parent)| parent)

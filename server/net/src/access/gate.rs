@@ -1,4 +1,5 @@
-//! Applies the weights of traffic classes under overload: heavier classes are served first, and lighter ones are refused first.
+//! A semaphore with priorities, the [`WeightedGate`]. Under overload, requests with a higher weight (that of their traffic class)
+//! are served first, and those with a lower weight are refused first.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -59,7 +60,7 @@ impl WeightedGate {
     /// Takes a permit, and waits for one if necessary.
     ///
     /// # Errors
-    /// [`Shed`] if too many wait and this one is the lightest.
+    /// [`Shed`] if the queue is full and this request has the lowest weight.
     pub async fn enter(self: &Arc<Self>, weight: u32) -> Result<Pass, Shed> {
         let (served, waiter) = oneshot::channel();
         {
@@ -75,7 +76,7 @@ impl WeightedGate {
                 state.waiting.pop_last();
             }
         }
-        // A permit whose waiter is gone passes to the next one, so cancellation loses no permit.
+        // If this future is cancelled just after it was granted a permit, the guard passes the permit to the next waiter.
         let mut waiter = Waiting {
             gate: self,
             receiver: waiter,

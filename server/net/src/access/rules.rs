@@ -116,8 +116,8 @@ impl Rules {
         subject.account.is_some() && rule.unwrap_or_else(|| self.is_admin(&at_host))
     }
 
-    /// Whether a caller who has rights but no account may use them from this address. The first `administer` rule that fits
-    /// decides. Without one, it may.
+    /// Whether a caller without an account, such as an API token, may administer from this address. The first matching `administer`
+    /// rule decides. If no rule matches, the caller may.
     pub fn may_administer_from(&self, address: IpAddr) -> bool {
         let subject = Subject {
             address: Some(address),
@@ -126,7 +126,7 @@ impl Rules {
         self.admin_rule(&subject).unwrap_or(true)
     }
 
-    /// Whether the first `administer` rule that matches allows it.
+    /// The decision of the first matching `administer` rule. `None` if no rule matches.
     pub(super) fn admin_rule(&self, subject: &Subject<'_>) -> Option<bool> {
         let matches = |rule: &&Rule| {
             rule.actions.contains(&Action::Administer) && rule.selector.matches(subject)

@@ -31,7 +31,7 @@ pub(super) fn without_dns(config: &Config) -> Vec<IpAddr> {
     own_public_addresses(config.calls.local_address())
 }
 
-/// The public ones among the addresses that this machine sends from, IPv4 first. `listening` replaces these addresses.
+/// The public addresses that this machine sends from, IPv4 first. If `listening` is given, only that address is considered.
 pub fn own_public_addresses(listening: Option<IpAddr>) -> Vec<IpAddr> {
     let source = |(any, target): (IpAddr, IpAddr)| {
         let socket = UdpSocket::bind((any, 0)).ok()?;
@@ -89,9 +89,9 @@ pub(super) fn allows_peer(peer: IpAddr, networks: &[IpNet]) -> bool {
 pub fn is_local(address: IpAddr) -> bool {
     let address = address.to_canonical();
     match UdpSocket::bind((address, 0)) {
-        // With `ip_nonlocal_bind`, any address can be bound, but no route starts at a foreign one.
+        // Binding is not enough, because `ip_nonlocal_bind` allows any address. Connecting fails unless the address is local.
         Ok(socket) => socket.connect((address, ANY_PORT)).is_ok(),
-        // Any other error, such as a lack of file descriptors, must not open the relay.
+        // After any other error, such as a lack of file descriptors, assume that the address is local, so the relay refuses it.
         Err(error) => error.kind() != ErrorKind::AddrNotAvailable,
     }
 }

@@ -16,11 +16,11 @@ use tokio::time::{Instant, sleep, timeout};
 use super::listeners::Listeners;
 use super::{Calls, addresses, configured_secret};
 
-/// Passwords do not depend on the realm, so all hosts and members can use the same one.
+/// The TURN realm. Passwords do not depend on it, so all hosts and members can use the same realm.
 const REALM: &str = "eider";
 /// How often the relay learns of other members, and a failed DNS lookup is repeated.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(5);
-/// How often the public addresses are determined again. A home connection's address can change.
+/// How often the public addresses are determined again. The address of a residential connection can change.
 const ADDRESS_INTERVAL: Duration = Duration::from_secs(60);
 /// How long the start waits for the DNS. Clients keep the first list of servers that they get.
 const FIRST_LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);

@@ -83,7 +83,7 @@ pub async fn skip(socket: &mut TcpStream, accepted_at: Instant) -> Result<(), Er
 }
 
 async fn read_header(socket: &mut (impl AsyncRead + Unpin)) -> Result<Option<SocketAddr>, Error> {
-    // The shortest line of version 1 is longer than this.
+    // Read the length of version 2's signature first. Every header of version 1 is longer, so this never reads past a header.
     let mut header = vec![0; V2_SIGNATURE.len()];
     socket.read_exact(&mut header).await?;
     if header == V2_SIGNATURE {

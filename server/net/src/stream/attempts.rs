@@ -1,4 +1,5 @@
 //! The login attempts on one stream. Many clients try every mechanism in turn with the same password, which must count only once.
+//! Such a sequence of mechanisms is a *round*.
 
 use std::num::NonZeroU32;
 use std::time::Instant;
@@ -9,7 +10,7 @@ use eider_xmpp::sasl::{ChannelBindings, ClientFirst, Mechanism, Password, ScramH
 /// The attempts on one stream. Repeating a mechanism starts a new round.
 #[derive(Debug, Default)]
 pub struct StreamAttempts {
-    /// Failures by mechanism. `None` stands for all that are not offered.
+    /// The number of failures by mechanism. `None` stands for all mechanisms that are not offered.
     failures: Vec<(Option<Mechanism>, u32)>,
     /// The mechanisms tried in this round.
     tried: Vec<Mechanism>,
@@ -74,7 +75,7 @@ pub struct WrongProof {
     pub account: BareJid,
     pub exchange: Exchange,
     pub client_final: Vec<u8>,
-    /// When it was counted.
+    /// When the failure was counted.
     pub at: Instant,
 }
 
@@ -94,7 +95,8 @@ impl WrongProof {
     }
 }
 
-/// The times of the proofs that were made with this password. Takes milliseconds for each hash.
+/// Finds the failed proofs that were made with this password, and returns the times at which they were counted. Deriving the keys
+/// takes milliseconds for each hash.
 pub fn made_with(proofs: &[WrongProof], password: &Password) -> Vec<Instant> {
     let mut found = Vec::new();
     for form in password.forms() {

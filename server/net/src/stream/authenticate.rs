@@ -68,6 +68,7 @@ impl Negotiation<'_> {
         }
     }
 
+    /// Runs a SCRAM exchange (RFC 5802) from the client's first message. Returns the login and the server's final message.
     async fn scram(
         &mut self,
         host: &Host,

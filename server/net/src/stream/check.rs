@@ -1,4 +1,7 @@
 //! The checks that logins on a stream and on the account page share: the limits on attempts, the password and the access rules.
+//!
+//! After several failures, an attempt may have to wait for its *turn* (`access/attempts.rs`). A *source* is an external system,
+//! such as LDAP, that checks a host's passwords. A *device password* is an additional password for one device.
 
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
@@ -38,8 +41,8 @@ pub struct LoginCheck<'a> {
 }
 
 impl LoginCheck<'_> {
-    /// Checks a password that the client has sent in plain text. Returns the account, which must still pass
-    /// [`LoginCheck::allow`], and the id of the device password, if it is one.
+    /// Checks a password that the client has sent in plain text. Returns the account, which must still pass [`LoginCheck::allow`].
+    /// If the password is a device password, also returns its id.
     pub async fn password(
         &mut self,
         password: Password,
@@ -74,7 +77,8 @@ impl LoginCheck<'_> {
             .as_mut()
             .and_then(|a| a.again(mark, Instant::now()));
         match repeat_delay {
-            // Pause before deriving keys: the SCRAM proofs still count meanwhile, which limits the work a client can cause.
+            // This password has failed before. Pause before deriving keys: the failed SCRAM proofs still count against the limit
+            // meanwhile, which limits the work that a client can cause.
             Some(pause) => self.pause(pause).await?,
             None => self.wait_for_turn().await?,
         }
@@ -83,7 +87,7 @@ impl LoginCheck<'_> {
             self.confirm(&mut login).await;
             return Ok((login, device));
         }
-        // A revoked device password would count towards the source's lockout.
+        // Never send a device password to the source, where a revoked one would count towards the account's lockout.
         let is_for_device = password.forms().any(is_generated);
         if let Some(source) = source.as_ref().filter(|_| !is_for_device)
             && let Some(login) = self
@@ -191,7 +195,7 @@ impl LoginCheck<'_> {
         }
         let limits = AttemptLimits::new(&self.config.login, &self.config.limits);
         let now = Instant::now();
-        // A stream has one attempt at a time, and the result of the previous one is known.
+        // Drop the previous attempt first. A stream has one attempt at a time, and the previous result is already known.
         *self.attempt = None;
         let attempts = &self.parts.attempts;
         let begun = attempts.begin(account.as_str(), self.peer.ip(), &limits, now);
@@ -245,7 +249,7 @@ impl LoginCheck<'_> {
             .map_err(|error| unavailable(&error, self.account))
     }
 
-    /// The keys that stand in for those of an account that does not exist.
+    /// Fake keys for an account that does not exist, so that a login to it fails like a wrong password.
     pub fn decoy(&self, hash: ScramHash) -> ScramKeys {
         let iterations = NonZeroU32::new(self.config.login.iterations).unwrap_or(NonZeroU32::MIN);
         let decoys = &self.parts.keys.decoys;

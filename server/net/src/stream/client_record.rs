@@ -96,7 +96,8 @@ impl LoginEvent {
             client.previous_expiry = None;
         }
         let expiry = Timestamp(self.now.0 + self.lifetime_micros);
-        // The difference is the token's age, unless the lifetime was changed.
+        // Replace a token that is at least a day old. The difference between the expiry times is the token's age, unless the
+        // configured lifetime has changed.
         let to_rotate = used.filter(|(_, old)| (expiry.0 - old.0).abs() >= DAY_MICROS);
         let issued = self
             .options
@@ -106,7 +107,8 @@ impl LoginEvent {
         Some(issued)
     }
 
-    /// Whether the time of this login is worth a write. The daily rotation records it for a client that resumes with its token.
+    /// Whether to write the record only to update `last_seen`: at most once an hour, and not for a client that resumes with its
+    /// token. The daily token rotation records that client's time.
     fn should_record_time(&self, client: &ClientRecord) -> bool {
         let is_token_resumption = self.used.is_some() && self.options.resume;
         !is_token_resumption && self.now.0 - client.last_seen.0 >= HOUR_MICROS

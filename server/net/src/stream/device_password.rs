@@ -76,7 +76,7 @@ pub(super) async fn record_use(parts: &StreamParts, login: &LoginRecord, id: i64
 }
 
 impl LoginCheck<'_> {
-    /// The keys of all passwords that this server has for the account, or else a decoy's.
+    /// The keys of the account's own password and of its device passwords, concatenated. Decoy keys if there are none.
     pub(super) fn all_keys(&self, login: Option<&LoginRecord>, hash: ScramHash) -> ScramKeys {
         let name = self.account.localpart().unwrap_or_default();
         let host = self.config.host(self.account.domain());
@@ -88,7 +88,7 @@ impl LoginCheck<'_> {
         let first = first.or_else(|| devices.next());
         let mut all = first.unwrap_or_else(|| self.decoy(hash));
         for keys in devices {
-            // Another salt means that the account's password has changed since.
+            // Skip keys with another salt: the account's password has changed since they were derived.
             if keys.salt == all.salt && keys.iterations == all.iterations {
                 all.stored_key.extend(keys.stored_key);
                 all.server_key.extend(keys.server_key);

@@ -123,7 +123,7 @@ impl Negotiation<'_> {
                 .text("a login with a token needs a <user-agent/> with an id")
         })?;
         let login = self.check(&account).look_up().await?;
-        // An unknown account costs the same two queries.
+        // Query the client for an unknown account too, so that timing does not reveal which accounts exist.
         let owner = login.as_ref().map_or(AccountId(0), |login| login.id);
         let client = self
             .parts

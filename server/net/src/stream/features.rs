@@ -74,7 +74,7 @@ impl Offer {
         let tokens = Mechanism::TOKENS.into_iter().filter(is_usable);
         Offer {
             sasl2: config.login.sasl2 && !mechanisms.is_empty(),
-            // A login token would outlive the JWT.
+            // A JWT host offers no FAST tokens, because such a token would outlive the JWT.
             tokens: tokens.filter(|_| config.login.tokens && !has_jwt).collect(),
             mechanisms,
             bindings: if any_plus { bindings } else { Vec::new() },

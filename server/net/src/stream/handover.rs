@@ -177,7 +177,7 @@ impl Authenticated {
 }
 
 impl HandedOn {
-    /// Rereads the account. Returns `None` if the login is no longer valid.
+    /// Rereads the account. Returns `None` if the login is no longer valid, and `Some(None)` if the stream needs no account.
     async fn login(
         &self,
         identity: &Identity,

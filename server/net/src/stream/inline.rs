@@ -20,13 +20,13 @@ pub struct Inline {
     pub bind: Option<BindRequest>,
     /// The children of `<success/>` before the authorization identifier, as XML.
     before: String,
-    /// The children after it.
+    /// The children of `<success/>` after the authorization identifier, as XML.
     after: String,
     /// The host's additional stream features, as XML.
     pub(super) more_features: String,
 }
 
-/// XEP-0386 §3.2.
+/// A Bind 2 request (XEP-0386 §3.2).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BindRequest {
     /// The prefix for the resource. It may be empty or invalid.

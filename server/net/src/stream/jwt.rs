@@ -46,7 +46,7 @@ impl Negotiation<'_> {
             Verdict::Invalid(reason) => Refusal::malformed(Failure::NotAuthorized).text(reason),
         };
         if mechanism == Mechanism::OAuthBearer {
-            // RFC 7628 §3.2.2.
+            // OAUTHBEARER reports an error in a challenge before it fails (RFC 7628 §3.2.2).
             self.challenge(br#"{"status":"invalid_token"}"#).await?;
         }
         Err(refusal.into())

@@ -179,6 +179,7 @@ impl<'a> Negotiation<'a> {
         }
     }
 
+    /// Runs the steps in order: TLS, the stream header and features, the login, and the features after login.
     async fn run(&mut self) -> Result<Negotiated, NegotiationEnd> {
         let config = self.config.clone();
         match self.mode {
@@ -241,7 +242,7 @@ impl<'a> Negotiation<'a> {
             if !element.is("auth", ns::SASL) {
                 return Err(stream_error(StreamCondition::NotAuthorized));
             }
-            // RFC 6120 §6.5.4.
+            // Answer a login before TLS with `encryption-required` (RFC 6120 §6.5.4).
             let required = Element::new("encryption-required", ns::SASL);
             let failure = Element::new("failure", ns::SASL).with_child(required);
             self.connection.send(&failure.to_xml());

@@ -27,7 +27,7 @@ impl Negotiation<'_> {
         let vouched = match oidc.bearer(token).await {
             Ok(vouched) => vouched,
             Err(Rejected::Fault(reason)) => return Err(provider_unavailable(&reason).into()),
-            // RFC 7628 §3.2.2. This is also how a client without a token finds the provider.
+            // Report the error in a challenge (RFC 7628 §3.2.2). This is also how a client without a token finds the provider.
             Err(Rejected::Invalid(reason)) => {
                 let url = oidc.discovery_url();
                 let error = json!({ "status": "invalid_token", "openid-configuration": url });
@@ -45,7 +45,7 @@ impl Negotiation<'_> {
     }
 }
 
-/// The refusal for a fault. Its reason is only logged, because it may name internal addresses.
+/// The refusal if the token cannot be checked. The reason is only logged, because it may name internal addresses.
 pub(super) fn provider_unavailable(reason: &str) -> Refusal {
     tracing::info!(reason, "cannot check an access token");
     Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Unavailable)
@@ -73,8 +73,8 @@ impl LoginCheck<'_> {
         );
         let known = self.look_up().await?;
         let existing = known.filter(|login| login.status.subject.as_deref() == subject);
-        // For an existing account, record the evidence first: `vouched` below enables the account, which an outdated token must
-        // not do.
+        // For an existing account, record the evidence first, which rejects an outdated token. The next step enables the account,
+        // and an outdated token must not do that.
         if let Some(login) = &existing {
             let is_current = grants.record(login.id, &vouched.evidence).await;
             if !is_current.map_err(|fault| self.outage(&fault))? {

@@ -104,7 +104,7 @@ impl LoginBasis {
         }
     }
 
-    /// Reads the client's record, if the login had one, and returns why the session must end if that is gone.
+    /// Checks that the client's record, if the login had one, still exists. If not, returns why the session must end.
     pub(super) async fn client_revoked(&self, storage: &dyn Storage) -> Option<Kick> {
         let ((account, _), client) = self.account.as_ref().zip(self.client.as_ref())?;
         match storage.client_get(*account, &client.id).await {

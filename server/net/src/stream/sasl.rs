@@ -52,7 +52,7 @@ pub struct Refusal {
 }
 
 impl Refusal {
-    /// The stream error that replaces a temporary failure.
+    /// Converts a temporary failure into a stream error, for clients that would mishandle a `<failure/>`.
     fn into_stream_error(self) -> StreamError {
         let condition = match self.outcome {
             LoginOutcome::Unavailable => StreamCondition::InternalServerError,
@@ -157,9 +157,9 @@ impl Negotiation<'_> {
             };
             match tried {
                 Ok(proven) => return Ok(proven),
-                // After a SASL2 failure, Monal disables the account and Conversations discards its token. After a stream error,
-                // both try again. External account sources have outages more often, so their hosts send the stream error for
-                // classic SASL too.
+                // Report a temporary failure as a stream error. After a SASL2 failure, Monal disables the account and Conversations
+                // discards its token; after a stream error, both try again. Hosts with an external account source do the same for
+                // classic SASL, because sources have outages more often.
                 Err(Failed::Refused(refusal))
                     if (is_sasl2 || host.source.kind.is_some())
                         && refusal.failure == Failure::TemporaryAuthFailure =>
@@ -228,7 +228,7 @@ impl Negotiation<'_> {
         let response = self.exchange(&challenge, "response").await?.text();
         let response = match self.profile {
             Profile::Classic => response.as_str(),
-            // XEP-0388 §2.2 only discourages white space.
+            // Accept surrounding whitespace, which XEP-0388 §2.2 only discourages.
             Profile::Sasl2 => response.trim_ascii(),
         };
         let message = sasl::decode(response).map_err(Refusal::malformed)?;
@@ -287,7 +287,7 @@ impl Negotiation<'_> {
     ) -> Result<(), NegotiationEnd> {
         let is_ping = stanza.iq_type() == Ok(IqType::Get) && stanza.has("ping", ns::PING);
         let answer = match &self.parts.before_login {
-            // Gajim pings while its user fills in the form.
+            // Answer a ping once a registration form was sent, because Gajim pings while its user fills in the form.
             _ if is_ping && self.has_form.load(Ordering::Relaxed) => Some(iq_result(stanza, None)),
             Some(hook) => {
                 let begin = || hook.begin(&host.name, self.peer);

@@ -41,7 +41,7 @@ impl Negotiation<'_> {
             proven.identity.mechanism,
             Mechanism::Scram { .. } | Mechanism::Plain
         );
-        // The keys of a source's password are never stored.
+        // Upgrade only local accounts. Keys for a password from an account source are never stored.
         let account = &proven.identity.account;
         let name = account.localpart().unwrap_or_default();
         let host = self.config.host(account.domain());
@@ -49,8 +49,8 @@ impl Negotiation<'_> {
         let Some(login) = proven.login.as_mut().filter(|_| has_password && is_local) else {
             return Ok(());
         };
-        // A new salt would invalidate the device passwords. Also, a client that logged in with one would supply that password's
-        // keys as the account's.
+        // Skip accounts with device passwords. A new salt would invalidate those passwords, and a client that logged in with one
+        // would supply its keys as the account's own.
         if !login.device_passwords.is_empty() {
             return Ok(());
         }
@@ -113,7 +113,7 @@ impl LoginCheck<'_> {
         if missing.is_empty() || !matches!(self.source(), Ok(None)) {
             return;
         }
-        // These have the salts that device passwords use, so those stay valid.
+        // Take the salts from `all_keys`. Device passwords use the same salts, and so stay valid.
         let mut templates: Vec<ScramKeys> = Vec::new();
         for hash in hashes_in(missing) {
             templates.push(self.all_keys(Some(&*login), hash));
@@ -121,7 +121,7 @@ impl LoginCheck<'_> {
         let derive_all = move || {
             for keys in &mut templates {
                 (keys.stored_key, keys.server_key) = (Vec::new(), Vec::new());
-                // The account's other clients may normalise the password differently.
+                // Store keys for each form of the password, because the account's other clients may normalise it differently.
                 for form in password.forms() {
                     let derived = ScramKeys::derive(keys.hash, form, &keys.salt, keys.iterations);
                     keys.stored_key.extend(derived.stored_key);
@@ -130,7 +130,7 @@ impl LoginCheck<'_> {
             }
             templates
         };
-        // If the server is busy, a later login does it.
+        // If the server is busy, a later login adds the keys.
         if let Ok(keys) = self.parts.passwords.run(derive_all).await {
             store_keys(&*self.parts.storage, login, keys).await;
         }

@@ -27,7 +27,7 @@ pub struct LoginKeys {
 }
 
 impl LoginKeys {
-    /// `secret` must not be in the database.
+    /// Derives the keys. `secret` must not be stored in the database.
     pub fn new(decoy_key: &[u8], secret: &[u8]) -> LoginKeys {
         LoginKeys {
             decoys: DecoySecret::new(decoy_key),

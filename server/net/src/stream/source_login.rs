@@ -31,7 +31,7 @@ pub trait SourceAccounts: Send + Sync {
         person: &'a Person,
     ) -> BoxFuture<'a, Result<LoginRecord, NoAccount>>;
 
-    /// Asks the source about an account that the periodic check may have skipped, and applies the answer to it and to `login`.
+    /// Asks the source about an account that the periodic check may have skipped, and updates the account and `login` accordingly.
     fn confirm<'a>(&'a self, account: &'a BareJid, login: &'a mut LoginRecord)
     -> BoxFuture<'a, ()>;
 }
@@ -42,7 +42,7 @@ pub enum NoAccount {
     /// The host is full, or the account belongs to another subject.
     #[error("{0}")]
     Forbidden(String),
-    /// The name is an alias of this one.
+    /// The name is an alias. Contains the real user name.
     #[error("your user name is {0}")]
     Alias(String),
     /// The database or the account's home has failed.
@@ -142,8 +142,8 @@ impl LoginCheck<'_> {
         })
     }
 
-    /// Completes a login in which the source had no part, such as one with a device password. A web service is polled only for
-    /// accounts with a session or a push registration, so it is asked now.
+    /// Checks with the source that the account is still valid, after a login in which the source had no part, such as one with a
+    /// device password. Only an HTTP source needs this: it is polled only for accounts with a session or a push registration.
     pub async fn confirm(&self, login: &mut LoginRecord) {
         let is_partly_polled = |host: &Host| {
             host.source.kind == Some(SourceKind::Http) && host.source.recheck_seconds > 0
@@ -158,7 +158,7 @@ impl LoginCheck<'_> {
         }
     }
 
-    /// The refusal for a fault. Its reason is only logged, because it may name internal addresses.
+    /// The refusal if the source cannot answer. The reason is only logged, because it may name internal addresses.
     pub fn outage(&self, fault: &Fault) -> Refusal {
         tracing::info!(account = %self.account, %fault, "the account source gave no answer for a login");
         Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Unavailable)
@@ -210,7 +210,7 @@ impl Negotiation<'_> {
         if host.needs_jwt(name) {
             return Ok(false);
         }
-        // A guess would be worse than a closed stream: clients that have used SCRAM report its absence as an attack.
+        // If the query fails, close the stream instead of guessing: clients that have used SCRAM report its absence as an attack.
         let login = self.parts.storage.account_login(&host.name, name).await;
         let failed = |_| stream_error(StreamCondition::InternalServerError);
         Ok(login.map_err(failed)?.as_ref().is_some_and(has_local_keys))

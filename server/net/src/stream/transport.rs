@@ -15,7 +15,8 @@ use tokio_rustls::server::TlsStream;
 
 use crate::access::{ConnectionPermit, SessionPermit};
 
-/// One pointer wide, without a buffer: a session allocates memory only while there is something to read.
+/// The connection of an authenticated stream. It is one pointer wide and has no buffer, so a session allocates memory only while
+/// there is something to read.
 pub struct Transport(Box<Inner>);
 
 /// Returns whether this cluster member may still write to clients. It is checked before each write, because a member that was
@@ -24,7 +25,7 @@ pub type MaySpeak = Arc<dyn Fn() -> Option<bool> + Send + Sync>;
 
 /// How often a write that waits for [`MaySpeak`] asks again.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(50);
-/// An upper estimate of the bytes that TLS, WebSocket or BOSH has accepted after a stanza that it has not sent yet.
+/// An upper estimate of the bytes that TLS, WebSocket or BOSH can accept after a stanza before that stanza is really sent.
 const BUFFERED_BYTES: usize = 128 * 1024;
 
 /// A client's connection after the TLS handshake.

@@ -148,7 +148,7 @@ impl WebLogin<'_> {
         let mut login = match check.password(password.clone()).await {
             Ok((login, _)) => login,
             Err(Failed::Refused(refusal)) => return Err((*refusal).into()),
-            // Only a stream can end.
+            // This cannot happen, because a web form has no stream that could end.
             Err(Failed::End(_)) => return Err(WebRefusal::Wrong),
         };
         check.allow(Mechanism::Plain, Some(&login))?;

@@ -1,4 +1,6 @@
 //! I/O on a session's stream. Output is collected and written in batches, and an idle connection holds no buffers.
+//!
+//! The [`Wire`] of this module is a client's connection. It is unrelated to the glossary's *wire*, a byte stream between members.
 
 use std::cell::RefCell;
 use std::io;
@@ -177,7 +179,7 @@ impl Wire {
         let frame = self.framer.next(&mut self.buffered)?;
         self.framed += u64::from(frame.is_some());
         if self.buffered.is_empty() {
-            // Frames share the buffer's memory; a new one costs nothing until it is used.
+            // Release the buffer, whose memory the frames share. A new buffer costs nothing until it is used.
             self.buffered = BytesMut::new();
         }
         Ok(frame)
@@ -247,7 +249,7 @@ impl Wire {
         if self.out.capacity() == 0 {
             self.out = BUFFER_POOL.with_borrow_mut(Vec::pop).unwrap_or_default();
         }
-        // Otherwise the buffer would grow forever if the client keeps reading but never catches up.
+        // Remove the written part. Otherwise the buffer would grow forever if the client keeps reading but never catches up.
         if self.written >= WRITE_HIGH_BYTES {
             self.out.drain(..self.written);
             self.written = 0;

@@ -35,7 +35,7 @@ pub fn hashes_in(missing: MissingKeys) -> Vec<ScramHash> {
 /// The configured hashes that a host offers if its accounts lack the `missing` keys.
 pub fn offered_hashes(config: &Config, missing: MissingKeys) -> Vec<ScramHash> {
     let (mut offered, withheld) = (configured_hashes(config), hashes_in(missing));
-    // Without any mechanism, nobody could log in.
+    // Withhold nothing if that would leave no mechanism, because then nobody could log in.
     if config.login.plain || offered.iter().any(|hash| !withheld.contains(hash)) {
         offered.retain(|hash| !withheld.contains(hash));
     }
@@ -58,7 +58,8 @@ pub async fn lacking_keys(
     if accounts == 0 || host.source.kind.is_none() {
         return Ok((missing, accounts));
     }
-    // The counters include the unused keys of accounts that have moved to the source.
+    // On a host with a source, count the local accounts individually. The database's counts include the unused keys of accounts
+    // that have moved to the source.
     (missing, accounts) = (MissingKeys::default(), 0);
     for name in &host.source.local_accounts {
         let login = storage.account_login(&host.name, name).await?;

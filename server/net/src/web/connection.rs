@@ -175,7 +175,7 @@ impl Http {
     }
 }
 
-/// The path of a request, without the token of an invitation link, even if the link was mistyped around it.
+/// The path of a request for the log. It is cut off after `/invite/`, wherever that appears, to hide an invitation's token.
 fn loggable(path: &str) -> &str {
     const INVITE: &str = "/invite/";
     path.find(INVITE)

@@ -33,7 +33,7 @@ pub const PATH: &str = "/ws";
 const PROTOCOL: &str = "xmpp";
 /// RFC 6455 §1.3.
 const GUID: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
-/// One read or write takes at most this, a TLS record's worth.
+/// The maximum size of one read or write, which is the size of a TLS record.
 const CHUNK_BYTES: usize = 16 * 1024;
 /// Behind a proxy, a ping is sent after this much idle time, because proxies close connections that are idle for a minute.
 const PING_INTERVAL: Duration = Duration::from_secs(45);
@@ -44,7 +44,7 @@ const GOING_AWAY: u16 = 1001;
 const NOT_ACCEPTED: u16 = 1008;
 
 thread_local! {
-    /// Reads land here, so that an idle connection has no buffer.
+    /// All reads go through this buffer, so that an idle connection needs none of its own.
     static READ: RefCell<Box<[u8; CHUNK_BYTES]>> = RefCell::new(Box::new([0; CHUNK_BYTES]));
     /// The input, converted to an XML stream.
     static STREAM: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
@@ -52,7 +52,7 @@ thread_local! {
     static FRAMES: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
-/// The WebSocket of XMPP clients.
+/// The routes of the WebSocket endpoint.
 pub fn routes(config: ConfigWatch) -> Router {
     // Web clients that were set up for Prosody use the other paths.
     let paths = [PATH, "/xmpp-websocket", "/xmpp-websocket/"].into_iter();
@@ -449,7 +449,8 @@ impl<S: Bytes> AsyncWrite for WebSocket<S> {
         Pin::new(&mut this.socket).poll_flush(cx)
     }
 
-    /// Unless the closing tag was written first, the client may resume its session.
+    /// Sends the close frame and shuts the socket down. Unless the closing tag was written first, the client may resume its
+    /// session.
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         if !std::mem::replace(&mut this.has_ended, true) {

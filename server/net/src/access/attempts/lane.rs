@@ -22,12 +22,13 @@ pub struct Rate {
 }
 
 impl Rate {
-    /// Attempts that are never paced, because people mistype.
+    /// The minimum number of failures that are never paced, because people mistype.
     const FREE_TRIES: u32 = 3;
 
-    /// How long retries are paced for a client that failed after `before` other failures (it is "expected back"): 3/4 of `window
-    /// / limit` for each failure beyond 30% of the limit, or `FREE_TRIES` if higher. One device then never exhausts the limit,
-    /// and three rarely do.
+    /// How long a client is "expected back", so that its retries are paced, if it failed after `before` other failures.
+    ///
+    /// The first failures are free: 30% of the limit, but at least `FREE_TRIES`. Each additional failure adds 3/4 of `window /
+    /// limit`. One device then never exhausts the limit, and three rarely do.
     fn expected_for(self, before: u32) -> Duration {
         let free = (self.limit / 10 * 3).max(Self::FREE_TRIES);
         let paced = before.min(self.limit).saturating_sub(free);
@@ -57,7 +58,7 @@ pub struct Lane {
     expected: Vec<Instant>,
     /// Attempts in progress.
     pub in_progress: u32,
-    /// How many of them wait for their password check.
+    /// The number of attempts in progress that are waiting for their password check.
     waiting: usize,
     arrivals: u64,
     /// Tickets up to this number need not wait.
@@ -98,8 +99,8 @@ impl Lane {
         self.wrong.back().map(|wrong| wrong.at)
     }
 
-    /// Registers an attempt, and returns a ticket if it must wait. With more attempts than failed clients are expected back, one
-    /// must be from a new client. It cannot be identified, so all may proceed.
+    /// Registers an attempt, and returns a ticket if it must wait. If the attempts now outnumber the failed clients that are
+    /// expected back, one attempt must be from a new client. That attempt cannot be identified, so all may proceed.
     pub fn arrive(&mut self, now: Instant) -> Option<Ticket> {
         self.expected.retain(|until| *until > now);
         self.arrivals += 1;
@@ -145,7 +146,7 @@ impl Lane {
             let index = self.wrong.partition_point(|known| known.at <= wrong.at);
             self.wrong.insert(index, wrong);
         }
-        // Several members may have counted up to the limit before they heard of each other.
+        // Keep only the newest failures. Several members may each have counted up to the limit before they exchanged their results.
         let excess = self.wrong.len().saturating_sub(rate.limit as usize);
         self.wrong.drain(..excess);
     }

@@ -217,7 +217,7 @@ impl State {
         }
     }
 
-    /// Answers the oldest request.
+    /// Answers the oldest held request with the complete elements, and caches the response.
     fn answer(&mut self) {
         let Some((number, waiting)) = self.held.pop_front() else {
             return;
@@ -291,7 +291,8 @@ impl AsyncWrite for Stream {
         if state.complete_bytes == 0 {
             state.unfetched = 0;
         }
-        // A session counts a message as written once enough bytes have been taken after it (`Transport::unconfirmed_bytes`).
+        // Limit the output that the client has not fetched. A session relies on this limit: it counts a message as written once
+        // enough bytes have been accepted after it (`Transport::unconfirmed_bytes`).
         if state.unfetched >= MAX_UNFETCHED_BYTES {
             state.writer = Some(cx.waker().clone());
             return Poll::Pending;

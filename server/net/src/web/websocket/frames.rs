@@ -187,7 +187,7 @@ impl Reader {
     }
 }
 
-/// RFC 6455 §5.3, for the bytes from `offset` on.
+/// Unmasks a part of a payload that starts at `offset` (RFC 6455 §5.3).
 fn unmask(payload: &mut [u8], mut mask: [u8; 4], offset: u64) {
     mask.rotate_left((offset % 4) as usize);
     let mut words = payload.chunks_exact_mut(4);
