@@ -28,15 +28,15 @@ use crate::balance::{Assignment, Candidate};
 pub const RECONNECT_GRACE: Duration = Duration::from_secs(10);
 /// The maximum number of queues, one for each pair of domains and share.
 const LINES_MAX: usize = 10_000;
-/// Unanswered requests of a component for which the asking connection is remembered.
+/// The maximum number of a component's unanswered requests for which the sending connection is remembered.
 const REQUESTS_MAX: usize = 4_096;
 
 /// Which connection gets the stanzas of a line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 enum Route {
-    /// The one that has this share.
+    /// The connection that has this share.
     Share(u32),
-    /// The one with this key: these are answers to its requests.
+    /// The connection with this key. The stanzas are answers to its requests.
     Connection(u64),
 }
 
@@ -87,7 +87,7 @@ pub struct Connection {
     pub since: Instant,
     /// When it last sent something.
     pub last_read: Mutex<Instant>,
-    /// Notified when stanzas may be queued for it.
+    /// Notified when stanzas may have been queued for this connection.
     pub wake: Notify,
     /// The id of its unanswered ping.
     pub ping_id: Mutex<Option<String>>,
@@ -194,7 +194,7 @@ impl Gateway {
         Ok(())
     }
 
-    /// If a stanza is a request, remembers that its answer is for this connection: no other one knows its id.
+    /// If a stanza is a request, remembers that its answer is for this connection. No other connection knows the request's id.
     pub fn note_request(&self, connection: &Connection, stanza: &Stanza) {
         if stanza.kind() != Kind::Iq || !matches!(stanza.iq_type(), Ok(IqType::Get | IqType::Set)) {
             return;

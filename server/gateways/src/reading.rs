@@ -110,7 +110,7 @@ impl<'a> Reading<'a> {
     fn on_stanza(&mut self, stanza: Stanza) -> Result<(), StreamEnd> {
         let is_own_domain = |from: &Jid| self.component.names().any(|name| name == from.domain());
         if stanza.bad_from() {
-            // Anybody on the gateway's network can cause this by choosing a name.
+            // Keep the stream open, because any user of the gateway's network can cause this by choosing a name.
             tracing::debug!(?stanza, "refused a stanza with a malformed sender");
             let reply =
                 malformed_reply(&stanza).filter(|reply| reply.to().is_some_and(is_own_domain));
@@ -149,7 +149,7 @@ impl<'a> Reading<'a> {
         Ok(())
     }
 
-    /// Some components occasionally omit an address. Only the stanza is rejected, and the stream stays open.
+    /// Rejects a stanza without a valid recipient. The stream stays open, because some components occasionally omit the address.
     fn refuse(&self, from: &Jid, stanza: &Stanza) {
         let condition = if stanza.bad_to() {
             StanzaCondition::JidMalformed

@@ -64,7 +64,7 @@ fn connection_info(connection: &Connection) -> ConnectionInfo {
     }
 }
 
-/// Has the metrics show the connections and queues of all components.
+/// Reports the connections and queues of all components at every scrape of the metrics.
 pub(crate) fn register_metrics(shared: &Arc<Shared>) {
     // Weak, because the components hold the metrics.
     let weak = Arc::downgrade(shared);

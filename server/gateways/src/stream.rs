@@ -107,7 +107,7 @@ pub async fn serve_as(
         .await;
 }
 
-/// What the operator can change if the server has ended a component's stream. It is for the log alone.
+/// A hint for the log: what the operator can change if the server has ended a component's stream.
 fn advice(end: &StreamEnd) -> &'static str {
     let StreamEnd::LocalError(error) = end else {
         return "";

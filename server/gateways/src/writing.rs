@@ -104,7 +104,7 @@ impl<'a> Writing<'a> {
     ) -> Result<(), StreamEnd> {
         let config = self.shared.parts.config.borrow().clone();
         self.announce(&config, writer);
-        // A missing answer shows a failure only if the component is known to answer pings.
+        // Ping at once, to learn whether the component answers pings. Only then does a missing answer show a failure.
         self.probe(&config, writer);
         writer.flush().await?;
         // Some libraries (xmpp.js) fail on a stanza that they read together with the handshake.
@@ -176,7 +176,7 @@ impl<'a> Writing<'a> {
         for written in self.unconfirmed.iter_mut().take(SUSPECTS) {
             written.waiting.breaks += 1;
         }
-        // A suspect is written alone, so there is one at most.
+        // Give up a stanza that has broken too many connections. A suspect is written alone, so only the first stanza can qualify.
         let is_cause = |written: &mut Written| written.waiting.breaks >= BREAKS_MAX;
         let cause = self.unconfirmed.pop_front_if(is_cause);
         if let Some(cause) = &cause {
@@ -221,6 +221,7 @@ impl<'a> Writing<'a> {
         }
     }
 
+    /// Moves queued stanzas into the writer's buffer until it is full. While a line starts with a suspect, writes nothing else.
     async fn fill<T: AsyncRead + AsyncWrite + Unpin>(
         &mut self,
         config: &Config,
@@ -252,7 +253,7 @@ impl<'a> Writing<'a> {
         }
     }
 
-    /// False if the line has nothing for this connection now.
+    /// Writes the line's next stanza. Returns false if the line has nothing for this connection now.
     fn write_next<T: AsyncRead + AsyncWrite + Unpin>(
         &mut self,
         line: &Arc<Line>,
@@ -290,7 +291,7 @@ impl<'a> Writing<'a> {
         self.ping(writer, &line.from, &line.to);
     }
 
-    /// Checks that the component still runs. A socket that accepts bytes does not show that.
+    /// Sends a ping to check that the component is still running. A socket that accepts bytes does not show that.
     fn probe<T: AsyncRead + AsyncWrite + Unpin>(
         &mut self,
         config: &Config,
@@ -351,6 +352,7 @@ impl<'a> Writing<'a> {
         }
     }
 
+    /// When the writer must wake up next: for a ping, for the timeout of a ping, or to read the outbox again.
     fn wake_at(&self, config: &Config) -> Instant {
         let now = Instant::now();
         let mut wake_at = self.last_pinged
