@@ -54,13 +54,13 @@ impl Process {
         })
     }
 
-    /// Whether it has exited, or has written something that would be taken for the next reply.
+    /// Whether the program has exited, or has written something that would be mistaken for the next reply.
     fn is_unusable(&mut self) -> bool {
         self.stdout.read_u8().now_or_never().is_some()
     }
 
     async fn ask(&mut self, packet: &[u8]) -> Result<bool, String> {
-        // Larger than a reply, so that anything behind it is noticed.
+        // The buffer is larger than a reply, so that extra output is noticed.
         let (mut reply, mut length) = ([0_u8; 16], 0);
         let mut is_open = self.stdin.write_all(packet).await.is_ok();
         while is_open && length < 4 {
@@ -90,6 +90,7 @@ impl Extauth {
         }
     }
 
+    /// Sends a request to an idle process, or to a new one, and returns its yes or no. If a reused process fails, retries once.
     async fn ask(&self, request: &str, steps: &Steps) -> Result<bool, Fault> {
         // Most scripts read the length as a signed number.
         let Ok(length) = i16::try_from(request.len()) else {
@@ -128,7 +129,7 @@ impl Extauth {
 #[async_trait]
 impl Source for Extauth {
     async fn check(&self, name: &str, password: &str, steps: &Steps) -> Result<Checked, Fault> {
-        // A script that passes the password on in lines could be misled by these.
+        // Reject these characters, which could inject a request into a script that passes the password on in lines.
         if password.contains(['\0', '\n', '\r']) {
             return Ok(Checked::Wrong);
         }

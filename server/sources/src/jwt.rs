@@ -68,7 +68,8 @@ impl Jwt {
             Ok(verdict) => return Ok(verdict),
             Err(rejected) => rejected,
         };
-        // Unverified claims only select the error. An old token's key may have been withdrawn, and another issuer's is unknown.
+        // The token is rejected either way, so its unverified claims can safely select the error. An expired token's key may have
+        // been withdrawn, and another issuer's key is unknown. Neither case should look like an outage.
         let claims: Value = insecure_decode_claims(token).unwrap_or_default();
         let is_expired = claims["exp"]
             .as_f64()
@@ -83,6 +84,7 @@ impl Jwt {
         }
     }
 
+    /// Verifies a token with the configured keys or the issuer's published keys, and returns its claims.
     async fn claims(&self, token: &str) -> Result<Value, Rejected> {
         let token = Token::parse(token)?;
         let published = match &self.issuer {
@@ -105,6 +107,7 @@ impl Jwt {
         )
     }
 
+    /// Checks the required claims of a verified token, and finds its account. If the client sent a `name`, it must match.
     fn admit(&self, claims: &Value, name: Option<&str>) -> Result<Verdict, Rejected> {
         let settings = &self.settings;
         for (claim, value) in &settings.required_claims {

@@ -25,7 +25,7 @@ use crate::registry::LISTING_TIMEOUTS;
 use crate::{Checked, Details, Fault, Found, Listing, Person, Source, Steps};
 
 pub(crate) struct Directory {
-    /// The domain of names that are addresses.
+    /// The domain that a user name must have if the directory stores it as an address, such as `anna@example.org`.
     domain: String,
     list_users: bool,
     settings: LdapSettings,
@@ -72,7 +72,7 @@ impl Directory {
         status::disabled_by(entry, clock::now())
     }
 
-    /// The entry whose preferred name this is, or else the one that has it as an alias.
+    /// Finds the entry that has this user name as its preferred name, or else as an alias. Several such entries are a fault.
     async fn entry(
         &self,
         ldap: &mut Ldap,

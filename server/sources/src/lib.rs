@@ -61,7 +61,7 @@ pub struct Person {
     pub display_name: Option<String>,
     /// The user names of a directory's entry, the preferred one first. Only one of them may have an account.
     pub names: Vec<String>,
-    /// `None` if this answer says nothing about them.
+    /// The profile details. `None` if this answer does not include them.
     pub details: Option<Box<Details>>,
     /// The person's shared groups, if the source names them with each person.
     pub groups: Option<Vec<String>>,

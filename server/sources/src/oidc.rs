@@ -47,9 +47,9 @@ pub enum Evidence {
 pub struct Vouched {
     /// The account that the claims name.
     pub account: BareJid,
-    /// Its `id` is the subject at the provider.
+    /// The user's details. The `id` is the subject at the provider.
     pub person: Person,
-    /// For later checks.
+    /// The token data to store, for checking later that the user may still log in.
     pub evidence: Evidence,
 }
 
@@ -94,12 +94,12 @@ impl Oidc {
         let (issued, expires) = (time("iat"), time("exp"));
         let mut vouched =
             self.vouched(&claims, &claims, Evidence::AccessToken { issued, expires })?;
-        // Access tokens usually leave these out.
+        // Leave the stored profile details unchanged, because access tokens usually omit them.
         vouched.person.details = None;
         Ok(vouched)
     }
 
-    /// `naming` names the account, and `all` describes the person.
+    /// Builds the authenticated user. The account's name comes from the claims in `naming`, and the other details from `all`.
     fn vouched(
         &self,
         naming: &Value,

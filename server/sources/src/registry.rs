@@ -60,7 +60,7 @@ impl AccountSources {
         loop {
             let now = config.borrow_and_update().clone();
             self.open.lock().retain(|name, one| {
-                // One that could not be opened gets another try, because a missing file may exist by now.
+                // Drop a source that could not be opened, so that it is opened again. A missing file may exist by now.
                 one.source.is_ok() && now.host(name).is_some_and(|host| one.is_for(host))
             });
             let hosts = now.hosts.iter().filter(|host| host.source.kind.is_some());
@@ -217,6 +217,7 @@ impl HostSource {
         (at.elapsed().as_secs() < seconds).then_some(reason)
     }
 
+    /// Sends a test query if the source is failing, to notice when it answers again.
     async fn probe(self: Arc<Self>) {
         if self.is_failing.load(Ordering::Relaxed) {
             let steps = Steps::default();
@@ -251,7 +252,8 @@ impl HostSource {
         };
         let began = tokio::time::Instant::now();
         let answer = tokio::time::timeout(time, querying).await;
-        // A source with several servers gives up on each of them before the whole time has passed.
+        // A failure after half the time counts as a timeout too, because a source with several servers gives up on each of them
+        // earlier.
         let is_slow = !matches!(answer, Ok(Ok(_))) && began.elapsed() >= time / 2;
         self.is_slow.store(is_slow, Ordering::Relaxed);
         answer.unwrap_or_else(|_| Err(Fault(format!("no answer within {} ms", time.as_millis()))))

@@ -61,7 +61,7 @@ impl Row {
         };
         let display_name = columns.remove("display_name").unwrap_or_default();
         let id = permanent_id(columns.remove("permanent_id"))?;
-        // Ignoring a column such as `enabled` would let disabled users in.
+        // Refuse unknown columns. Ignoring a column such as `enabled` would let disabled users in.
         if let Some(column) = columns.keys().next() {
             return Err(Fault(format!(
                 "the query returns the column {column}; only password, disabled, display_name and permanent_id are allowed"

@@ -19,10 +19,10 @@ const SUBJECT_BYTES_MAX: usize = 255;
 /// Why a token or a sign-in was not accepted.
 #[derive(Debug, thiserror::Error)]
 pub enum Rejected {
-    /// It is certainly not valid.
+    /// The token or sign-in is certainly not valid.
     #[error("{0}")]
     Invalid(String),
-    /// It could not be checked.
+    /// The token or sign-in could not be checked.
     #[error("{0}")]
     Fault(String),
 }
@@ -74,7 +74,7 @@ impl Token<'_> {
             keys.filter(|key| key.is_named_by(&self.header) && key.material.family() == family)
         {
             match jsonwebtoken::decode::<Value>(self.text, &key.material, &rules) {
-                // RFC 7800: such a token is not a bearer token.
+                // A token with `cnf` is bound to a key (RFC 7800), and must not be accepted as a bearer token.
                 Ok(data) if !data.claims["cnf"].is_null() => {
                     return Err(Rejected::invalid("the token is bound to a key"));
                 }
@@ -100,7 +100,7 @@ fn explain(error: &ErrorKind) -> String {
     }
 }
 
-/// A claim. If none has this name, dots separate the names of nested ones, as in `realm_access.roles`.
+/// The claim with this name. If there is none, the name is read as a dotted path to a nested claim, as in `realm_access.roles`.
 pub fn claim<'c>(claims: &'c Value, name: &str) -> &'c Value {
     claims
         .get(name)
@@ -116,7 +116,7 @@ pub fn values(claim: &Value) -> Vec<String> {
     }
 }
 
-/// Many products have numbers as user ids.
+/// A string or number claim as text. Many products have numbers as user ids.
 fn text(claim: &Value) -> Option<String> {
     match claim {
         Value::String(text) => Some(text.clone()),

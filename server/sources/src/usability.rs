@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 
 use crate::Fault;
 
-/// Success once any user was usable, or else the last user's problem.
+/// `Ok` once any user could log in. Until then, the last user's problem.
 #[derive(Default)]
 pub(crate) struct Usability(Mutex<Option<Result<(), Fault>>>);
 

@@ -43,7 +43,7 @@ struct Refused {
     /// The hash of the user's entry in the source at that time. The hold ends if it changes.
     entry: u64,
     at: Instant,
-    /// The index in [`HOLD_MINUTES`]. `None` if only another member has sent the password.
+    /// The index in [`HOLD_MINUTES`]. `None` if only another cluster member has sent the password to the source.
     step: Option<usize>,
 }
 
@@ -142,7 +142,7 @@ impl HostSource {
                 .map_or(key, |first| hasher.hash_one(first));
         }
         let shared = names.get_or_insert_with(&key, empty)?;
-        // The logins of one name take turns, because several devices may have the same old password.
+        // Check the logins of one name one at a time, because several devices may have the same old password.
         let time = Duration::from_millis(self.settings.timeout_ms.into());
         let turn = timeout(time, shared.lock()).await;
         let mut history =

@@ -22,7 +22,7 @@ struct Group {
     name: Option<String>,
     /// Users or groups, as [`comparable`] DNs.
     dns: Vec<String>,
-    /// The user names of RFC 2307.
+    /// The members' user names, from `memberUid` (RFC 2307).
     uids: Vec<String>,
 }
 
@@ -32,7 +32,7 @@ pub(super) struct Users {
     pub by_dn: HashMap<String, Arc<Person>>,
     /// The DN for each value that `memberUid` may have.
     by_uid: HashMap<String, String>,
-    /// The groups that others may contain.
+    /// All groups with members, by their DNs, for resolving nested groups. Empty unless `nested_groups` is set.
     nested: HashMap<String, Group>,
 }
 
@@ -122,7 +122,7 @@ pub(super) async fn list(
         .user_search(&settings.user_filter)
         .run(&mut ldap, steps)
         .await?;
-    // Otherwise a lost permission would empty every group.
+    // Treat an empty result as a fault. Otherwise a lost read permission would empty every group.
     if entries.is_empty() {
         return Err(Fault::new("no entry matches user_filter"));
     }
@@ -199,7 +199,8 @@ async fn read(
     Ok(groups)
 }
 
-/// Active Directory returns a long list in parts, named `member;range=0-1499` and so on. The last one ends with `*`.
+/// Reads the members of a large group from Active Directory, which returns them in parts named `member;range=0-1499` and so on. The
+/// name of the last part ends with `*`. Empty if the entry has no such parts.
 async fn ranged_members(
     ldap: &mut Ldap,
     entry: &SearchEntry,

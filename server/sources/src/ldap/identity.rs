@@ -8,7 +8,7 @@ use super::search::{binary, values};
 /// The attributes with an entry's permanent id in Active Directory, 389 Directory Server and RFC 4530. `entryUUID` is last,
 /// because 389 Directory Server can add it to existing entries later.
 pub(super) const ID_ATTRIBUTES: [&str; 3] = ["objectGUID", "nsUniqueId", "entryUUID"];
-/// These change with the password or a lockout, but not with each failed bind.
+/// The attributes that change with the password or a lockout, but not with each failed bind.
 pub(super) const PASSWORD_ATTRIBUTES: [&str; 6] = [
     "pwdChangedTime",
     "pwdLastSet",
@@ -31,7 +31,7 @@ pub(super) fn id(entry: &SearchEntry) -> Option<String> {
 
 /// The value for `Person::password_version`.
 pub(super) fn password_version(entry: &SearchEntry) -> String {
-    // The last one is among the status attributes, which every search asks for.
+    // `pwdAccountLockedTime` is not in the list above, because searches already request it as a status attribute.
     let names = PASSWORD_ATTRIBUTES
         .into_iter()
         .chain(["pwdAccountLockedTime"]);

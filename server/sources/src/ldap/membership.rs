@@ -67,7 +67,7 @@ impl Directory {
         }
     }
 
-    /// A missing `login_group` is a fault, so that renaming it logs nobody out.
+    /// Whether the user is in `login_group`, if that is set. A missing group is a fault, so that renaming it logs nobody out.
     pub(super) async fn is_admitted(
         &self,
         ldap: &mut Ldap,
@@ -97,6 +97,7 @@ impl Directory {
         self.is_member(ldap, &group, user, steps).await
     }
 
+    /// Whether the user is in the group. With `nested_groups`, follows the user's groups upwards, one level at a time.
     async fn is_member(
         &self,
         ldap: &mut Ldap,

@@ -1,5 +1,5 @@
-//! The test of `eider check`. A wrong filter, a wrong domain or a missing permission is no error in LDAP, so this looks for a
-//! user who can log in.
+//! The test of a directory for `eider check`. LDAP reports no error for a wrong filter, a wrong domain or a missing permission, so
+//! the test looks for a user who can log in.
 
 use ldap3::{Ldap, Scope, SearchEntry, SearchOptions, SearchResult};
 
@@ -61,7 +61,7 @@ impl Directory {
         Ok(())
     }
 
-    /// Some users that match a filter, and whether they are all.
+    /// Some users that match a filter, and whether the sample contains all matching users.
     async fn sample(
         &self,
         ldap: &mut Ldap,

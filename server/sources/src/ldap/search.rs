@@ -8,7 +8,7 @@ use ldap3::{Ldap, Scope, SearchEntry};
 use super::servers::describe;
 use crate::{Fault, Steps};
 
-/// Below the page size limits of OpenLDAP and Active Directory.
+/// The page size of a search. It is below the limits of OpenLDAP and Active Directory.
 const PAGE_ENTRIES: i32 = 250;
 /// The most text that is read in one search.
 const RESULT_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -21,7 +21,7 @@ pub(super) struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// All entries. A size or time limit, a missing base and a base on another server are faults.
+    /// Runs the search, and returns all entries. A size or time limit, a missing base and a base on another server are faults.
     ///
     /// References to other servers below the base are not followed: Active Directory sends some with every search of a domain.
     pub(super) async fn run(

@@ -122,7 +122,7 @@ impl Servers {
             idle.retain(|one| one.server == server && one.last_used.elapsed() < IDLE_MAX);
             idle.pop()
         };
-        // It may still be bound as a user. The new bind also shows whether it is alive.
+        // Bind an idle connection again, because it may still be bound as a user. The bind also shows whether it is alive.
         if let Some(mut idle) = idle
             && self.bind(&mut idle.ldap).await.is_ok()
         {
@@ -144,7 +144,7 @@ impl Servers {
             )));
         }
         let (driver, ldap) = connected?;
-        // Requests report the errors of their connection.
+        // The driver's result can be ignored, because requests report the errors of their connection.
         let driver = tasks::spawn(async move { drop(driver.drive().await) });
         let mut connection = Connection {
             ldap,

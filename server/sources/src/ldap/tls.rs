@@ -24,13 +24,14 @@ pub(super) struct Tls {
     verifier: Verifier,
 }
 
-/// Accepts a certificate from a trusted CA, and one that the configuration contains itself. Samba's has no subject alternative
-/// name, and a self-signed one is usually marked as a CA, so neither passes the usual checks.
+/// Accepts a certificate from a trusted CA, or a certificate that is itself in the configuration (*pinned*). Pinning is needed
+/// because Samba's certificate has no subject alternative name, and a self-signed certificate is usually marked as a CA. Neither
+/// passes the usual checks.
 #[derive(Debug, Clone)]
 struct Verifier {
     usual: Arc<WebPkiServerVerifier>,
     pinned: Vec<CertificateDer<'static>>,
-    /// Replaces the name that the library passes.
+    /// The name to verify instead of the one that the LDAP library passes. It is set for IPv6 addresses.
     name: Option<ServerName<'static>>,
 }
 
@@ -93,8 +94,8 @@ impl Tls {
         })
     }
 
-    /// The options and the URL with which the library reaches a server. It cannot use an IPv6 address as a TLS name, so it then
-    /// gets an open socket and a placeholder.
+    /// The options and the URL with which the LDAP library connects to a server. The library cannot use an IPv6 address as a TLS
+    /// name, so for such an address it gets an open socket and a placeholder URL.
     pub(super) async fn prepare(&self, url: &str) -> Result<(LdapConnSettings, String), Fault> {
         let uri = url.parse::<Uri>().map_err(Fault::new)?;
         let Ok(address) = uri

@@ -17,7 +17,7 @@ pub fn lacks_groups(settings: &OidcSettings, claims: &Value) -> bool {
     are_used && claim(claims, &settings.groups_claim).is_null()
 }
 
-/// Keycloak writes a group as a path, by default with a leading slash.
+/// Strips the leading slash that Keycloak, which writes groups as paths, adds by default.
 fn group_name(value: &str) -> &str {
     value.strip_prefix('/').unwrap_or(value)
 }
@@ -31,7 +31,8 @@ fn is_shared(settings: &OidcSettings, group: &str) -> bool {
     })
 }
 
-/// The person whom the claims describe, unless they may not log in. Providers leave out an empty list of groups.
+/// The person whom the claims describe. Fails if they may not log in. A missing groups claim means no groups, because providers
+/// leave out an empty list.
 pub fn person(settings: &OidcSettings, claims: &Value) -> Result<Person, Rejected> {
     let values = tokens::values(claim(claims, &settings.groups_claim));
     let is_in = |group: &str| {
@@ -83,7 +84,8 @@ pub fn merged(mut token: Value, info: &Value) -> Result<Value, Rejected> {
     Ok(token)
 }
 
-/// `name_claim`, if the userinfo has it. Authelia renews a deleted user's token, and only drops the name from the userinfo.
+/// The setting `name_claim`, if the userinfo contains that claim. Its later absence reveals a deleted user: Authelia still renews
+/// such a user's token, and only drops the name from the userinfo.
 pub fn name_claim_in(settings: &OidcSettings, info: &Value) -> Option<String> {
     let name = &settings.name_claim;
     (!claim(info, name).is_null()).then(|| name.clone())

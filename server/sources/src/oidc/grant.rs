@@ -1,5 +1,5 @@
-//! Finds out whether somebody may still log in. OpenID Connect has no query for that, so the refresh token from the last sign-in
-//! is redeemed: a provider refuses it once the person is disabled.
+//! Finds out whether somebody may still log in. OpenID Connect has no query for that, so the refresh token from the last sign-in is
+//! redeemed: a provider refuses it once the person is disabled. The stored state of one account is its *grant*.
 
 use std::sync::Arc;
 
@@ -26,13 +26,14 @@ const RETRY_SECONDS: i64 = 7 * 86_400;
 #[serde(default)]
 struct Grant {
     refresh_token: Option<String>,
-    /// Until then, one member is redeeming the token. A provider that rotates tokens revokes the grant if one is used twice.
+    /// Until this time, one cluster member has the exclusive right to redeem the token. A provider that rotates tokens revokes the
+    /// grant if a token is used twice.
     claimed_until: i64,
     /// The latest expiry of an access token that a client has logged in with.
     bearer_until: i64,
     /// When the provider first refused the refresh token; 0 if it has vouched for the person since.
     refused_at: i64,
-    /// `name_claim`, if the userinfo has had it.
+    /// The setting `name_claim`, if the last userinfo contained that claim.
     userinfo_claim: Option<String>,
 }
 
@@ -101,7 +102,7 @@ impl Grants {
                 Evidence::AccessToken { issued, .. } if *issued < grant.refused_at => return false,
                 Evidence::AccessToken { expires, .. } => {
                     grant.bearer_until = grant.bearer_until.max(*expires);
-                    // Another refusal of the old token would disable somebody for whom the provider has just vouched.
+                    // Drop a refused refresh token. Another refusal would disable a user whom the provider has just authenticated.
                     if grant.refused_at != 0 {
                         grant.refresh_token = None;
                     }
@@ -120,6 +121,8 @@ impl Grants {
         run_to_completion(async move { this.refresh(&provider, account).await }).await
     }
 
+    /// Checks an account in three updates of its grant: takes the exclusive right to redeem the refresh token, stores the rotated
+    /// token, and records the result.
     async fn refresh(
         &self,
         provider: &Arc<Provider>,

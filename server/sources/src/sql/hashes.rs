@@ -23,7 +23,7 @@ const SCRAM_ITERATIONS_MAX: u32 = 2_000_000;
 const PBKDF2_ITERATIONS_MAX: u32 = 5_000_000;
 const SHA_CRYPT_ROUNDS_MAX: u32 = 1_000_000;
 const PHPASS_COST_MAX: usize = 20;
-/// The cost of SHA-crypt and phpass grows with the password's length.
+/// The longest password that is hashed, because the cost of SHA-crypt and phpass grows with its length.
 const PASSWORD_BYTES_MAX: usize = 1_024;
 
 /// The labels that Nextcloud, Django and Dovecot put before a hash that names its own format.

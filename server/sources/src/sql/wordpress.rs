@@ -22,7 +22,7 @@ pub(super) fn verify(
     Ok(matches(password)? || (slashed != password && matches(&slashed)?))
 }
 
-/// The input of bcrypt.
+/// The HMAC of the password, which WordPress passes to bcrypt instead of the password.
 pub(super) fn prehash(password: &str) -> String {
     let key = hmac::Key::new(hmac::HMAC_SHA384, b"wp-sha384");
     STANDARD.encode(hmac::sign(&key, password.as_bytes()))

@@ -50,7 +50,7 @@ impl Location {
     }
 }
 
-/// The part of the discovery document that is used. Firebase's names only its keys.
+/// The part of the discovery document that is used. The endpoints are optional, because Firebase publishes only its keys.
 #[derive(Default, Deserialize)]
 pub struct Endpoints {
     issuer: String,
