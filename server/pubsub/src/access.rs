@@ -40,17 +40,17 @@ words! {
 /// The facts that determine an entity's rights on one node.
 #[derive(Debug, Clone)]
 pub struct Standing {
-    /// Its affiliation; the service's own account is the owner.
+    /// The entity's affiliation. On a PEP service, the account itself is the owner.
     pub affiliation: Affiliation,
-    /// It has a subscription to the account's presence (RFC 6121: `from` or `both`).
+    /// Whether the entity has a subscription to the account's presence (RFC 6121: `from` or `both`).
     pub sees_presence: bool,
-    /// The account's roster groups that it is in.
+    /// The account's roster groups that the entity is in.
     pub groups: Vec<String>,
-    /// Its explicit subscription to the node.
+    /// The entity's explicit subscription to the node.
     pub subscription: SubscriptionState,
-    /// The account blocks it (XEP-0191).
+    /// Whether the account blocks the entity (XEP-0191).
     pub blocked: bool,
-    /// The ids of its subscriptions. PEP subscriptions have none.
+    /// The ids of the entity's subscriptions. PEP subscriptions have none.
     pub subids: Vec<String>,
 }
 
@@ -215,7 +215,7 @@ impl Standing {
         }
     }
 
-    /// Whether it may replace and remove items whoever published them.
+    /// Whether the entity may replace and remove items that others have published.
     pub fn may_change_any_item(&self) -> bool {
         matches!(
             self.affiliation,

@@ -281,7 +281,7 @@ impl NodeConfig {
         Ok(next)
     }
 
-    /// Whether it holds nodes, and no items.
+    /// Whether the node holds other nodes instead of items.
     pub fn is_collection(&self) -> bool {
         self.node_type == NodeType::Collection
     }

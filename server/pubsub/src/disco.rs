@@ -241,7 +241,7 @@ impl Engine {
                 let is_closed = node.config.access_model == AccessModel::Whitelist
                     && !is_admin
                     && !own.contains(&node.name);
-                // A node in a collection is listed there (XEP-0248 §5.2).
+                // Leave out a node that is in a collection, because it is listed under that collection (XEP-0248 §5.2).
                 if node.collection.is_none() && !is_closed {
                     found.push(node);
                 }

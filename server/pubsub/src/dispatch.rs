@@ -19,7 +19,7 @@ const MAX_NAME_BYTES: usize = 1023;
 
 /// A node as read from storage.
 pub(crate) struct Node {
-    /// Writes use this id, because another node may have taken the name by then.
+    /// The node's database id. Writes use it instead of the name, which another node may have taken by then.
     pub id: i64,
     pub name: String,
     pub config: NodeConfig,

@@ -24,7 +24,7 @@ use crate::{Engine, Problem};
 
 /// Subscribers that are checked at once, so that changes of their subscriptions share commits.
 const AT_ONCE: usize = 256;
-/// The maximum attempts to notify a subscriber. The count restarts if the database is unavailable after the last one.
+/// The maximum attempts to notify a subscriber. If the database is unavailable after the last attempt, the count restarts.
 const ATTEMPTS_MAX: usize = 600;
 
 /// Delivers notifications to subscribers.
@@ -74,9 +74,9 @@ struct Event<'a> {
     subject: Subject,
     admins: Vec<BareJid>,
     message: Option<Stanza>,
-    /// It is about items, not about a node.
+    /// Whether the event is about items, not about a node.
     is_of_items: bool,
-    /// The node is deleted.
+    /// Whether the event announces the node's deletion.
     is_deletion: bool,
     /// Whether the access model allows every subscriber without an affiliation, so that these need no individual check.
     admits_all: bool,
@@ -221,7 +221,7 @@ impl Engine {
         same.await.is_ok()
     }
 
-    /// Notifies these subscribers, each given by its subscriptions. Returns the indices of those that are worth another try.
+    /// Notifies these subscribers, each given by its subscriptions. Returns the indices of the subscribers to retry.
     async fn notify_once(
         &self,
         context: &Event<'_>,

@@ -52,9 +52,9 @@ pub struct Contact {
     pub jid: BareJid,
     /// Sees the account's presence (`from` or `both`).
     pub sees_presence: bool,
-    /// The account's roster groups that it is in.
+    /// The account's roster groups that the contact is in.
     pub groups: Vec<String>,
-    /// The account blocks it (XEP-0191).
+    /// Whether the account blocks the contact (XEP-0191).
     pub blocked: bool,
 }
 
@@ -107,7 +107,7 @@ pub struct Call<'a> {
     pub authority: Authority,
     /// The requester's verified address.
     pub from: &'a Jid,
-    /// The iq is a set.
+    /// Whether the IQ has the type `set`.
     pub set: bool,
     pub now: Timestamp,
     /// Generates unpredictable item ids, message ids and names of instant nodes.

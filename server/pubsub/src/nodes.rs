@@ -72,7 +72,7 @@ impl Engine {
         moved
     }
 
-    /// Stores a node's configuration together with the moves between collections.
+    /// Stores a node's configuration, together with the moves between collections and the notification to queue, if any.
     async fn write(
         &self,
         call: &Call<'_>,
@@ -88,7 +88,7 @@ impl Engine {
             .pubsub_configure(service, node.id, &bytes, version, keep, along);
         match written.await {
             Ok(_) => Ok(()),
-            // Somebody else configured the node between reading and writing.
+            // Another request configured the node between reading and writing.
             Err(eider_storage::Error::Conflict(_)) => Err(Problem::NotAcceptable),
             Err(eider_storage::Error::Impossible(_)) => Err(Problem::InvalidHierarchy),
             Err(eider_storage::Error::Full(_)) => Err(Problem::CollectionFull),

@@ -239,7 +239,7 @@ impl Engine {
             .pubsub_publish(service, node.id, item, terms, news.as_ref());
         match written.await {
             Ok(written) => Ok(written.ok_or(Problem::NotFound)?.trimmed),
-            // The id is that of somebody else's item.
+            // The id belongs to another publisher's item.
             Err(eider_storage::Error::Conflict(_)) => Err(Problem::Forbidden),
             Err(eider_storage::Error::Full(_)) if !call.authority.is_standalone() => {
                 Err(Problem::TooManyBytes)

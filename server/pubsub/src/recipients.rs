@@ -57,9 +57,9 @@ pub(crate) struct Subject {
 #[derive(Debug, Clone)]
 pub struct Addressee {
     pub jid: Jid,
-    /// The ids of its subscriptions, if it has several.
+    /// The ids of the address's subscriptions, if it has several.
     pub subids: Vec<String>,
-    /// The collections through which it is subscribed.
+    /// The collections through which the address is subscribed.
     pub collections: Vec<String>,
 }
 

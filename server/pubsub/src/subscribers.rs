@@ -109,8 +109,8 @@ impl Engine {
         Ok(answer)
     }
 
-    /// Whether an owner may subscribe an address that has not asked for it. Any user can own a node, and could send spam this
-    /// way.
+    /// Checks that an owner may subscribe an address that has not asked for it. This is restricted, because any user can own a
+    /// node, and could send spam this way.
     async fn may_add(&self, call: &Call<'_>, node: &Node, jid: &Jid) -> Result<(), Problem> {
         if jid.bare_str() == call.from.bare_str() {
             return Ok(());
@@ -241,6 +241,7 @@ impl Engine {
         Ok(())
     }
 
+    /// Gives a subscription the state that the node's access rules now allow, and notifies the subscriber of a change.
     async fn recheck_one(
         &self,
         call: &Call<'_>,
