@@ -39,7 +39,7 @@ words! {
 
 /// The facts that determine an entity's rights on one node.
 #[derive(Debug, Clone)]
-pub struct Standing {
+pub struct Rights {
     /// The entity's affiliation. On a PEP service, the account itself is the owner.
     pub affiliation: Affiliation,
     /// Whether the entity has a subscription to the account's presence (RFC 6121: `from` or `both`).
@@ -54,10 +54,10 @@ pub struct Standing {
     pub subids: Vec<String>,
 }
 
-impl Standing {
+impl Rights {
     /// An entity with no relation to the node or its owner.
-    pub fn stranger() -> Standing {
-        Standing {
+    pub fn stranger() -> Rights {
+        Rights {
             affiliation: Affiliation::None,
             sees_presence: false,
             groups: Vec::new(),
@@ -68,11 +68,11 @@ impl Standing {
     }
 
     /// An owner, whose other relations do not matter.
-    pub fn owner() -> Standing {
-        Standing {
+    pub fn owner() -> Rights {
+        Rights {
             affiliation: Affiliation::Owner,
             sees_presence: true,
-            ..Standing::stranger()
+            ..Rights::stranger()
         }
     }
 
@@ -254,10 +254,10 @@ mod tests {
         }
     }
 
-    fn with(affiliation: Affiliation) -> Standing {
-        Standing {
+    fn with(affiliation: Affiliation) -> Rights {
+        Rights {
             affiliation,
-            ..Standing::stranger()
+            ..Rights::stranger()
         }
     }
 
@@ -271,7 +271,7 @@ mod tests {
 
     #[test]
     fn an_unrelated_entity_gets_the_error_of_each_access_model() {
-        let stranger = Standing::stranger();
+        let stranger = Rights::stranger();
         let refused = |model| stranger.may_subscribe(&node(model)).err();
         assert_eq!(refused(AccessModel::Open), None);
         assert_eq!(
@@ -295,20 +295,20 @@ mod tests {
 
     #[test]
     fn contacts_get_in_by_presence_or_group() {
-        let contact = Standing {
+        let contact = Rights {
             sees_presence: true,
-            ..Standing::stranger()
+            ..Rights::stranger()
         };
         assert!(contact.is_auto_subscribed(&node(AccessModel::Presence)));
         assert!(contact.is_auto_subscribed(&node(AccessModel::Open)));
         assert!(!contact.is_auto_subscribed(&node(AccessModel::Roster)));
         assert!(!contact.is_auto_subscribed(&node(AccessModel::Whitelist)));
-        let friend = Standing {
+        let friend = Rights {
             groups: vec!["Friends".into()],
             ..contact
         };
         assert!(friend.is_auto_subscribed(&node(AccessModel::Roster)));
-        assert!(!Standing::stranger().is_auto_subscribed(&node(AccessModel::Open)));
+        assert!(!Rights::stranger().is_auto_subscribed(&node(AccessModel::Open)));
     }
 
     #[test]
@@ -322,27 +322,23 @@ mod tests {
                 (Affiliation::Member, true, true, false, false),
                 (Affiliation::Outcast, false, false, false, false),
             ] {
-                let standing = with(affiliation);
+                let rights = with(affiliation);
                 assert_eq!(
-                    standing.may_subscribe(&config).is_ok(),
+                    rights.may_subscribe(&config).is_ok(),
                     subscribe,
                     "{affiliation:?}"
                 );
                 assert_eq!(
-                    standing.may_retrieve(&config).is_ok(),
+                    rights.may_retrieve(&config).is_ok(),
                     retrieve,
                     "{affiliation:?}"
                 );
                 assert_eq!(
-                    standing.may_publish(&config).is_ok(),
+                    rights.may_publish(&config).is_ok(),
                     publish,
                     "{affiliation:?}"
                 );
-                assert_eq!(
-                    standing.require_owner().is_ok(),
-                    configure,
-                    "{affiliation:?}"
-                );
+                assert_eq!(rights.require_owner().is_ok(), configure, "{affiliation:?}");
             }
             assert!(with(Affiliation::None).may_publish(&config).is_err());
         }
@@ -350,10 +346,10 @@ mod tests {
 
     #[test]
     fn a_blocked_entity_has_no_access() {
-        let blocked = Standing {
+        let blocked = Rights {
             blocked: true,
             sees_presence: true,
-            ..Standing::stranger()
+            ..Rights::stranger()
         };
         for model in MODELS {
             assert_eq!(blocked.may_subscribe(&node(model)), Err(Problem::Forbidden));
@@ -365,18 +361,18 @@ mod tests {
     #[test]
     fn approval_opens_a_node_to_its_subscriber() {
         let config = node(AccessModel::Authorize);
-        let pending = Standing {
+        let pending = Rights {
             subscription: SubscriptionState::Pending,
-            ..Standing::stranger()
+            ..Rights::stranger()
         };
         assert_eq!(
             pending.may_subscribe(&config),
             Err(Problem::PendingSubscription)
         );
         assert!(pending.may_retrieve(&config).is_err());
-        let approved = Standing {
+        let approved = Rights {
             subscription: SubscriptionState::Subscribed,
-            ..Standing::stranger()
+            ..Rights::stranger()
         };
         assert_eq!(
             approved.may_subscribe(&config),
@@ -388,7 +384,7 @@ mod tests {
     #[test]
     fn a_pending_subscription_is_resolved_when_approval_no_longer_applies() {
         use SubscriptionState::{None, Pending, Subscribed};
-        let waits = |affiliation| Standing {
+        let waits = |affiliation| Rights {
             subscription: Pending,
             ..with(affiliation)
         };
@@ -408,9 +404,9 @@ mod tests {
 
     #[test]
     fn publish_models_widen_who_publishes() {
-        let subscriber = Standing {
+        let subscriber = Rights {
             subscription: SubscriptionState::Subscribed,
-            ..Standing::stranger()
+            ..Rights::stranger()
         };
         let model = |publish_model| NodeConfig {
             publish_model,
@@ -427,14 +423,14 @@ mod tests {
                 .is_ok()
         );
         assert!(
-            Standing::stranger()
+            Rights::stranger()
                 .may_publish(&model(PublishModel::Subscribers))
                 .is_err()
         );
         let open = model(PublishModel::Open);
-        assert!(Standing::stranger().may_publish(&open).is_ok());
-        assert!(Standing::stranger().may_retract(&open, true).is_ok());
-        assert!(Standing::stranger().may_retract(&open, false).is_err());
+        assert!(Rights::stranger().may_publish(&open).is_ok());
+        assert!(Rights::stranger().may_retract(&open, true).is_ok());
+        assert!(Rights::stranger().may_retract(&open, false).is_err());
         assert!(
             with(Affiliation::Publisher)
                 .may_retract(&open, false)
@@ -449,7 +445,7 @@ mod tests {
             ..node(AccessModel::Open)
         };
         assert_eq!(
-            Standing::stranger().may_subscribe(&config),
+            Rights::stranger().may_subscribe(&config),
             Err(Problem::Unsupported("subscribe"))
         );
     }

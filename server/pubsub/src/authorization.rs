@@ -6,7 +6,7 @@ use eider_xmpp::jid::Jid;
 
 use crate::access::SubscriptionState;
 use crate::form::Reply;
-use crate::notify::push;
+use crate::notify::push_notice;
 use crate::pending::approval_request;
 use crate::{Answer, Call, Engine, Problem, form};
 
@@ -19,7 +19,7 @@ impl Engine {
         answer: &mut Answer,
     ) -> Result<(), Problem> {
         let owners = self.owner_addresses(call, &subscription.node).await?;
-        push(answer, owners, approval_request(call, subscription));
+        push_notice(answer, owners, approval_request(call, subscription));
         Ok(())
     }
 

@@ -139,8 +139,8 @@ impl Engine {
 
     /// §5.3 and §5.4: `<query/>` of disco#info on a node.
     pub async fn node_info(&self, call: &Call<'_>, name: &str) -> Result<Element, Problem> {
-        let (node, standing) = self.node(call, name).await?;
-        standing.may_discover(&node.config)?;
+        let (node, rights) = self.node(call, name).await?;
+        rights.may_discover(&node.config)?;
         let title = Some(node.config.title.as_str()).filter(|title| !title.is_empty());
         let identity = Element::new("identity", ns::DISCO_INFO)
             .with_attr("category", "pubsub")
@@ -257,8 +257,8 @@ impl Engine {
     }
 
     pub(crate) async fn can_discover(&self, call: &Call<'_>, node: &Node) -> Result<bool, Problem> {
-        let standing = self.standing(call, node, call.from).await?;
-        Ok(standing.may_discover(&node.config).is_ok())
+        let rights = self.rights(call, node, call.from).await?;
+        Ok(rights.may_discover(&node.config).is_ok())
     }
 
     /// Whether there is such a node and the requester may read its items.
@@ -266,8 +266,8 @@ impl Engine {
         let Some(node) = self.find(call.service, name).await? else {
             return Ok(false);
         };
-        let standing = self.standing(call, &node, call.from).await?;
-        Ok(standing.may_retrieve(&node.config).is_ok())
+        let rights = self.rights(call, &node, call.from).await?;
+        Ok(rights.may_retrieve(&node.config).is_ok())
     }
 
     /// §5.5: `<query/>` of disco#items on a node: its items, or the nodes in it.
@@ -277,8 +277,8 @@ impl Engine {
         name: &str,
         set: Option<&Element>,
     ) -> Result<Element, Problem> {
-        let (node, standing) = self.node(call, name).await?;
-        standing.may_retrieve(&node.config)?;
+        let (node, rights) = self.node(call, name).await?;
+        rights.may_retrieve(&node.config)?;
         if node.config.is_collection() {
             return self.child_list(call, &node, set).await;
         }

@@ -9,7 +9,7 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::pubsub::{Change, Error, Request};
 use futures_util::future::BoxFuture;
 
-use crate::access::{Affiliation, Standing, SubscriptionState};
+use crate::access::{Affiliation, Rights, SubscriptionState};
 use crate::config::NodeConfig;
 use crate::nodes::default_configuration;
 use crate::{Answer, Call, Contact, Engine, Problem, Queued};
@@ -87,7 +87,7 @@ pub(crate) fn checked_name(name: &str) -> Result<(), Problem> {
     Ok(())
 }
 
-fn queued_by(request: &Request) -> Queued {
+fn affected_nodes(request: &Request) -> Queued {
     match request {
         Request::Publish { node, .. } | Request::Retract { node, .. } | Request::Purge { node } => {
             Queued::At(node.clone())
@@ -128,7 +128,7 @@ impl Engine {
     ) -> Result<Answer, StanzaError> {
         let answer = match Request::parse(pubsub, call.set) {
             Ok(request) => {
-                let queued = queued_by(&request);
+                let queued = affected_nodes(&request);
                 let answer = self.dispatch(call, request).await;
                 answer.map(|answer| Answer { queued, ..answer })
             }
@@ -235,29 +235,29 @@ impl Engine {
         &self,
         call: &Call<'_>,
         name: &str,
-    ) -> Result<(Node, Standing), Problem> {
+    ) -> Result<(Node, Rights), Problem> {
         let node = self.existing(call.service, name).await?;
-        let standing = self.standing(call, &node, call.from).await?;
-        Ok((node, standing))
+        let rights = self.rights(call, &node, call.from).await?;
+        Ok((node, rights))
     }
 
     /// Reads the node. Fails unless the requester has owner rights.
     pub(crate) async fn owned_node(&self, call: &Call<'_>, name: &str) -> Result<Node, Problem> {
-        let (node, standing) = self.node(call, name).await?;
-        standing.require_owner()?;
+        let (node, rights) = self.node(call, name).await?;
+        rights.require_owner()?;
         Ok(node)
     }
 
     /// Reads an entity's affiliation, subscriptions and roster state for a node.
-    pub(crate) async fn standing(
+    pub(crate) async fn rights(
         &self,
         call: &Call<'_>,
         node: &Node,
         entity: &Jid,
-    ) -> Result<Standing, Problem> {
+    ) -> Result<Rights, Problem> {
         let bare = entity.bare();
         if call.authority.is_owner(&bare) {
-            return Ok(Standing::owner());
+            return Ok(Rights::owner());
         }
         let contact = match &call.authority.sole_owner {
             Some(owner) => self.audience.contact(owner, &bare).await?,
@@ -292,7 +292,7 @@ impl Engine {
             }
         }
         subids.retain(|id| !id.is_empty());
-        Ok(Standing {
+        Ok(Rights {
             affiliation,
             sees_presence: contact.sees_presence,
             groups: contact.groups,

@@ -15,11 +15,11 @@ use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
 
-use crate::access::{Affiliation, Standing, SubscriptionState};
+use crate::access::{Affiliation, Rights, SubscriptionState};
 use crate::config::{Amount, NodeConfig, NotificationType};
 use crate::progress::Progress;
 use crate::recipients::{Addressee, PAGE, Recipient, Subject};
-use crate::subscriptions::{Options, is_expired, is_same, state_message};
+use crate::subscriptions::{Options, is_duplicate, is_expired, state_message};
 use crate::{Engine, Problem};
 
 /// Subscribers that are checked at once, so that changes of their subscriptions share commits.
@@ -101,9 +101,9 @@ impl Event<'_> {
 /// The value of [`Event::admits_all`] for a node.
 fn admits_all(config: &NodeConfig) -> bool {
     let subscription = SubscriptionState::Subscribed;
-    let stranger = Standing {
+    let stranger = Rights {
         subscription,
-        ..Standing::stranger()
+        ..Rights::stranger()
     };
     !config.uses_roster() && stranger.current_state(config, subscription) == subscription
 }
@@ -294,7 +294,7 @@ impl Engine {
             };
             let is_repeated = wanted
                 .iter()
-                .any(|one| is_same(&one.subscription, &recipient.subscription));
+                .any(|one| is_duplicate(&one.subscription, &recipient.subscription));
             wanted.extend((is_notified && !is_repeated).then_some(recipient));
         }
         Ok((!wanted.is_empty()).then(|| Addressee::by(jid, &wanted)))
@@ -341,8 +341,8 @@ impl Engine {
             return Ok(false);
         }
         let none = SubscriptionState::None;
-        let standing = self.standing_of(context, none, entity).await?;
-        Ok(standing.may_retrieve(&context.subject.config).is_ok())
+        let rights = self.rights_of(context, none, entity).await?;
+        Ok(rights.may_retrieve(&context.subject.config).is_ok())
     }
 
     /// The state that a subscription should have now. It may have expired, or the access rules may have changed.
@@ -358,31 +358,31 @@ impl Engine {
         if is_expired(subscription, context.now) {
             return Ok(SubscriptionState::None);
         }
-        let standing = self.standing_of(context, state, entity).await?;
-        Ok(standing.current_state(&context.subject.config, state))
+        let rights = self.rights_of(context, state, entity).await?;
+        Ok(rights.current_state(&context.subject.config, state))
     }
 
     /// A subscriber's rights on the node that the event is about.
-    async fn standing_of(
+    async fn rights_of(
         &self,
         context: &Event<'_>,
         subscription: SubscriptionState,
         entity: &BareJid,
-    ) -> Result<Standing, Problem> {
+    ) -> Result<Rights, Problem> {
         if context.admins.contains(entity) {
-            return Ok(Standing::owner());
+            return Ok(Rights::owner());
         }
         let subject = &context.subject;
         let contact = self.contact_of(&subject.owners, &subject.config, entity);
         let contact = contact.await?;
         let affiliation = subject.affiliations.get(entity.as_str());
         let affiliation = affiliation.and_then(|word| Affiliation::from_word(word));
-        Ok(Standing {
+        Ok(Rights {
             affiliation: affiliation.unwrap_or(Affiliation::None),
             sees_presence: contact.sees_presence,
             groups: contact.groups,
             subscription,
-            ..Standing::stranger()
+            ..Rights::stranger()
         })
     }
 

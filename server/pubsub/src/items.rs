@@ -21,9 +21,9 @@ const MAX_ANSWER_BYTES: u64 = 256 * 1024;
 impl Engine {
     /// §6.5: returns the requested items of a node.
     pub(crate) async fn items(&self, call: &Call<'_>, request: &Items) -> Result<Answer, Problem> {
-        let (node, standing) = self.node(call, &request.node).await?;
-        standing.may_retrieve(&node.config)?;
-        match standing.check_subid(request.subid.as_deref()) {
+        let (node, rights) = self.node(call, &request.node).await?;
+        rights.may_retrieve(&node.config)?;
+        match rights.check_subid(request.subid.as_deref()) {
             // A client that merely repeated its subscription request does not know that it has several subscriptions.
             Err(Problem::SubidRequired)
                 if self.has_identical_subscriptions(call, &node.name).await? => {}

@@ -10,7 +10,7 @@ use eider_xmpp::ns;
 use crate::collections::{CHILDREN, COLLECTION, Hierarchy};
 use crate::config::{AccessModel, NODE_TYPE, NodeConfig, SendLast};
 use crate::dispatch::{Node, checked_name, stored};
-use crate::notify::{event_message, last_item_message, message, push, queued};
+use crate::notify::{event_message, last_item_message, message, push_notice, queued};
 use crate::publish::retention;
 use crate::{Answer, Call, Engine, Problem, fan_out, form};
 
@@ -168,7 +168,7 @@ impl Engine {
             self.recheck_all(call, &node, &mut answer).await?;
         }
         if let Some(notification) = notification {
-            push(
+            push_notice(
                 &mut answer,
                 self.recipients(call, &node).await?.all(),
                 notification,
@@ -205,7 +205,7 @@ impl Engine {
         let mut to = self.recipients(call, node).await?.all();
         to.retain(|jid| jid.bare() != *call.service);
         let notification = last_item_message(call.service, &(call.token)(), node, item);
-        push(answer, to, notification);
+        push_notice(answer, to, notification);
         Ok(())
     }
 
@@ -236,7 +236,7 @@ impl Engine {
         }
         let mut answer = Answer::default();
         if let Some(notification) = notification {
-            push(&mut answer, to, notification);
+            push_notice(&mut answer, to, notification);
         }
         Ok(answer)
     }

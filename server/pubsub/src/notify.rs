@@ -8,7 +8,7 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::{datetime, ns};
 use futures_util::future::join_all;
 
-use crate::access::{Affiliation, Standing, SubscriptionState};
+use crate::access::{Affiliation, Rights, SubscriptionState};
 use crate::config::{ItemReply, NodeConfig, SendLast};
 use crate::dispatch::Node;
 use crate::fan_out::stored;
@@ -112,10 +112,10 @@ pub(crate) fn push_published(
             message,
         });
     }
-    push(answer, recipients.others, message);
+    push_notice(answer, recipients.others, message);
 }
 
-pub(crate) fn push(answer: &mut Answer, to: Vec<Jid>, message: Element) {
+pub(crate) fn push_notice(answer: &mut Answer, to: Vec<Jid>, message: Element) {
     if !to.is_empty() {
         answer.notices.push(Notice { to, message });
     }
@@ -149,7 +149,7 @@ impl Engine {
         }
         let mut contacts = self.audience.contacts(service).await?;
         contacts.retain(|contact| {
-            standing_of(contact, &affiliations, &subscriptions, call.now).is_auto_subscribed(config)
+            rights_of(contact, &affiliations, &subscriptions, call.now).is_auto_subscribed(config)
         });
         // Query concurrently, because the contacts' sessions can be on other cluster members.
         let queries = contacts
@@ -213,7 +213,7 @@ impl Engine {
         }
         let contact = self.audience.contact(service, &jid.bare()).await?;
         let own = std::slice::from_ref(subscription);
-        Ok(standing_of(&contact, affiliations, own, call.now)
+        Ok(rights_of(&contact, affiliations, own, call.now)
             .may_retrieve(config)
             .is_ok())
     }
@@ -275,10 +275,10 @@ impl Engine {
             if !sends_last(config) || has_expired(&node, item.at, call.now) {
                 continue;
             }
-            let standing = self.standing(call, &node, &entity).await?;
-            let explicit = standing.subscription == SubscriptionState::Subscribed;
-            if !(standing.is_auto_subscribed(config)
-                || (explicit && standing.may_retrieve(config).is_ok()))
+            let rights = self.rights(call, &node, &entity).await?;
+            let explicit = rights.subscription == SubscriptionState::Subscribed;
+            if !(rights.is_auto_subscribed(config)
+                || (explicit && rights.may_retrieve(config).is_ok()))
             {
                 continue;
             }
@@ -325,12 +325,12 @@ pub(crate) fn last_item_message(
 }
 
 /// A contact's rights on a node, from rows that are already loaded.
-fn standing_of(
+fn rights_of(
     contact: &Contact,
     affiliations: &[PubsubRelation],
     subscriptions: &[PubsubRelation],
     now: Timestamp,
-) -> Standing {
+) -> Rights {
     let affiliation = affiliations.iter().find(|a| a.jid == contact.jid.as_str());
     let affiliation = affiliation.and_then(|found| Affiliation::from_word(&found.state));
     let subscribed = subscriptions.iter().any(|s| {
@@ -338,7 +338,7 @@ fn standing_of(
             && !is_expired(s, now)
             && Jid::parse(&s.jid).is_ok_and(|jid| jid.bare() == contact.jid)
     });
-    Standing {
+    Rights {
         affiliation: affiliation.unwrap_or(Affiliation::None),
         sees_presence: contact.sees_presence,
         groups: contact.groups.clone(),

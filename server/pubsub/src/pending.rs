@@ -7,7 +7,7 @@ use eider_xmpp::ns;
 
 use crate::access::{Affiliation, SubscriptionState};
 use crate::config::AccessModel;
-use crate::notify::push;
+use crate::notify::push_notice;
 use crate::{Answer, Call, Engine, Problem, form};
 
 /// The maximum number of an owner's nodes that are examined for the form.
@@ -72,7 +72,7 @@ impl Engine {
                 .iter()
                 .filter(|one| one.state == SubscriptionState::Pending.as_str());
             for one in waiting.take(REQUESTS_MAX - answer.notices.len()) {
-                push(
+                push_notice(
                     &mut answer,
                     vec![call.from.clone()],
                     approval_request(call, one),

@@ -9,13 +9,13 @@ use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::pubsub::NewItem;
 
-use crate::access::Standing;
+use crate::access::Rights;
 use crate::config::{Amount, NodeConfig, NodeFull};
 use crate::dispatch::{Node, checked_name, stored};
 use crate::fan_out::expiry;
 use crate::nodes::with_roster_owner;
 use crate::notify::{
-    event_message, item_element, items_event, message, push, push_published, queued,
+    event_message, item_element, items_event, message, push_notice, push_published, queued,
 };
 use crate::{Answer, Call, Engine, Problem, fan_out, form};
 
@@ -33,8 +33,8 @@ impl Engine {
     ) -> Result<Answer, Problem> {
         checked_name(name)?;
         let preconditions = form::preconditions(options)?;
-        let (node, standing) = self.publishable(call, name, &preconditions).await?;
-        standing.may_publish(&node.config)?;
+        let (node, rights) = self.find_or_create_node(call, name, &preconditions).await?;
+        rights.may_publish(&node.config)?;
         let config = &node.config;
         let payload = Self::checked_payload(call, config, item.as_ref())?;
         let given_id = item.as_ref().and_then(|item| item.id.clone());
@@ -60,7 +60,7 @@ impl Engine {
             let id = item.id.as_str();
             result = result.with_child(Element::new("item", ns::PUBSUB).with_attr("id", id));
         }
-        let may_replace_others = standing.may_change_any_item();
+        let may_replace_others = rights.may_change_any_item();
         let trimmed = self
             .store_item(
                 call,
@@ -86,28 +86,28 @@ impl Engine {
         };
         push_published(&mut answer, recipients, call.from, notification);
         if let Some(retracted) = retracted {
-            push(&mut answer, everybody, retracted);
+            push_notice(&mut answer, everybody, retracted);
         }
         Ok(answer)
     }
 
     /// The node to publish to. It is created if it is missing and the requester may create nodes (§7.1.4, §7.1.5).
-    async fn publishable(
+    async fn find_or_create_node(
         &self,
         call: &Call<'_>,
         name: &str,
         preconditions: &form::Fields,
-    ) -> Result<(Node, Standing), Problem> {
+    ) -> Result<(Node, Rights), Problem> {
         let fields = form::submitted(preconditions);
         for _ in 0..CREATE_TRIES {
             if let Some(node) = self.find(call.service, name).await? {
-                let standing = self.standing(call, &node, call.from).await?;
-                standing.may_publish(&node.config)?;
+                let rights = self.rights(call, &node, call.from).await?;
+                rights.may_publish(&node.config)?;
                 if node.config.is_collection() {
                     return Err(Problem::Unsupported("publish"));
                 }
                 node.config.check(&fields).map_err(precondition)?;
-                return Ok((node, standing));
+                return Ok((node, rights));
             }
             if !call.authority.may_create {
                 return Err(Problem::NotFound);
@@ -273,18 +273,18 @@ impl Engine {
         ids: &[String],
         notify: bool,
     ) -> Result<Answer, Problem> {
-        let (node, standing) = self.node(call, name).await?;
+        let (node, rights) = self.node(call, name).await?;
         if !node.config.persist_items {
             return Err(Problem::Unsupported("persistent-items"));
         }
         let service = call.service.as_str();
         let items = self.storage.pubsub_items_by_id(service, name, ids).await?;
         // Checked first, so that a requester without this right cannot learn which items exist.
-        standing.may_retract(&node.config, true)?;
+        rights.may_retract(&node.config, true)?;
         for item in &items {
             let publisher = Jid::parse(&item.publisher).map(|jid| jid.bare());
             let own = publisher.is_ok_and(|publisher| publisher == call.from.bare());
-            standing.may_retract(&node.config, own)?;
+            rights.may_retract(&node.config, own)?;
         }
         let notification = (notify || node.config.notify_retract).then(|| {
             let existing: Vec<String> = items.into_iter().map(|item| item.id).collect();
@@ -299,7 +299,7 @@ impl Engine {
         }
         let mut answer = Answer::default();
         if let Some(notification) = notification {
-            push(
+            push_notice(
                 &mut answer,
                 self.recipients(call, &node).await?.all(),
                 notification,
@@ -324,7 +324,7 @@ impl Engine {
             .await?;
         let mut answer = Answer::default();
         if let Some(notification) = notification {
-            push(
+            push_notice(
                 &mut answer,
                 self.recipients(call, &node).await?.all(),
                 notification,

@@ -125,9 +125,9 @@ impl Engine {
         if self.storage.account_id(jid.domain(), name).await?.is_none() {
             return Err(refuse("the account does not exist"));
         }
-        let mut standing = self.standing(call, node, jid).await?;
-        standing.subscription = SubscriptionState::Subscribed;
-        let allowed = standing.may_retrieve(&node.config);
+        let mut rights = self.rights(call, node, jid).await?;
+        rights.subscription = SubscriptionState::Subscribed;
+        let allowed = rights.may_retrieve(&node.config);
         allowed
             .map_err(|_| refuse("it may not read the node; give it the affiliation member first"))
     }
@@ -255,8 +255,8 @@ impl Engine {
         let Some(state) = SubscriptionState::from_word(&subscription.state) else {
             return Ok(());
         };
-        let standing = self.standing(call, node, &jid).await?;
-        let state = standing.current_state(&node.config, state);
+        let rights = self.rights(call, node, &jid).await?;
+        let state = rights.current_state(&node.config, state);
         self.set_state(call, node, subscription, state, answer)
             .await
             .map(drop)

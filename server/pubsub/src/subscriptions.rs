@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::access::SubscriptionState;
 use crate::config::{SendLast, words};
 use crate::dispatch::{Node, relation};
-use crate::notify::{event_message, last_item_message, push};
+use crate::notify::{event_message, last_item_message, push_notice};
 use crate::{Answer, Call, Engine, Problem, form};
 
 words! {
@@ -195,7 +195,7 @@ fn own_jid(call: &Call<'_>, jid: Option<&str>, mismatch_error: Problem) -> Resul
 
 /// Whether two rows are duplicates of one subscription. Concurrent requests and Eider 0.1 create such rows, and the id of each
 /// is valid.
-pub(crate) fn is_same(a: &PubsubRelation, b: &PubsubRelation) -> bool {
+pub(crate) fn is_duplicate(a: &PubsubRelation, b: &PubsubRelation) -> bool {
     a.jid == b.jid && a.node == b.node && Options::of(a) == Options::of(b)
 }
 
@@ -209,7 +209,7 @@ pub(crate) fn distinct<'a>(
             .iter()
             .rev()
             .take_while(|one| one.jid == row.jid && one.node == row.node);
-        if !own.any(|one| is_same(one, row)) {
+        if !own.any(|one| is_duplicate(one, row)) {
             found.push(row);
         }
     }
@@ -224,11 +224,11 @@ pub(crate) fn select_rows(
     let first = found.first().ok_or(Problem::NotSubscribed)?;
     let named = match subid {
         Some(id) => found.iter().find(|one| one.subid == id),
-        None if found.iter().all(|one| is_same(one, first)) => Some(first),
+        None if found.iter().all(|one| is_duplicate(one, first)) => Some(first),
         None => return Err(Problem::SubidRequired),
     };
     let named = named.cloned().ok_or(Problem::InvalidSubid)?;
-    found.retain(|one| is_same(one, &named));
+    found.retain(|one| is_duplicate(one, &named));
     Ok(found)
 }
 
@@ -319,8 +319,8 @@ impl Engine {
         form: Option<&Element>,
     ) -> Result<Answer, Problem> {
         let jid = own_jid(call, jid, Problem::InvalidJid)?;
-        let (node, standing) = self.node(call, name).await?;
-        let state = standing.may_subscribe(&node.config)?;
+        let (node, rights) = self.node(call, name).await?;
+        let state = rights.may_subscribe(&node.config)?;
         let mut found = self.subscriptions_at(call, name, &jid).await?;
         let has_ids = call.authority.is_standalone();
         let existing = found.first().filter(|_| form.is_none() || !has_ids);
@@ -402,7 +402,7 @@ impl Engine {
             newest.filter(|item| !crate::items::has_expired(node, item.at, call.now))
         {
             let message = last_item_message(call.service, &(call.token)(), node, item);
-            push(answer, to, message);
+            push_notice(answer, to, message);
         }
         Ok(())
     }
@@ -417,7 +417,7 @@ impl Engine {
     ) -> Result<(), Problem> {
         if node.config.notify_sub {
             let message = state_message(call.service, &(call.token)(), subscription);
-            push(
+            push_notice(
                 answer,
                 self.owner_addresses(call, &node.name).await?,
                 message,
