@@ -67,10 +67,10 @@ pub(crate) async fn check_database(
         || Instant::now() + SHARED_DATABASE_TIMEOUT + members.timeout_extension(START_ROUND_TRIPS);
     let mut deadline = new_deadline();
     loop {
-        match unseen(store, members, own).await {
-            Ok(unseen) if unseen.is_empty() => return Ok(()),
-            Ok(unseen) if Instant::now() >= deadline => {
-                return Err(Error::OtherDatabase(unseen.join(", ")));
+        match missing_members(store, members, own).await {
+            Ok(missing_members) if missing_members.is_empty() => return Ok(()),
+            Ok(missing_members) if Instant::now() >= deadline => {
+                return Err(Error::OtherDatabase(missing_members.join(", ")));
             }
             Ok(_) => {}
             // No member can be seen on a database that is down, so the wait starts again.
@@ -84,7 +84,7 @@ pub(crate) async fn check_database(
 }
 
 /// The addresses of the earlier members that may be running, if none of them is connected to this database.
-async fn unseen(store: &Store, members: &Members, own: Run) -> Result<Vec<String>, Error> {
+async fn missing_members(store: &Store, members: &Members, own: Run) -> Result<Vec<String>, Error> {
     let mut addresses = Vec::new();
     for MemberStatus {
         run,

@@ -76,7 +76,7 @@ pub struct KeeperElection {
     /// Live runs without a link, each with its member and the time since which it has had none.
     unlinked: Mutex<BTreeMap<Incarnation, (MemberId, Instant)>>,
     /// How long each run that serves slots has been silent on the database.
-    unheard: Mutex<BTreeMap<Incarnation, takeover::Silence>>,
+    database_silence: Mutex<BTreeMap<Incarnation, takeover::Silence>>,
     /// This run has started to act as the keeper.
     begun: AtomicBool,
     /// This run is shutting down, and takes over neither slots nor the keeper's role.
@@ -115,7 +115,7 @@ impl KeeperElection {
             news: Default::default(),
             linked: Mutex::default(),
             unlinked: Mutex::default(),
-            unheard: Mutex::default(),
+            database_silence: Mutex::default(),
             begun: AtomicBool::new(false),
             leaving: AtomicBool::new(false),
         });

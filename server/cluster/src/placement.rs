@@ -93,7 +93,7 @@ impl ClusterSnapshot {
             revision: self.revision,
             homes: Slot::all().map(|slot| self.home(slot)).collect(),
             heirs: Slot::all()
-                .map(|slot| candidates.heir(slot, next))
+                .map(|slot| candidates.successor(slot, next))
                 .collect(),
             runs: runs.map(|(run, _)| *run).chain([own]).collect(),
         }
@@ -172,7 +172,7 @@ impl Candidates<'_> {
     }
 
     /// The run that takes over a slot if its home fails.
-    fn heir(&self, slot: Slot, next_keeper: Run) -> Run {
+    fn successor(&self, slot: Slot, next_keeper: Run) -> Run {
         let home = self.snapshot.table.entry(slot);
         match (home == KEEPERS, self.is_spread) {
             (true, _) => next_keeper,

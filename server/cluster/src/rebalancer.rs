@@ -83,7 +83,7 @@ pub struct Rebalancer {
     /// For each dead run that has slots, the time from which the turns for taking them are counted.
     failed_since: Mutex<BTreeMap<Run, Instant>>,
     /// Each slot's successor as of the last contact with its home. That run has the *mirrors*: the backups of the slot's sessions.
-    heirs: Mutex<Vec<Run>>,
+    successors: Mutex<Vec<Run>>,
     /// Wakes the task that follows the table (0), and the task that gives slots away (1).
     news: [Notify; 2],
 }
@@ -104,7 +104,7 @@ impl Rebalancer {
             table: Mutex::new((Table::default(), Revision(0))),
             keepers: Mutex::default(),
             failed_since: Mutex::default(),
-            heirs: Mutex::new(View::default().heirs),
+            successors: Mutex::new(View::default().heirs),
             news: Default::default(),
         });
         let home: Arc<dyn Home> = serving;
@@ -248,13 +248,13 @@ impl Rebalancer {
             return;
         }
         if own.seen.as_ref() == Some(&snapshot) {
-            return self.note_heirs(&own.view);
+            return self.record_successors(&own.view);
         }
         let mut view = snapshot.view(self.run);
         // A member's record can be missing for a moment. Only the death of its run may close its channel.
         let is_alive = |run: &&Run| snapshot.living.contains_key(run);
         view.runs.extend(own.view.runs.iter().filter(is_alive));
-        self.note_heirs(&view);
+        self.record_successors(&view);
         let is_new = |slot: &Slot| view.home(*slot) == self.run && !own.served.contains(slot);
         let mut opened: Slots = Slot::all().filter(is_new).collect();
         if !opened.is_empty() {
@@ -291,13 +291,13 @@ impl Rebalancer {
 
     /// Records the successors, but only for homes with a link. A home that has just failed still counts as alive for a while, but
     /// no longer moves its mirrors.
-    fn note_heirs(&self, view: &View) {
+    fn record_successors(&self, view: &View) {
         let links = self.election.links();
         let linked: Vec<Run> = links.iter().map(|link| link.peer.0).collect();
-        let mut known = self.heirs.lock();
-        for ((known, home), heir) in known.iter_mut().zip(&view.homes).zip(&view.heirs) {
+        let mut known = self.successors.lock();
+        for ((known, home), successor) in known.iter_mut().zip(&view.homes).zip(&view.heirs) {
             if *home == self.run || linked.contains(home) {
-                *known = *heir;
+                *known = *successor;
             }
         }
     }
@@ -401,22 +401,23 @@ impl Rebalancer {
     /// The slots of a dead run that this run may take after `turns` turns. Successors come first, even before the next run of the
     /// same member, which can be back at once.
     fn claimable(&self, snapshot: &ClusterSnapshot, run: Run, turns: usize) -> Slots {
-        let heirs = self.heirs.lock();
+        let successors = self.successors.lock();
         let has_survivors =
             (snapshot.table.runs().iter()).any(|home| snapshot.living.contains_key(home));
         let candidates = snapshot.candidates();
         let is_due = |slot: &Slot| {
-            let heir = heirs[slot.index()];
-            let has_heir =
-                (heir == NOBODY && has_survivors) || (heir != run && candidates.is_candidate(heir));
-            let allowed = (turns + 1).saturating_sub(if has_heir { SUCCESSOR_TURNS } else { 0 });
+            let successor = successors[slot.index()];
+            let has_successor = (successor == NOBODY && has_survivors)
+                || (successor != run && candidates.is_candidate(successor));
+            let allowed =
+                (turns + 1).saturating_sub(if has_successor { SUCCESSOR_TURNS } else { 0 });
             let is_next = || {
                 candidates
                     .position(*slot, self.run, run)
                     .is_some_and(|at| at < allowed)
             };
             if snapshot.is_spread() {
-                heir == self.run || (allowed > 0 && is_next())
+                successor == self.run || (allowed > 0 && is_next())
             } else {
                 snapshot.keeper == self.run
             }

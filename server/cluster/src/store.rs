@@ -99,13 +99,13 @@ pub struct Joined {
     /// The identity under which this process writes to the database.
     pub run: Run,
     /// Raft has its own runtime, so that load from clients cannot delay heartbeats.
-    pub runtime: Background,
+    pub runtime: BackgroundRuntime,
 }
 
 /// A runtime that shuts down without blocking when it is dropped, because a failed start drops it in an async context.
-pub struct Background(Option<Runtime>);
+pub struct BackgroundRuntime(Option<Runtime>);
 
-impl Deref for Background {
+impl Deref for BackgroundRuntime {
     type Target = Runtime;
 
     fn deref(&self) -> &Runtime {
@@ -113,7 +113,7 @@ impl Deref for Background {
     }
 }
 
-impl Drop for Background {
+impl Drop for BackgroundRuntime {
     fn drop(&mut self) {
         if let Some(runtime) = self.0.take() {
             runtime.shutdown_background();
@@ -129,7 +129,7 @@ pub struct Opened {
     pub member: MemberId,
     fatal: FatalWatch,
     members: Arc<Members>,
-    runtime: Background,
+    runtime: BackgroundRuntime,
 }
 
 /// Opens the store, which then starts to search for its cluster.
@@ -143,7 +143,7 @@ pub async fn open(config: &Config, members: Arc<Members>) -> Result<Opened, Erro
         .thread_name("members")
         .enable_all()
         .build()?;
-    let runtime = Background(Some(runtime));
+    let runtime = BackgroundRuntime(Some(runtime));
     let opening = open_store(config.clone(), members.clone());
     let opened = runtime.spawn(opening).await;
     let (store, fatal, member, address) =

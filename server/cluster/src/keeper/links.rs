@@ -102,7 +102,7 @@ impl KeeperElection {
         self.unlink(member, run);
         self.linked.lock().remove(&run);
         self.unlinked.lock().remove(&run);
-        self.unheard.lock().remove(&run);
+        self.database_silence.lock().remove(&run);
     }
 
     /// Carries the link to a run over successive connections. The link is listed in `links` only while it is connected.

@@ -53,8 +53,8 @@ pub(super) struct Silence {
 impl KeeperElection {
     /// Whether a home has lost the database for too long while this member can reach it. The home's link may still be up.
     pub(crate) async fn is_cut_off(&self, run: Incarnation) -> bool {
-        let unheard = self.unheard(run).await;
-        unheard.is_some_and(|unheard| unheard.since.elapsed() >= CUT_OFF_TIMEOUT)
+        let silence = self.database_silence(run).await;
+        silence.is_some_and(|silence| silence.since.elapsed() >= CUT_OFF_TIMEOUT)
     }
 
     /// Whether a run has certainly exited, although its lease has not expired. The caller has found its link closed; this checks
@@ -64,16 +64,19 @@ impl KeeperElection {
         if !self.linked.lock().contains(&run) {
             return false;
         }
-        let gone = self.unheard(run).await.and_then(|unheard| unheard.gone);
+        let gone = self
+            .database_silence(run)
+            .await
+            .and_then(|silence| silence.gone);
         gone.is_some_and(|gone| gone.elapsed() >= RECONNECT_GRACE)
     }
 
     /// Queries the database about a run, and combines the result with earlier ones. `None` if the database does not answer.
-    async fn unheard(&self, run: Incarnation) -> Option<Silence> {
+    async fn database_silence(&self, run: Incarnation) -> Option<Silence> {
         let queried = timeout(SILENCE_TIMEOUT, self.runs.silence(self.run(run))).await;
         let now = Instant::now();
-        let mut unheard = self.unheard.lock();
-        let before = unheard.get(&run).copied();
+        let mut silences = self.database_silence.lock();
+        let before = silences.get(&run).copied();
         let (since, gone) = match queried {
             Ok(Ok(Some(silence))) => (now.checked_sub(silence).unwrap_or(now), None),
             // A run that is cut off keeps its connections until they time out, so its silence began earlier.
@@ -82,11 +85,11 @@ impl KeeperElection {
                 before.and_then(|before| before.gone).or(Some(now)),
             ),
             _ => {
-                unheard.remove(&run);
+                silences.remove(&run);
                 return None;
             }
         };
-        unheard.insert(run, Silence { since, gone });
+        silences.insert(run, Silence { since, gone });
         Some(Silence { since, gone })
     }
 
