@@ -49,7 +49,7 @@ use tokio::runtime::{Handle, Runtime};
 use tokio::sync::{OnceCell, watch};
 use tokio_util::sync::CancellationToken;
 
-use self::autoscaling::Machine;
+use self::autoscaling::Instance;
 use self::certificate_store::SharedRecords;
 use self::client_streams::Redirects;
 use self::commands::MemberCommands;
@@ -115,7 +115,7 @@ pub(crate) async fn run(setup: Setup) -> Result<(), Error> {
     };
     let (member, streams, bound) = compose(setup, &joined).await?;
     member.serve_commands();
-    record::keep(&member, &members, &streams);
+    record::keep_updated(&member, &members, &streams);
     let fencing = unsupported::fence(joined.store.clone(), members.clone(), joined.run);
     tasks::spawn(streams.stop.clone().run_until_cancelled_owned(fencing));
     let (store, home) = (joined.store.clone(), member.clone());
@@ -164,15 +164,17 @@ pub(crate) async fn run(setup: Setup) -> Result<(), Error> {
     ));
     server::announce(&config, &member.listeners, &setup.program, member.core()).await;
     let writing = member.clone();
-    lifecycle::notify_systemd_ready(&setup.lifecycle, "serving", move || writing.beats());
+    lifecycle::notify_systemd_ready(&setup.lifecycle, "serving", move || {
+        writing.is_writer_progressing()
+    });
     let ready_ms = setup.started.elapsed().as_millis() as u64;
     tracing::info!(ready_ms, "ready");
 
     let cluster_commands: Arc<dyn ClusterCommands> = member.cluster_commands.clone();
-    let machine = Machine::follow(&config.cluster, cluster_commands, &setup.lifecycle);
+    let instance = Instance::follow(&config.cluster, cluster_commands, &setup.lifecycle);
     setup.lifecycle.soft_stop().cancelled().await;
     lifecycle::patiently(member.leave(&election, &rebalancer, joined.store)).await;
-    machine.complete_termination().await;
+    instance.complete_termination().await;
     Ok(())
 }
 
@@ -217,7 +219,7 @@ async fn compose(
     let held = eider_cluster::LeaseCheck::new(joined.store.lease());
     let (auth, signup) = ((tls, policy), (registrations as _, invitations));
     let mut streams = setup.streams(auth, storage.clone(), revocations, keys, signup, sourced);
-    streams.may_speak = Some(Arc::new(move || held.is_held()));
+    streams.may_write = Some(Arc::new(move || held.is_held()));
     let streams = Arc::new(streams);
     setup.internal.open(&streams);
     let member = Arc::new(Member {
@@ -257,7 +259,7 @@ fn cluster_commands(
         mirrors,
         data_directory: setup.reloader.current().data_directory.clone(),
     });
-    cluster_commands.show(&setup.metrics);
+    cluster_commands.register_metrics(&setup.metrics);
     cluster_commands
 }
 
@@ -345,7 +347,7 @@ impl Member {
     }
 
     /// Whether the archive writer is making progress.
-    fn beats(&self) -> bool {
+    fn is_writer_progressing(&self) -> bool {
         let pulse = self.core().map(|core| core.parts.writer.pulse());
         pulse.is_none_or(|pulse| pulse.beats(tokio::time::Instant::now()))
     }

@@ -370,7 +370,7 @@ pub(crate) fn start_maintenance(
     let (own_reloader, stop) = (reloader.clone(), lifecycle.soft_stop().clone());
     tasks::spawn(async move {
         tokio::select! {
-            () = first_account::make(&*database, &changes, &own_reloader) => {}
+            () = first_account::create(&*database, &changes, &own_reloader) => {}
             () = stop.cancelled() => {}
         }
     });

@@ -21,7 +21,7 @@ pub struct Reading<'a> {
     component: ExternalComponent,
     gateway: &'a Gateway,
     connection: &'a Connection,
-    has_spoken: bool,
+    has_sent_stanza: bool,
     /// The stanzas that were read and are not handled yet.
     pub intake: Intake,
 }
@@ -38,7 +38,7 @@ impl<'a> Reading<'a> {
             component: component.clone(),
             gateway,
             connection,
-            has_spoken: false,
+            has_sent_stanza: false,
             intake: Intake::new(shared.parts.arrivals.clone()),
         }
     }
@@ -98,7 +98,7 @@ impl<'a> Reading<'a> {
             }
             Relayed::Oversized(stanza) => self.on_oversized(&stanza)?,
         }
-        if !std::mem::replace(&mut self.has_spoken, true) {
+        if !std::mem::replace(&mut self.has_sent_stanza, true) {
             self.connection.first_stanza.notify_one();
         }
         let now = Instant::now();

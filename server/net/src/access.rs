@@ -20,7 +20,7 @@ pub use admission::{
 pub use attempts::{Attempt, AttemptLimits, Attempts, Mark, Stubborn, Windows};
 pub use barriers::Barriers;
 use eider_config::{Action, Config};
-pub use gate::{Pass, Shed, WeightedGate};
+pub use gate::{GatePermit, QueueFull, WeightedGate};
 use parking_lot::RwLock;
 pub use rules::{Rules, Subject, within};
 pub use traffic::{Class, Classes, Meter, Verdict};

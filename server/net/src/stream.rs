@@ -59,7 +59,7 @@ pub use secret::LoginKeys;
 pub use source_login::{NoAccount, SourceAccounts};
 use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
-pub use transport::{MaySpeak, Secured, Transport};
+pub use transport::{MayWrite, Secured, Transport};
 pub use web_login::{MAX_PASSWORD_BYTES, WebLogin, WebRefusal};
 pub use withheld::{Withheld, configured_hashes, hashes_in, lacking_keys, offered_hashes};
 
@@ -210,7 +210,7 @@ pub struct StreamParts {
     /// In-band registration.
     pub before_login: Option<Arc<dyn RegistrationService>>,
     /// Whether this process may still write to logged-in clients. `None` means always.
-    pub may_speak: Option<MaySpeak>,
+    pub may_write: Option<MayWrite>,
     /// Cancelled to close all streams that are still negotiating with `system-shutdown`.
     pub stop: CancellationToken,
 }

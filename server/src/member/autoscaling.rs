@@ -22,18 +22,18 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 const HOOK_OPENS_WITHIN: Duration = Duration::from_secs(600);
 
 /// Tracks whether the Auto Scaling group is terminating this instance.
-pub(super) struct Machine {
+pub(super) struct Instance {
     /// Set once the group is terminating this instance.
     terminating: watch::Receiver<Option<Arc<Group>>>,
 }
 
-impl Machine {
+impl Instance {
     /// Completes the launch hook, and leaves the cluster when the group terminates this instance. Does nothing without a cloud.
     pub fn follow(
         config: &Cluster,
         cluster: Arc<dyn ClusterCommands>,
         lifecycle: &Lifecycle,
-    ) -> Machine {
+    ) -> Instance {
         let (sender, terminating) = watch::channel(None);
         if config.machine == Some(Cloud::Aws) {
             let name = config.machine_group.clone().unwrap_or_default();
@@ -67,7 +67,7 @@ impl Machine {
                 }
             });
         }
-        Machine { terminating }
+        Instance { terminating }
     }
 
     /// Completes the termination hook if the instance is being terminated. Call it after the drain.

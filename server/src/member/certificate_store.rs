@@ -28,7 +28,7 @@ pub struct SharedRecords {
 }
 
 fn unavailable(error: impl ToString) -> Error {
-    Error::Away(error.to_string())
+    Error::Unavailable(error.to_string())
 }
 
 fn deadline() -> Instant {

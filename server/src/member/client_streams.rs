@@ -171,7 +171,10 @@ impl Member {
         let has_request = authenticated.goes_on.is_some() || authenticated.inline.is_some();
         if self.peers.admits(slot) && !has_request {
             // Wait for the client's next request, because the slot may move before it binds or resumes.
-            let spoken = timeout_at(authenticated.deadline.into(), authenticated.has_spoken());
+            let spoken = timeout_at(
+                authenticated.deadline.into(),
+                authenticated.wait_for_input(),
+            );
             self.stop_for(false).run_until_cancelled(spoken).await;
         }
         let found = timeout_at(authenticated.deadline.into(), self.find(slot));

@@ -88,7 +88,7 @@ const ROLES: [Role; 6] = [
 
 impl MemberCommands {
     /// Updates the cluster's metrics at every scrape, from this member's view.
-    pub fn show(self: &Arc<Self>, metrics: &Metrics) {
+    pub fn register_metrics(self: &Arc<Self>, metrics: &Metrics) {
         // Weak, because the metrics must not keep the store alive.
         let cluster_commands = Arc::downgrade(self);
         metrics.on_scrape(move |metrics| {

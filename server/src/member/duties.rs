@@ -166,7 +166,7 @@ impl Member {
             // Duplicate detection caches an account's outgoing messages for all domains together. That cache lacks the messages
             // to the new domains.
             core.parts.resends.federation.forget_read(|_| true);
-            self.retry(|| core.take_up_domains(slots)).await?;
+            self.retry(|| core.take_over_domains(slots)).await?;
             tracing::info!(slots = slots.len(), "took over slots of remote domains");
         }
         Some(())

@@ -59,7 +59,7 @@ struct OwnRecord {
 }
 
 /// Starts a task that keeps this member's record up to date until the server stops.
-pub(super) fn keep(member: &Member, members: &Arc<Members>, streams: &StreamParts) {
+pub(super) fn keep_updated(member: &Member, members: &Arc<Members>, streams: &StreamParts) {
     let (calls, store) = (member.setup.calls.clone(), member.store.clone());
     calls.join(move || all(&store).filter_map(|about| about.turn).collect());
     let mut record = OwnRecord {
@@ -77,7 +77,7 @@ pub(super) fn keep(member: &Member, members: &Arc<Members>, streams: &StreamPart
     let polling = poll_common_level(member.store.clone(), member.peers.clone());
     tasks::spawn(stop.clone().run_until_cancelled_owned(polling));
     tasks::spawn(async move {
-        stop.run_until_cancelled(record.keep()).await;
+        stop.run_until_cancelled(record.keep_updated()).await;
         record.withdraw().await;
     });
 }
@@ -144,7 +144,7 @@ fn unreachable(store: &Store, election: &OnceCell<Arc<KeeperElection>>) -> BTree
 }
 
 impl OwnRecord {
-    async fn keep(&mut self) {
+    async fn keep_updated(&mut self) {
         let mut published = About::default();
         loop {
             let config = self.config.borrow_and_update().clone();

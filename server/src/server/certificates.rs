@@ -24,7 +24,7 @@ pub async fn serve_stored(vault: &Vault, reloader: &Arc<Reloader>, tls: &Arc<Tls
     let take = move |host: &str, issued: &[acme::Issued]| match own_reloader
         .in_turn(|config| context.take(config, host, issued, clock::now()))
     {
-        Ok(findings) => report(&findings),
+        Ok(problems) => report(&problems),
         Err(error) => tracing::error!("cannot use a new certificate: {error}"),
     };
     let published = Arc::new(Published::new(vault.clone(), reloader.watch(), take));
@@ -83,8 +83,8 @@ const CERTIFICATE_RELOAD_INTERVAL: Duration = Duration::from_secs(3_600);
 /// are blocked meanwhile, so that none is missed.
 pub(crate) fn follow(reloader: &Reloader) -> Result<(Arc<TlsContext>, Arc<Policy>), Error> {
     reloader.in_turn(|config| {
-        let (tls, findings) = TlsContext::load(config, clock::now())?;
-        report(&findings);
+        let (tls, problems) = TlsContext::load(config, clock::now())?;
+        report(&problems);
         let (tls, policy) = (Arc::new(tls), Arc::new(Policy::new(config)));
         let (certificates, rules) = (tls.clone(), policy.clone());
         reloader.before(move |config| read_certificates(&certificates, config));
@@ -121,7 +121,7 @@ pub(crate) fn watch_certificates(
             });
             match read.await {
                 Ok(None) => continue,
-                Ok(Some(findings)) => findings.iter().for_each(|found| tracing::warn!("{found}")),
+                Ok(Some(problems)) => problems.iter().for_each(|found| tracing::warn!("{found}")),
                 Err(e) => tracing::error!("cannot reload the certificates: {e}"),
             }
             read_at = Instant::now();
@@ -132,13 +132,13 @@ pub(crate) fn watch_certificates(
 /// Reloads the certificates, and returns the problems found.
 fn read_certificates(tls: &TlsContext, config: &Config) -> Vec<String> {
     match tls.reload(config, clock::now()) {
-        Ok(findings) => findings.iter().map(ToString::to_string).collect(),
+        Ok(problems) => problems.iter().map(ToString::to_string).collect(),
         Err(e) => vec![format!("cannot reload the certificates: {e}")],
     }
 }
 
-fn report(findings: &[eider_tls::Error]) {
-    for finding in findings {
-        tracing::warn!("{finding}");
+fn report(problems: &[eider_tls::Error]) {
+    for problem in problems {
+        tracing::warn!("{problem}");
     }
 }

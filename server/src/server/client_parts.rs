@@ -89,7 +89,7 @@ impl Setup {
                 open,
                 metrics: self.metrics.clone(),
             })),
-            may_speak: None,
+            may_write: None,
             stop: self.lifecycle.soft_stop().clone(),
         }
     }

@@ -177,7 +177,7 @@ impl Core {
             metrics: parts.metrics.clone(),
         }));
         // Read the outbox first, so that messages left by an earlier run are sent before new ones.
-        self.take_up_domains(&Slots::from([Slot::KEEPER])).await?;
+        self.take_over_domains(&Slots::from([Slot::KEEPER])).await?;
         components.take_up().await?;
         let _ = self.outbound.components.set(components.clone());
         let servers = self.dispatcher.servers.clone();
@@ -191,7 +191,10 @@ impl Core {
     ///
     /// # Errors
     /// If a database query fails.
-    pub(crate) async fn take_up_domains(&self, slots: &Slots) -> Result<(), eider_storage::Error> {
+    pub(crate) async fn take_over_domains(
+        &self,
+        slots: &Slots,
+    ) -> Result<(), eider_storage::Error> {
         let last = self.parts.storage.outbox_last().await?;
         self.dispatcher.remote_domains.number_above(last);
         self.dispatcher.servers.take_up(slots).await

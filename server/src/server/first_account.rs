@@ -14,7 +14,7 @@ const CREATED_KEY: &str = "first_account";
 const RETRY: Duration = Duration::from_secs(5);
 
 /// Creates the configured account, unless that was done before. In a cluster, the keeper calls this.
-pub(super) async fn make(storage: &dyn Storage, changes: &AccountChanges, reloader: &Reloader) {
+pub(super) async fn create(storage: &dyn Storage, changes: &AccountChanges, reloader: &Reloader) {
     let config = reloader.current();
     let first = &config.first_account;
     let (Some(address), Some(password)) = (&first.address, &first.password) else {

@@ -88,7 +88,7 @@ pub(crate) fn restore(parts: &Arc<SessionParts>, taken: Taken) -> usize {
     // If two sessions have the same full JID, the mirrored one is older and must lose.
     all.sort_by_key(|(_, restored)| restored.mirrored.is_some());
     // Register all sessions before starting any: offline delivery must know which messages are already in their queues.
-    all.retain(|(saved, restored)| enter(parts, &saved.id, restored, &paid[&saved.account]));
+    all.retain(|(saved, restored)| register(parts, &saved.id, restored, &paid[&saved.account]));
     for (_, restored) in all {
         let session = Session::restored(parts.clone(), restored);
         tasks::spawn(bind::run(parts.clone(), session));
@@ -101,7 +101,7 @@ pub(crate) fn restore_anonymous(parts: &Arc<SessionParts>, all: Vec<Moving>) {
     let limit = parts.config.borrow().limits.session_queue_bytes as usize;
     for Moving { id, state, .. } in all {
         if let Some(restored) = saved::restore((&id, None), state.as_bytes(), limit)
-            && enter(parts, &id, &restored, &Acknowledged::default())
+            && register(parts, &id, &restored, &Acknowledged::default())
         {
             let session = Session::restored(parts.clone(), restored);
             tasks::spawn(bind::run(parts.clone(), session));
@@ -111,7 +111,7 @@ pub(crate) fn restore_anonymous(parts: &Arc<SessionParts>, all: Vec<Moving>) {
 
 /// Registers a restored session with the session table, its account's ledger of undelivered messages, resumption and presence.
 /// `paid` is what the account has acknowledged. Returns false if another session has the same full JID.
-fn enter(parts: &SessionParts, id: &str, restored: &Restored, paid: &Acknowledged) -> bool {
+fn register(parts: &SessionParts, id: &str, restored: &Restored, paid: &Acknowledged) -> bool {
     let (handle, sessions) = (&restored.handle, &parts.sessions);
     let is_young = (restored.sm.handled as usize) < parts.config.borrow().limits.uncounted();
     if let Some(account) = handle.account.filter(|_| is_young) {

@@ -46,7 +46,7 @@ impl CertificateSet {
     ) -> Result<(Self, Vec<Error>), Error> {
         let hosts: Vec<String> = config.hosts.iter().map(|host| ascii(&host.name)).collect();
         let found = Directory::read(config, now)?;
-        let (faults, ignored_files): (Vec<_>, Vec<_>) = found
+        let (broken_files, ignored_files): (Vec<_>, Vec<_>) = found
             .passed_over
             .into_iter()
             .partition(|file| file.is_fault);
@@ -58,9 +58,9 @@ impl CertificateSet {
         // An unreadable file may contain a host's certificate. The loop below then reports an error, and does not substitute a
         // certificate from the local CA. There are two exceptions: ACME is enabled and will soon replace the local certificate, or
         // the name already had a certificate before this load.
-        let unread = faults.iter().find(|file| file.is_unread);
-        let unread = unread.filter(|_| !config.acme.agree_terms).cloned();
-        let mut findings = Vec::new();
+        let unreadable = broken_files.iter().find(|file| file.is_unreadable);
+        let unreadable = unreadable.filter(|_| !config.acme.agree_terms).cloned();
+        let mut problems = Vec::new();
         for usable in found.usable {
             let one = HostCertificate::new(usable, Origin::File, factory)?;
             set.add(Arc::new(one), now);
@@ -69,8 +69,8 @@ impl CertificateSet {
             set.add(one.clone(), now);
         }
         let files = old.all.iter().filter(|one| one.origin == Origin::File);
-        set.keep_previous(files, &hosts, &faults, now, &mut findings);
-        findings.extend(faults.into_iter().map(Error::from));
+        set.keep_previous(files, &hosts, &broken_files, now, &mut problems);
+        problems.extend(broken_files.into_iter().map(Error::from));
         for (host, host_name) in config.hosts.iter().zip(&hosts) {
             if host.external {
                 set.external.insert(host_name.clone());
@@ -87,8 +87,8 @@ impl CertificateSet {
                     // Issue no local certificate for a service of a host with a real certificate. More remote servers accept the
                     // host's certificate for a service than a certificate from an unknown CA.
                     None if is_certified && services.contains(&name) => continue,
-                    None if config.tls.local_authority => match &unread {
-                        Some(file) if old.find(&name).is_none() => Err(Error::Unread {
+                    None if config.tls.local_authority => match &unreadable {
+                        Some(file) if old.find(&name).is_none() => Err(Error::Unreadable {
                             host: name,
                             path: file.path.clone(),
                             reason: file.reason.clone(),
@@ -99,15 +99,15 @@ impl CertificateSet {
                 };
                 match issued {
                     Ok(certificate) => set.add(Arc::new(certificate), now),
-                    Err(error) => findings.push(error),
+                    Err(error) => problems.push(error),
                 }
             }
         }
-        findings.extend(set.expired(&hosts, now));
+        problems.extend(set.expired(&hosts, now));
         let default = config.tls.default_host.as_ref();
         let default = default.or(config.hosts.first().map(|host| &host.name));
         set.default = default.and_then(|host| set.for_domain(host).cloned());
-        Ok((set, findings))
+        Ok((set, problems))
     }
 
     /// Reports the hosts' certificates that are in use although they are outside their validity period.
@@ -135,9 +135,9 @@ impl CertificateSet {
         &mut self,
         old: impl Iterator<Item = &'a Arc<HostCertificate>>,
         hosts: &[String],
-        faults: &[IgnoredFile],
+        broken_files: &[IgnoredFile],
         now: SystemTime,
-        findings: &mut Vec<Error>,
+        problems: &mut Vec<Error>,
     ) {
         let presented = hosts.iter().map(|host| {
             let presented = self.choice.find(host);
@@ -147,7 +147,7 @@ impl CertificateSet {
             .filter(|(_, presented)| *presented != Some(true))
             .collect();
         for one in old {
-            let is_broken = faults.iter().any(|file| file.path == one.source);
+            let is_broken = broken_files.iter().any(|file| file.path == one.source);
             let is_needed = unserved.iter().any(|(host, presented)| {
                 covers(&one.names, host) && (presented.is_none() || one.is_valid_at(now))
             });
@@ -156,7 +156,7 @@ impl CertificateSet {
             }
             if !is_broken {
                 let path = one.source.clone();
-                findings.push(Error::Vanished { path });
+                problems.push(Error::Vanished { path });
             }
             self.add(one.clone(), now);
         }

@@ -74,7 +74,7 @@ pub struct IgnoredFile {
     /// Whether this is an error: the file is unreadable or invalid, or may contain something that a host lacks.
     pub is_fault: bool,
     /// Whether the file could not be read.
-    pub is_unread: bool,
+    pub is_unreadable: bool,
 }
 
 impl Directory {
@@ -203,7 +203,7 @@ enum Verdict {
     /// The file should contain a certificate or key, but is invalid.
     Broken(String),
     /// The file could not be read.
-    Unread(String),
+    Unreadable(String),
 }
 
 struct Certificate {
@@ -243,7 +243,7 @@ impl Pool {
         };
         match contents {
             Ok(bytes) => self.add_contents(&file.path, pem::read(&bytes)),
-            Err(reason) => self.add_unusable(&file.path, Verdict::Unread(reason)),
+            Err(reason) => self.add_unusable(&file.path, Verdict::Unreadable(reason)),
         }
     }
 
@@ -440,7 +440,7 @@ impl Pool {
         };
         let explain = |file: &Content| {
             let (reason, is_fault) = match &file.verdict {
-                Verdict::Broken(reason) | Verdict::Unread(reason) => (reason.clone(), true),
+                Verdict::Broken(reason) | Verdict::Unreadable(reason) => (reason.clone(), true),
                 Verdict::Unsupported(reason) => (reason.clone(), has_unserved_host),
                 Verdict::Ignored(reason) => (reason.clone(), false),
                 Verdict::Good => match self.lacks_key(file, in_use) {
@@ -453,7 +453,7 @@ impl Pool {
                 path: file.path.clone(),
                 reason,
                 is_fault,
-                is_unread: matches!(file.verdict, Verdict::Unread(_)),
+                is_unreadable: matches!(file.verdict, Verdict::Unreadable(_)),
             })
         };
         self.files.iter().filter_map(explain).collect()

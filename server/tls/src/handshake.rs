@@ -34,7 +34,7 @@ pub enum HandshakeError {
     NoDefault,
     /// The peer was a CA validating a `tls-alpn-01` challenge, and has received the response.
     #[error("answered a tls-alpn-01 challenge for {0}")]
-    Proven(String),
+    ChallengeAnswered(String),
     /// The handshake failed. rustls has sent the client an alert with the reason.
     #[error("TLS handshake: {0}")]
     Io(#[from] io::Error),

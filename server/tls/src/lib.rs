@@ -80,7 +80,7 @@ pub enum Error {
     },
     /// An unreadable file may contain a host's certificate, so the server does not silently substitute one from the local CA.
     #[error("{}: {reason}; it may contain the certificate for {host}, so the local CA does not issue one", path.display())]
-    Unread {
+    Unreadable {
         /// The host as configured.
         host: String,
         /// The file or directory.
@@ -166,11 +166,11 @@ impl TlsContext {
         let authorities = ServerAuthorities::load(config)?;
         make_directory(config);
         let empty = CertificateSet::default();
-        let (set, mut findings) = CertificateSet::load(config, &factory, (&empty, &[]), now)?;
+        let (set, mut problems) = CertificateSet::load(config, &factory, (&empty, &[]), now)?;
         if set.is_empty()
-            && let Some(finding) = findings.pop()
+            && let Some(problem) = problems.pop()
         {
-            return Err(finding);
+            return Err(problem);
         }
         log_ignored(&empty, &set);
         Ok((
@@ -181,7 +181,7 @@ impl TlsContext {
                 server_authorities: RwLock::new(Arc::new(authorities)),
                 published: OnceLock::new(),
             },
-            findings,
+            problems,
         ))
     }
 
@@ -196,11 +196,11 @@ impl TlsContext {
         let ordered = self.ordered.read().clone().into_iter();
         let ordered = ordered.filter(|(host, _)| config.host(host).is_some());
         let ordered: Vec<_> = ordered.flat_map(|(_, all)| all).collect();
-        let (set, findings) = CertificateSet::load(config, &self.factory, (&old, &ordered), now)?;
+        let (set, problems) = CertificateSet::load(config, &self.factory, (&old, &ordered), now)?;
         log_ignored(&old, &set);
         *self.current.write() = Arc::new(set);
         *self.server_authorities.write() = Arc::new(authorities);
-        Ok(findings)
+        Ok(problems)
     }
 
     /// Installs the certificates obtained with ACME for a host. A valid file in the certificate directory takes precedence.

@@ -27,11 +27,11 @@ struct State {
 /// The request was refused because the queue is full. The caller can try again later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the server is overloaded")]
-pub struct Shed;
+pub struct QueueFull;
 
 /// A permit of a [`WeightedGate`]. Dropping it releases the permit.
 #[derive(Debug)]
-pub struct Pass(Arc<WeightedGate>);
+pub struct GatePermit(Arc<WeightedGate>);
 
 impl WeightedGate {
     /// Creates a gate with this number of permits, and a queue of at most `max_waiting` waiters.
@@ -48,26 +48,26 @@ impl WeightedGate {
     }
 
     /// Takes a permit if one is free, without waiting.
-    pub fn try_enter(self: &Arc<Self>) -> Option<Pass> {
+    pub fn try_enter(self: &Arc<Self>) -> Option<GatePermit> {
         let mut state = self.state.lock();
         if state.free == 0 {
             return None;
         }
         state.free -= 1;
-        Some(Pass(self.clone()))
+        Some(GatePermit(self.clone()))
     }
 
     /// Takes a permit, and waits for one if necessary.
     ///
     /// # Errors
-    /// [`Shed`] if the queue is full and this request has the lowest weight.
-    pub async fn enter(self: &Arc<Self>, weight: u32) -> Result<Pass, Shed> {
+    /// [`QueueFull`] if the queue is full and this request has the lowest weight.
+    pub async fn enter(self: &Arc<Self>, weight: u32) -> Result<GatePermit, QueueFull> {
         let (served, waiter) = oneshot::channel();
         {
             let mut state = self.state.lock();
             if state.free > 0 {
                 state.free -= 1;
-                return Ok(Pass(self.clone()));
+                return Ok(GatePermit(self.clone()));
             }
             state.arrivals += 1;
             let queue_key = (Reverse(weight), state.arrivals);
@@ -82,8 +82,8 @@ impl WeightedGate {
             receiver: waiter,
         };
         match (&mut waiter.receiver).await {
-            Ok(()) => Ok(Pass(self.clone())),
-            Err(_) => Err(Shed),
+            Ok(()) => Ok(GatePermit(self.clone())),
+            Err(_) => Err(QueueFull),
         }
     }
 
@@ -104,7 +104,7 @@ impl WeightedGate {
     }
 }
 
-impl Drop for Pass {
+impl Drop for GatePermit {
     fn drop(&mut self) {
         self.0.release();
     }

@@ -25,7 +25,7 @@ const NONCE_BYTES: usize = 18;
 
 /// A login that is authenticated and allowed.
 #[derive(Debug)]
-pub struct Proven {
+pub struct VerifiedLogin {
     pub identity: Identity,
     pub login: Option<LoginRecord>,
     pub session: SessionPermit,
@@ -45,7 +45,7 @@ impl Negotiation<'_> {
         offer: &Offer,
         mechanism: Mechanism,
         initial: Option<Vec<u8>>,
-    ) -> Result<(Proven, Option<String>), Failed> {
+    ) -> Result<(VerifiedLogin, Option<String>), Failed> {
         if self.stream_attempts.record_mechanism(mechanism) {
             self.attempt = None;
         }
@@ -75,7 +75,7 @@ impl Negotiation<'_> {
         offer: &Offer,
         (hash, plus): (ScramHash, bool),
         client_first: Vec<u8>,
-    ) -> Result<(Proven, String), Failed> {
+    ) -> Result<(VerifiedLogin, String), Failed> {
         let plus_offered = offer.has_plus();
         let first = ClientFirst::parse(hash, plus, plus_offered, &self.bindings, &client_first)
             .map_err(|error| scram_refusal(error, None))?;
@@ -136,7 +136,7 @@ impl Negotiation<'_> {
         }
     }
 
-    async fn plain(&mut self, host: &Host, message: &[u8]) -> Result<Proven, Failed> {
+    async fn plain(&mut self, host: &Host, message: &[u8]) -> Result<VerifiedLogin, Failed> {
         let plain = Plain::parse(message).map_err(Refusal::malformed)?;
         let account = BareJid::new(Some(&plain.username), &host.name)
             .map_err(|_| Refusal::malformed(Failure::NotAuthorized))?;
@@ -158,7 +158,7 @@ impl Negotiation<'_> {
         Ok(proven)
     }
 
-    fn anonymous(&mut self, host: &Host, message: &[u8]) -> Result<Proven, Failed> {
+    fn anonymous(&mut self, host: &Host, message: &[u8]) -> Result<VerifiedLogin, Failed> {
         let trace = sasl::trace(message).map_err(Refusal::malformed)?;
         let localpart = random::localpart(&*self.parts.random);
         let account = BareJid::new(Some(&localpart), &host.name)
@@ -170,7 +170,7 @@ impl Negotiation<'_> {
     }
 
     /// XEP-0178 §2: selects one of the addresses in the client certificate, which the TLS handshake has already verified.
-    async fn external(&mut self, host: &Host, message: &[u8]) -> Result<Proven, Failed> {
+    async fn external(&mut self, host: &Host, message: &[u8]) -> Result<VerifiedLogin, Failed> {
         let requested = sasl::requested_identity(message).map_err(Refusal::malformed)?;
         let invalid = || Refusal::malformed(Failure::InvalidAuthzid);
         let listed = self.certificate_accounts(host);
@@ -226,7 +226,7 @@ impl Negotiation<'_> {
         account: BareJid,
         mechanism: Mechanism,
         login: Option<LoginRecord>,
-    ) -> Result<Proven, Failed> {
+    ) -> Result<VerifiedLogin, Failed> {
         self.check(&account).allow(mechanism, login.as_ref())?;
         let session = self
             .parts
@@ -239,7 +239,7 @@ impl Negotiation<'_> {
                 .account(&account)
         })?;
         self.check(&account).succeeded();
-        Ok(Proven {
+        Ok(VerifiedLogin {
             identity: Identity {
                 account,
                 mechanism,

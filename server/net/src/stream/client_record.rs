@@ -10,7 +10,7 @@ use eider_xmpp::sasl::Mechanism;
 use eider_xmpp::{datetime, ns};
 use serde::{Deserialize, Serialize};
 
-use super::authenticate::Proven;
+use super::authenticate::VerifiedLogin;
 use super::check::unavailable;
 use super::fast::{TokenOptions, UsedToken, expired, is_current};
 use super::fingerprint::{is_same_password, password_fingerprint};
@@ -119,7 +119,7 @@ impl Negotiation<'_> {
     /// Records a login in the client's record. Returns the `<token/>` for `<success/>`, if a new one is issued.
     pub(super) async fn record_client(
         &self,
-        proven: &mut Proven,
+        proven: &mut VerifiedLogin,
         agent: &UserAgent,
         used: Option<UsedToken>,
         mut options: TokenOptions,

@@ -14,7 +14,7 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::sasl::{BindingKind, Failure, Mechanism, TokenProof};
 
-use super::authenticate::Proven;
+use super::authenticate::VerifiedLogin;
 use super::check::unavailable;
 use super::client_record::UserAgent;
 use super::device_password::has_device_password;
@@ -114,7 +114,7 @@ impl Negotiation<'_> {
         binding: Option<BindingKind>,
         agent: Option<&UserAgent>,
         message: &[u8],
-    ) -> Result<(Proven, UsedToken, Vec<u8>), Failed> {
+    ) -> Result<(VerifiedLogin, UsedToken, Vec<u8>), Failed> {
         let proof = TokenProof::parse(message).map_err(Refusal::malformed)?;
         let account = BareJid::new(Some(proof.username), &host.name)
             .map_err(|_| Refusal::malformed(Failure::NotAuthorized))?;

@@ -26,7 +26,7 @@ use super::{
 };
 use crate::access::{Meter, Policy};
 
-/// The maximum whitespace that `has_spoken` ignores. Some clients send a newline after their stream header.
+/// The maximum whitespace that `wait_for_input` ignores. Some clients send a newline after their stream header.
 const BLANK_BYTES: usize = 16;
 
 /// The state of an authenticated stream, as one member sends it to another.
@@ -89,7 +89,7 @@ pub struct Home<'a> {
 
 impl Authenticated {
     /// Waits until the client has sent something or disconnected.
-    pub async fn has_spoken(&mut self) {
+    pub async fn wait_for_input(&mut self) {
         while self.buffered.iter().all(u8::is_ascii_whitespace) && self.buffered.len() < BLANK_BYTES
         {
             let read = poll_fn(|cx| poll_read_into(&mut self.transport, &mut self.buffered, cx));

@@ -7,7 +7,7 @@ use eider_config::Host;
 use eider_sources::jwt::Verdict;
 use eider_xmpp::sasl::{Failure, Mechanism};
 
-use super::authenticate::Proven;
+use super::authenticate::VerifiedLogin;
 use super::negotiation::Negotiation;
 use super::oauth::provider_unavailable;
 use super::sasl::{Failed, Refusal};
@@ -20,7 +20,7 @@ impl Negotiation<'_> {
         token: &str,
         name: Option<&str>,
         authzid: Option<&str>,
-    ) -> Result<Proven, Failed> {
+    ) -> Result<VerifiedLogin, Failed> {
         let mechanism = name.map_or(Mechanism::OAuthBearer, |_| Mechanism::Plain);
         let source = self.parts.accounts.sources().of(&host.name);
         let source =

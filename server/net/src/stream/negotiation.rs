@@ -24,7 +24,7 @@ use tokio::time::Instant;
 use tokio_rustls::server::TlsStream;
 
 use super::attempts::StreamAttempts;
-use super::authenticate::Proven;
+use super::authenticate::VerifiedLogin;
 use super::connection::{Connection, NegotiationEnd, Socket, stream_error};
 use super::features::{self, Offer};
 use super::sasl::Profile;
@@ -89,7 +89,7 @@ pub async fn handshake(
             }
             return Some(done);
         }
-        Err(error @ HandshakeError::Proven(_)) => {
+        Err(error @ HandshakeError::ChallengeAnswered(_)) => {
             tracing::info!(%peer, "{error}");
             return None;
         }
@@ -105,7 +105,7 @@ pub async fn handshake(
 
 /// The result of a successful negotiation.
 struct Negotiated {
-    proven: Proven,
+    proven: VerifiedLogin,
     grounds: LoginBasis,
     context: StreamContext,
 }
@@ -313,7 +313,7 @@ impl<'a> Negotiation<'a> {
         &mut self,
         config: &Config,
         host: &Host,
-        proven: &Proven,
+        proven: &VerifiedLogin,
     ) -> Result<(), NegotiationEnd> {
         let header = self.header().await?;
         header.check(ns::CLIENT)?;
@@ -428,7 +428,7 @@ impl<'a> Negotiation<'a> {
         let Socket::Secured(socket) = self.connection.socket else {
             return None;
         };
-        let Proven {
+        let VerifiedLogin {
             identity,
             login,
             session,
@@ -440,7 +440,7 @@ impl<'a> Negotiation<'a> {
         let mut framer: Framer = self.connection.framer;
         framer.set_limits(limits_after_login(&self.config));
         Some(Authenticated {
-            transport: Transport::new(socket, (self.permit, session), self.parts.may_speak.clone()),
+            transport: Transport::new(socket, (self.permit, session), self.parts.may_write.clone()),
             framer,
             buffered: self.connection.buffered,
             context,

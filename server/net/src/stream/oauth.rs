@@ -8,14 +8,18 @@ use eider_storage::LoginRecord;
 use eider_xmpp::sasl::{Failure, Mechanism, OAuthBearer};
 use serde_json::json;
 
-use super::authenticate::Proven;
+use super::authenticate::VerifiedLogin;
 use super::check::LoginCheck;
 use super::negotiation::Negotiation;
 use super::sasl::{Failed, Refusal};
 
 impl Negotiation<'_> {
     /// Checks an access token. It cannot be guessed, so a failure does not count as a wrong password.
-    pub(super) async fn bearer(&mut self, host: &Host, message: &[u8]) -> Result<Proven, Failed> {
+    pub(super) async fn bearer(
+        &mut self,
+        host: &Host,
+        message: &[u8],
+    ) -> Result<VerifiedLogin, Failed> {
         let OAuthBearer { authzid, token } =
             OAuthBearer::parse(message).map_err(Refusal::malformed)?;
         if host.source.kind == Some(SourceKind::Jwt) {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use eider_base::metrics::Metrics;
 
-use crate::access::{Shed, WeightedGate};
+use crate::access::{QueueFull, WeightedGate};
 
 /// The queue length per worker. At 2 ms per derivation, the last one waits half a second.
 const QUEUE_PER_WORKER: usize = 256;
@@ -19,8 +19,8 @@ pub struct PasswordWorkers(Arc<WeightedGate>);
 #[error("the server is busy checking passwords, try again later")]
 pub struct Overloaded;
 
-impl From<Shed> for Overloaded {
-    fn from(_: Shed) -> Self {
+impl From<QueueFull> for Overloaded {
+    fn from(_: QueueFull) -> Self {
         Overloaded
     }
 }

@@ -13,7 +13,7 @@ use eider_xmpp::ns;
 use eider_xmpp::sasl::{self, Failure, Mechanism};
 use eider_xmpp::stanza::{IqType, Received, iq_result};
 
-use super::authenticate::Proven;
+use super::authenticate::VerifiedLogin;
 use super::connection::{NegotiationEnd, stream_error};
 use super::features::Offer;
 use super::negotiation::Negotiation;
@@ -125,8 +125,12 @@ impl From<NegotiationEnd> for Failed {
 }
 
 impl Negotiation<'_> {
-    /// Handles login attempts until one succeeds. Sends `<success/>`, unless that must wait for [`Proven::inline`].
-    pub async fn log_in(&mut self, host: &Host, offer: &Offer) -> Result<Proven, NegotiationEnd> {
+    /// Handles login attempts until one succeeds. Sends `<success/>`, unless that must wait for [`VerifiedLogin::inline`].
+    pub async fn log_in(
+        &mut self,
+        host: &Host,
+        offer: &Offer,
+    ) -> Result<VerifiedLogin, NegotiationEnd> {
         loop {
             let element = match self.received().await? {
                 Received::Other(element) => element,
@@ -185,7 +189,7 @@ impl Negotiation<'_> {
         offer: &Offer,
         mechanism: Option<Mechanism>,
         request: &Element,
-    ) -> Result<Proven, Failed> {
+    ) -> Result<VerifiedLogin, Failed> {
         let Some(mechanism) = mechanism else {
             return Err(Refusal::malformed(Failure::InvalidMechanism).into());
         };
@@ -208,7 +212,7 @@ impl Negotiation<'_> {
         offer: &Offer,
         mechanism: Mechanism,
         auth: &Element,
-    ) -> Result<Proven, Failed> {
+    ) -> Result<VerifiedLogin, Failed> {
         let initial = sasl::decode(&auth.text()).map_err(Refusal::malformed)?;
         let (proven, data) = self.authenticate(host, offer, mechanism, initial).await?;
         let mut success = Element::new("success", ns::SASL);

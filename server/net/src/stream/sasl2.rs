@@ -5,7 +5,7 @@ use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 use eider_xmpp::sasl::{self, Mechanism};
 
-use super::authenticate::Proven;
+use super::authenticate::VerifiedLogin;
 use super::client_record::UserAgent;
 use super::features::Offer;
 use super::inline::Inline;
@@ -58,7 +58,7 @@ impl Negotiation<'_> {
         offer: &Offer,
         mechanism: Mechanism,
         request: &Element,
-    ) -> Result<Proven, Failed> {
+    ) -> Result<VerifiedLogin, Failed> {
         let initial = request.child_text("initial-response", ns::SASL2);
         let initial =
             initial.map(|text| sasl::decode(text.trim_ascii()).map(Option::unwrap_or_default));

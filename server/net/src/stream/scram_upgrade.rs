@@ -10,7 +10,7 @@ use eider_xmpp::ns;
 use eider_xmpp::sasl::scram::SALT_BYTES;
 use eider_xmpp::sasl::{self, Failure, Mechanism, Password, ScramHash, ScramKeys};
 
-use super::authenticate::Proven;
+use super::authenticate::VerifiedLogin;
 use super::check::{LoginCheck, stored_keys};
 use super::features::Offer;
 use super::negotiation::Negotiation;
@@ -34,7 +34,7 @@ impl Negotiation<'_> {
         &mut self,
         offer: &Offer,
         request: &Element,
-        proven: &mut Proven,
+        proven: &mut VerifiedLogin,
         data: &mut Option<Element>,
     ) -> Result<(), Failed> {
         let has_password = matches!(

@@ -21,9 +21,9 @@ pub struct Transport(Box<Inner>);
 
 /// Returns whether this cluster member may still write to clients. It is checked before each write, because a member that was
 /// declared dead must not send anything. `None` means that the member does not know yet, and the write waits.
-pub type MaySpeak = Arc<dyn Fn() -> Option<bool> + Send + Sync>;
+pub type MayWrite = Arc<dyn Fn() -> Option<bool> + Send + Sync>;
 
-/// How often a write that waits for [`MaySpeak`] asks again.
+/// How often a write that waits for [`MayWrite`] asks again.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// An upper estimate of the bytes that TLS, WebSocket or BOSH can accept after a stanza before that stanza is really sent.
 const BUFFERED_BYTES: usize = 128 * 1024;
@@ -49,8 +49,8 @@ enum Backend {
 
 struct Inner {
     backend: Backend,
-    may_speak: Option<MaySpeak>,
-    /// Only while a write waits for `may_speak`.
+    may_write: Option<MayWrite>,
+    /// Only while a write waits for `may_write`.
     recheck: Option<Pin<Box<Sleep>>>,
     /// The permits, if the socket is on this member.
     _permits: Option<(ConnectionPermit, SessionPermit)>,
@@ -71,7 +71,7 @@ impl Transport {
     pub(super) fn new(
         socket: Secured,
         permits: (ConnectionPermit, SessionPermit),
-        may_speak: Option<MaySpeak>,
+        may_write: Option<MayWrite>,
     ) -> Self {
         let backend = match socket {
             Secured::Tls(stream) => Backend::Tls(stream),
@@ -79,7 +79,7 @@ impl Transport {
         };
         Transport(Box::new(Inner {
             backend,
-            may_speak,
+            may_write,
             recheck: None,
             _permits: Some(permits),
         }))
@@ -89,7 +89,7 @@ impl Transport {
     pub fn relayed(bytes: impl Relayed + 'static, goes_back: bool) -> Transport {
         Transport(Box::new(Inner {
             backend: Backend::OtherMember(Box::new(bytes), goes_back),
-            may_speak: None,
+            may_write: None,
             recheck: None,
             _permits: None,
         }))
@@ -122,13 +122,13 @@ impl Transport {
         }
     }
 
-    fn poll_may_speak(&mut self, cx: &mut Context<'_>) -> Poll<bool> {
+    fn poll_may_write(&mut self, cx: &mut Context<'_>) -> Poll<bool> {
         let inner = &mut *self.0;
-        let Some(may_speak) = &inner.may_speak else {
+        let Some(may_write) = &inner.may_write else {
             return Poll::Ready(true);
         };
         loop {
-            if let Some(may) = may_speak() {
+            if let Some(may) = may_write() {
                 inner.recheck = None;
                 return Poll::Ready(may);
             }
@@ -163,7 +163,7 @@ impl AsyncWrite for Transport {
         cx: &mut Context<'_>,
         buf: &[u8],
     ) -> Poll<io::Result<usize>> {
-        if !ready!(self.poll_may_speak(cx)) {
+        if !ready!(self.poll_may_write(cx)) {
             return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
         }
         self.backend().poll_write(cx, buf)
@@ -192,7 +192,7 @@ mod tests {
             let (socket, _client) = tokio::io::duplex(16);
             let mut transport = Transport(Box::new(Inner {
                 backend: Backend::Carried(Box::new(socket)),
-                may_speak: Some(Arc::new(move || (Instant::now() >= known).then_some(may))),
+                may_write: Some(Arc::new(move || (Instant::now() >= known).then_some(may))),
                 recheck: None,
                 _permits: None,
             }));

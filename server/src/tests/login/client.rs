@@ -104,7 +104,7 @@ impl Server {
             random,
             features: Arc::new(|host| format!("<c host='{host}'/>")),
             before_login: None,
-            may_speak: None,
+            may_write: None,
             stop: CancellationToken::new(),
         });
         let (sent, logins) = mpsc::unbounded_channel();

@@ -122,7 +122,7 @@ impl HostOrderer {
             let wait = match self.run_once(&current).await {
                 Ok(wait) => wait,
                 Err(records::Error::Changed) => Duration::ZERO,
-                Err(records::Error::Away(what)) => {
+                Err(records::Error::Unavailable(what)) => {
                     tracing::warn!(host = self.name, "certificate orders are paused: {what}");
                     RETRY_DELAY
                 }

@@ -24,7 +24,7 @@ pub enum Error {
     Changed,
     /// The database or the cluster is unavailable.
     #[error("{0}")]
-    Away(String),
+    Unavailable(String),
 }
 
 /// A value and its version.
@@ -146,7 +146,7 @@ fn row(key: &str) -> String {
 }
 
 fn unavailable(error: impl ToString) -> Error {
-    Error::Away(error.to_string())
+    Error::Unavailable(error.to_string())
 }
 
 #[async_trait]

@@ -371,7 +371,7 @@ fn an_unreadable_directory_is_not_treated_as_empty() {
     assert!(read(dir.0.join("file")).is_err());
     let missing = read(dir.0.join("missing")).expect("it is told");
     assert!(
-        missing[0].is_unread && missing[0].reason.contains("does not exist"),
+        missing[0].is_unreadable && missing[0].reason.contains("does not exist"),
         "{missing:?}"
     );
 }

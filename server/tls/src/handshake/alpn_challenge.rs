@@ -45,7 +45,7 @@ pub async fn respond(
         stream.shutdown().await
     };
     match handshake.await {
-        Ok(()) => HandshakeError::Proven(name.unwrap_or_default()),
+        Ok(()) => HandshakeError::ChallengeAnswered(name.unwrap_or_default()),
         Err(error) => error.into(),
     }
 }
