@@ -88,7 +88,7 @@ pub type Connect = Box<dyn Fn(Run) -> Option<Box<dyn Pipe>> + Send + Sync>;
 struct Peer {
     channel: Arc<Channel>,
     reading: tokio::sync::Mutex<Reading>,
-    /// The stanzas most recently sent to it in mirror updates, so that they need not be sent twice.
+    /// The stanzas most recently sent to that run in updates of session backups (mirrors), so that they need not be sent twice.
     repeats: Mutex<Repeats>,
     /// Requests for slots that are assigned to this run in the peer's newer view. They are held until this run's view catches up.
     early: Mutex<HashMap<Slot, VecDeque<Ask>, RandomState>>,
@@ -102,7 +102,7 @@ struct Shared {
     config: ConfigWatch,
     metrics: Arc<Metrics>,
     connect: Connect,
-    /// Changed only while `gates` is locked.
+    /// The current view. It is changed only while `gates` is locked.
     view: watch::Sender<Arc<View>>,
     doors: Doors,
     gates: Mutex<Gates>,
@@ -112,11 +112,11 @@ struct Shared {
     talkers: Mutex<Talkers>,
     rejections: Mutex<Rejections>,
     taker: OnceLock<Weak<dyn Taker>>,
-    /// See [`Peers::all_support`].
+    /// The lowest [`FeatureLevel`] of all members.
     common_level: AtomicU32,
-    /// See [`Source::repeated`].
+    /// The value for [`Source::repeated`]: the earliest time, in microseconds, at which a repeated message can have been sent.
     repeated: AtomicI64,
-    /// See [`Peers::inherited`].
+    /// When this run last took over the slots of a dead run, and the time that [`Peers::inherited`] then returns.
     inherited: Mutex<Option<(Instant, Timestamp)>>,
     ending: CancellationToken,
 }
@@ -163,8 +163,8 @@ pub type Outcome<M> = Option<<<M as PeerMessage>::Reply as ReplyKind>::Value>;
 /// A pending reply of kind `K`.
 pub struct Answer<K = ()> {
     reply: oneshot::Receiver<Reply>,
-    /// The sender's slot is moving, so waiting for this answer would delay the move, during which all its sessions are paused.
-    /// The answer may itself be waiting for the move.
+    /// Whether the sender's slot is moving. Waiting for this answer would then delay the move, during which all sessions of the
+    /// slot are paused. The answer may itself be waiting for the move.
     delays_slot_move: bool,
     kind: PhantomData<fn() -> K>,
 }
@@ -181,8 +181,8 @@ fn reply_channel() -> (Waiter, oneshot::Receiver<Reply>) {
     (Box::new(|reply| drop(sender.send(reply))), receiver)
 }
 
-/// Waits until messages are handled, so that their effects precede what follows, as on a single server. It gives up on a home
-/// that does not answer promptly, and does not wait at all if the sender's slot is moving. The messages arrive anyway.
+/// Waits until other members have handled these messages, so that their effects come before the caller's next step, as on a single
+/// server. The wait has a short timeout, and is skipped if the sender's slot is moving. The messages arrive anyway.
 pub async fn handled<K>(answers: impl IntoIterator<Item = Answer<K>>) {
     let mut answers = answers
         .into_iter()
@@ -203,8 +203,8 @@ pub async fn handled<K>(answers: impl IntoIterator<Item = Answer<K>>) {
 pub struct Mailboxes(Arc<Channel>);
 
 impl Mailboxes {
-    /// Queues a stanza for the session `key`. `origin` is the stanza's origin, and whether the session requested it. Returns
-    /// false if the backlog is too large.
+    /// Queues a stanza for the session `key`. `origin` is the encoded `Origin` of the stanza, and whether the stanza answers the
+    /// session's own request. Returns false if the backlog is too large.
     pub fn put(&self, key: u64, origin: (u8, bool), position: i64, stanza: &Bytes) -> bool {
         self.0.put(key, origin, position, stanza)
     }
@@ -308,7 +308,7 @@ impl Peers {
         }
     }
 
-    /// Keeps the slot of an address on this member while the caller works on it.
+    /// Returns a guard that keeps the slot of an address on this member, so that the caller can do its work locally.
     ///
     /// # Errors
     /// The slot, if the work must be sent to its home as a peer message. That includes a local slot with unanswered messages,
@@ -329,7 +329,7 @@ impl Peers {
         stay.filter(|_| !is_busy).ok_or(slot)
     }
 
-    /// Keeps a slot on this member, for work that cannot overtake a peer message. `None` if the slot is not served here.
+    /// Like [`Peers::enter_slot`], but ignores unanswered peer messages. `None` if the slot is not served here.
     pub fn stay(&self, slot: Slot) -> Option<Stay> {
         let shared = self.0.as_ref();
         shared.map_or(Some(Stay::default()), |shared| shared.doors.enter(slot))
@@ -464,8 +464,8 @@ impl Peers {
         answer
     }
 
-    /// After a recent failover to this run, the earliest time at which the dead run can have handled messages that may now be
-    /// resent. `None` if no such resend is possible any more.
+    /// Returns a time only shortly after this run has taken over from a dead run, while messages that the dead run has handled may
+    /// still be resent. Those messages were handled after the returned time.
     pub fn inherited(&self) -> Option<Timestamp> {
         let (at, since) = (*self.0.as_ref()?.inherited.lock())?;
         (at.elapsed() < slot_queues::SENT_MAX).then_some(since)
@@ -514,7 +514,7 @@ impl Peers {
         runs.into_iter().zip(outcomes).collect()
     }
 
-    /// A run that does not answer in time yields [`Reply::Failed`].
+    /// Sends a message to each of these runs, and returns their replies. A timeout yields [`Reply::Failed`].
     async fn ask_each(
         &self,
         runs: Vec<Run>,

@@ -42,7 +42,7 @@ struct Outgoing {
     written_bytes: usize,
     /// The total number of confirmed bytes.
     confirmed: u64,
-    /// The last push. Holding its bytes keeps their address from being reused, so a repeat can be detected by pointer.
+    /// The last `Frame::Push`. Holding its bytes keeps their address from being reused, so a repeat can be detected by pointer.
     pushed: Option<(u8, i64, Bytes)>,
 }
 

@@ -56,7 +56,8 @@ impl Lanes {
         guard_receiver.await.ok()
     }
 
-    /// Runs the work after everything that is already in its lane. Never blocks.
+    /// Runs `work` after everything that is already in its lane, or at once if `lane` is `None`. Never blocks: work that is not
+    /// ready when it is first polled moves to its own task, which then also runs the rest of the lane.
     pub fn run(self: &Arc<Self>, lane: Option<u64>, work: Work) {
         if let Some(lane) = lane {
             match self.waiting.lock().entry(lane) {

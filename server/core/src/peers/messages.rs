@@ -24,7 +24,8 @@ use super::reply::{Json, Verdict};
 pub struct Who {
     /// Identifies the session within the cluster.
     pub key: u64,
-    /// The revision at which its slot moved to its home. If two homes report a session for one client, the higher epoch wins.
+    /// The revision of the slot table at which the session's slot opened on its home. If two homes report a session for the same
+    /// client, the one with the higher epoch is current.
     pub epoch: u64,
     pub full: Jid,
     pub account: Option<i64>,
@@ -34,12 +35,14 @@ pub struct Who {
     pub peer: Option<IpAddr>,
 }
 
-/// Marks a message as a possible duplicate. `since` is the earliest time at which the original can have been sent. `failed` lists
-/// the sessions that its client could not resume, each as the digest of its JID and its start time.
+/// Marks a message as a possible duplicate, which the receiver must compare with the stored messages.
+///
+/// `since` is the earliest time at which the original can have been sent. `failed` lists the sessions that the sender's client
+/// could not resume, each as the digest of its JID and its start time.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Doubt {
-    /// The key of the session that suspects a resend. The client's next session uses its own key. The values 0 and 1 are not the
-    /// keys of sessions.
+    /// The key of the session whose client may be resending. The values 0 and 1 mean that no session is involved; see `BY_STREAM`
+    /// and `BY_STREAMS` in `sessions/resends/federation.rs`.
     pub by: u64,
     pub since: i64,
     pub failed: Vec<(u64, i64)>,
@@ -73,7 +76,8 @@ pub struct MirrorNews {
     pub is_inactive: bool,
     pub handled: u32,
     pub acknowledged: u32,
-    /// The stanzas sent to the client since the last update, each with its delivery debt and whether it is a copy.
+    /// The stanzas sent to the client since the last update. Each has its archive position if it is a stored message that awaits an
+    /// acknowledgement (a delivery debt), and a flag that is true if the server generated it.
     pub sent: Vec<(String, Option<i64>, bool)>,
     /// The session's read position in its rooms, each identified by its index in `state`.
     pub heard: Vec<(u32, i64)>,
@@ -99,7 +103,7 @@ protocol::messages! {
         stanza: Stanza,
         /// The weight of the sender's traffic class.
         weight: u32,
-        /// It must not overtake messages that wait for their commit.
+        /// Whether earlier messages of the sender are still waiting for their commit. This message must not overtake them.
         is_behind: bool,
         doubt: Option<Doubt>,
     } -> Verdict, route: |m| Route::by(m.stanza.from()).to(m.stanza.to());
@@ -130,7 +134,8 @@ protocol::messages! {
     7 => Show {
         viewer: Who,
         contact: BareJid,
-        /// Whether an unavailable presence is sent first: 0 never, 1 if the contact is offline, 2 always.
+        /// Whether an unavailable presence is sent first: 0 never, 1 if the contact is offline, 2 always. With 3, each available
+        /// resource is shown as unavailable instead.
         before: u8,
     } -> (), route: |m| Route { author: Some(m.viewer.full.bare_str()), ..Route::default().lasting() };
 
@@ -162,8 +167,8 @@ protocol::messages! {
     /// The viewer may now see more of an account, so its clients get that account's last items.
     12 => LastItems { viewer: BareJid, account: BareJid } -> ();
 
-    /// A session or its room has a new home. The session is the occupant `address`, and has received the room's archive up
-    /// to `position`.
+    /// Asks a room to continue after the session or the room has moved to another home. The session is the occupant `address`, and
+    /// has received the room's archive up to `position`.
     13 => Back { who: Who, address: Jid, position: i64 } -> (),
         route: |m| Route::by_name(m.who.full.bare_str()).lasting();
 
@@ -295,7 +300,7 @@ protocol::messages! {
         devices: Vec<i64>,
         /// The event, as JSON.
         summary: String,
-        /// The database has markers for it.
+        /// Whether the notification is already recorded as pending in the database (see `push/markers.rs`).
         is_marked: bool,
     } -> ();
 

@@ -21,7 +21,7 @@ pub enum State {
     Open,
 }
 
-/// The state of one slot on this member, and the number of its [`Stay`] guards.
+/// The state of one slot on this member, and the number of [`Stay`] guards that hold it.
 #[derive(Default)]
 pub struct Door {
     state: AtomicU8,
@@ -58,7 +58,7 @@ impl Door {
     }
 }
 
-/// The doors of all slots.
+/// The local state of all slots, by index.
 pub struct Doors(Box<[Arc<Door>]>);
 
 impl Default for Doors {

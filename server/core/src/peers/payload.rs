@@ -31,7 +31,7 @@ pub enum Presence {
     Unavailable,
 }
 
-/// The effects of a subscription stanza for its sender: the automatic reply, and the presence that it is shown.
+/// The effects of a subscription stanza for its sender: the automatic reply, and the recipient's presence to send to it.
 pub type Follows = (Option<Request>, Presence);
 
 /// What an administrator does to a room.

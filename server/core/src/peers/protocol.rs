@@ -19,8 +19,8 @@ use super::reply::ReplyKind;
 pub struct Route<'a> {
     /// The receiver handles the messages of one sender one after the other, in that sender's queue (its *lane*).
     pub sender: Option<&'a str>,
-    /// The account or room on whose behalf this member sends the message. Before that moves to another member, the message is
-    /// flushed, so that messages from the new member do not overtake it.
+    /// The account or room on whose behalf this member sends the message. Before the author's slot moves to another member, the
+    /// message is flushed, so that messages from the new member do not overtake it.
     pub author: Option<&'a str>,
     /// The recipient of the stanza, for the traffic statistics.
     pub addressee: Option<&'a str>,

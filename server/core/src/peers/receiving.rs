@@ -99,6 +99,7 @@ impl RawReceipt {
         }
     }
 
+    /// Sends `Frame::Begun` if a reply is still expected, and passes the slot's guard to the caller.
     fn begun(&self) -> Stay {
         let mut pending = self.pending.lock();
         if pending.0 != 0 {
@@ -210,6 +211,7 @@ impl Shared {
         let _: Option<std::io::Result<()>> = peer.channel.closed.run_until_cancelled(reading).await;
     }
 
+    /// Handles one frame from `run`. `pushed` holds the last pushed stanza, which `Frame::PushAgain` repeats.
     fn handle_frame(
         self: &Arc<Self>,
         run: Run,
@@ -296,8 +298,8 @@ impl Shared {
         }
     }
 
-    /// Accepts a request if its slot is served here, and refuses it otherwise. Returns it unhandled if the slot is not open and
-    /// the sender's view is newer than this run's.
+    /// Starts a request if its slot is served here, and answers `NotHere` otherwise. Returns the request for a later attempt if the
+    /// slot is not open and the sender's view is newer than this run's.
     fn admit(&self, run: Run, peer: &Peer, request: Ask) -> Option<Ask> {
         let ((number, address, encoded), is_stopping) = (&request, self.ending.is_cancelled());
         // Read the view first, because a slot opens before the view shows it.
@@ -320,6 +322,7 @@ impl Shared {
         None
     }
 
+    /// Decodes a message and starts its handler in the sender's lane. `pending` is described at [`RawReceipt`].
     fn take(
         &self,
         run: Run,

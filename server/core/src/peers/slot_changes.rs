@@ -27,7 +27,8 @@ const REPEATED_SECONDS: u64 = 180;
 const LOOPBACK_BYTES: usize = 64 * 1024;
 
 impl Peers {
-    /// Switches to a new view, in which the slots `opened` have moved to this run.
+    /// Switches to a new view, in which the slots `opened` have moved to this run. It connects to new runs, fails or requeues the
+    /// messages that were sent to dead runs, opens the slots, and sends the messages that were waiting for a home.
     pub fn follow(&self, view: View, opened: &Slots) {
         let Some(shared) = &self.0 else { return };
         let before = shared.view.borrow().clone();
@@ -137,7 +138,8 @@ impl Peers {
         remaining.into_iter().flatten().collect()
     }
 
-    /// Waits for the messages whose author's slot satisfies `counts`. Returns the authors' slots of those not accepted in time.
+    /// Waits until other members have accepted the messages whose author's slot satisfies `counts`. Returns the author's slot of
+    /// each such message that was not accepted in time.
     async fn flush_from(
         &self,
         counts: impl Fn(&Option<Slot>) -> bool,

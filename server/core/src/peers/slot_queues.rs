@@ -39,6 +39,7 @@ pub enum Waiting {
     First,
 }
 
+/// A message that has not been answered yet.
 struct Pending {
     /// The slot whose gate waits for this message, if any.
     slot: Option<Slot>,
@@ -53,7 +54,7 @@ struct Pending {
     waiter: Waiter,
 }
 
-/// The queue of one slot. It exists only while the slot has messages.
+/// A *gate*: the outgoing queue of one slot. It exists only while the slot has messages.
 #[derive(Default)]
 struct Gate {
     /// The run that the unanswered messages were sent to, and the revision of the view at that time.
@@ -61,11 +62,11 @@ struct Gate {
     revision: u64,
     unanswered: u32,
     held: BTreeSet<u64>,
-    /// That run has refused a message, because it does not serve the slot at that revision.
+    /// Whether `run` has refused a message, because it does not serve the slot at `revision`.
     was_refused: bool,
 }
 
-/// The effects of the gates, which their owner carries out.
+/// The I/O that the gates need. The owner of the gates implements it.
 pub trait GateOutput {
     fn send(&self, run: Run, frame: &Frame);
     /// Reports whether a slot has waiting messages.
@@ -202,6 +203,7 @@ impl Gates {
         }
     }
 
+    /// Moves a sent message back to its gate's held messages. `None` if no gate is waiting for its answer.
     fn hold_again(&mut self, number: u64) -> Option<(Slot, &mut Gate)> {
         let pending = self.pending.get_mut(&number)?;
         let slot = pending.slot.filter(|_| pending.run != NOBODY)?;
@@ -212,7 +214,8 @@ impl Gates {
         Some((slot, gate))
     }
 
-    /// Holds the unanswered messages of a dead run for the next home. Returns the waiters of those that cannot be repeated.
+    /// Handles the death of a run: its unanswered messages are held again for the next home. Returns the waiters of the messages
+    /// that cannot be repeated, because the run had accepted them or they were addressed to the run itself.
     pub fn dead(&mut self, run: Run) -> Vec<Waiter> {
         let sent_to_run = self.pending.iter_mut().filter(|(_, one)| one.run == run);
         let repeat = |(number, one): (&u64, &mut Pending)| {
