@@ -1,5 +1,7 @@
-//! The registry of the sessions on this server. It maps each bare JID to its session handles and its *ledger* of delivery
-//! *debts*: the stored messages that no client has acknowledged yet. Such a message is *owed*, and an acknowledgement *pays* it.
+//! The registry of the sessions on this server. It maps each bare JID to the account's session handles and its ledger.
+//!
+//! The *ledger* (`ledger.rs`) tracks the stored messages that no client has acknowledged yet. Such a message is a *debt*, or is
+//! *owed* to the account, and an acknowledgement *pays* it.
 //!
 //! The map is sharded, and no lock is held across an `await`. Delivery pushes to mailboxes under the shard lock, so that stanzas
 //! from two senders reach all resources in the same order.
@@ -43,7 +45,7 @@ const SHARDS: usize = 64;
 pub struct Entry {
     /// Its bound resources, oldest first.
     pub sessions: Vec<Arc<SessionHandle>>,
-    /// Its delivery debts.
+    /// The stored messages that its clients have not acknowledged yet.
     pub ledger: Ledger,
     /// The messages for which carbon copies were sent to its resources.
     pub copied: Copied,
@@ -64,8 +66,8 @@ impl Entry {
             .find(|handle| handle.full.resource() == Some(resource))
     }
 
-    /// The account's best session for reading owed messages: a connected one if possible, then the highest priority. Only
-    /// sessions that take messages qualify.
+    /// The account's best session for reading owed messages: a connected one if possible, then the highest priority. Only available
+    /// sessions with a non-negative priority qualify.
     pub fn heir(&self) -> Option<Arc<SessionHandle>> {
         let takers = self.sessions.iter().filter(|other| other.takes_messages());
         takers
@@ -73,8 +75,9 @@ impl Entry {
             .cloned()
     }
 
-    /// The session that should read owed messages from storage, if there may be any that no session was sent. A connected session
-    /// also reads those that were sent only to disconnected sessions, whose clients may never return.
+    /// The session that should read owed messages from storage now. `None` if every owed message has already been sent to a
+    /// session. Messages that were sent only to disconnected sessions, whose clients may never return, count as unsent if the
+    /// reader is connected.
     pub fn reader(&self) -> Option<Arc<SessionHandle>> {
         let heir = self.heir()?;
         let reaches = |holder| !heir.has_stream() || is_connected(&self.sessions, holder);
@@ -88,7 +91,8 @@ impl Entry {
         }
     }
 
-    /// Claims a debt for a session that is catching up. Returns false if it is paid, or if a connected session holds it.
+    /// Records that the session `reader` is about to deliver the stored message at `position`. Returns false if it must skip the
+    /// message, because that is acknowledged or a connected session already has it.
     pub fn claim(&mut self, position: i64, reader: u64) -> bool {
         let reaches = |holder| is_connected(&self.sessions, holder);
         self.ledger.claim(position, reader, reaches)
@@ -126,7 +130,7 @@ struct RetainedLedger {
     collected: u8,
 }
 
-/// After this many collections of paid debts, a retained ledger's state is certainly in storage.
+/// How many runs of [`Sessions::take_dirty_ledgers`] a retained ledger survives. By then its state is certainly in storage.
 const RETAINED_COLLECTIONS: u8 = 2;
 
 #[derive(Default)]
@@ -245,6 +249,7 @@ impl Sessions {
         self.remove_with(handle, save, |_| {});
     }
 
+    /// Removes a session, lets `settle` deal with its debts, and retains the ledger if this was the account's last session.
     fn remove_with(
         &self,
         handle: &SessionHandle,

@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 pub enum Control {
     /// Another stream bound the same resource (RFC 6120 §7.7.2.2): end with `conflict`.
     Replaced,
-    /// The account has reached its session limit: end to make room, unless the client has reconnected.
+    /// The account has reached its session limit: end this disconnected session to make room, unless its client has reconnected.
     GiveWay,
     /// An administrator or the account's removal ends the session.
     Kick(Kick),
@@ -44,7 +44,7 @@ pub enum Resume {
         /// Takes the stream back if the session is not resumed, so that it can bind a resource.
         failed: oneshot::Sender<Wire>,
     },
-    /// The stream has moved here with its session from another member, unnoticed by the client.
+    /// The stream is still open, and has followed its session from another cluster member. The client notices nothing.
     Carried(GoesOn),
 }
 
@@ -60,6 +60,6 @@ pub struct Parting {
 pub trait Onward: Send + Sync {
     fn can_carry(&self, wire: &Wire) -> bool;
 
-    /// Carries the stream once it is ready.
+    /// Forwards the stream that the future yields, once its pending output is written.
     fn carry(self: Arc<Self>, stream: BoxFuture<'static, Option<Authenticated>>);
 }

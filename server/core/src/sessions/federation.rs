@@ -19,7 +19,7 @@ use super::outlet::Outlet;
 pub struct Outbound {
     /// The stanza as it will be written.
     pub stanza: Stanza,
-    /// Its number in the outbox, where it is kept until the other server has it.
+    /// Its sequence number in the outbox, if it is stored there until the remote server confirms it.
     pub kept: Option<i64>,
 }
 
@@ -94,7 +94,7 @@ impl Outlet for ToServer {
         self.route.send(Outbound::fleeting(stanza))
     }
 
-    /// The wait has a timeout, because a server that accepts nothing for hours must not delay other recipients.
+    /// Waits for room in the queue, with a timeout: a server that accepts nothing for hours must not delay other recipients.
     fn half_empty(&self) -> BoxFuture<'_, ()> {
         let empty = self.route.half_empty(self.to.domain());
         Box::pin(async move { drop(tokio::time::timeout(BACKPRESSURE_TIMEOUT, empty).await) })

@@ -50,7 +50,7 @@ pub struct About {
     pub inactive: AtomicBool,
 }
 
-/// A retraction and its tombstones.
+/// A retraction (XEP-0424), and the tombstones that replace the retracted messages in the archives.
 pub type Retracting = (Stanza, Vec<Tombstone>);
 
 /// The part of a session that is shared with other tasks.
@@ -226,14 +226,15 @@ impl SessionHandle {
         visit(&mut self.seats.lock())
     }
 
-    /// Whether the room of a seat should send to this session. A disconnected subscriber can catch up from the archive instead.
+    /// Whether the room of this [`Seat`] should send its traffic to the session. A joined room always should. A subscribed room
+    /// (MUC/Sub) should only if the session receives messages, and is connected or cannot catch up from the room's archive later.
     pub fn needs(&self, seat: &Seat) -> bool {
         seat.subscription.is_none_or(|subscribed| {
             self.takes_messages() && (self.has_stream() || !subscribed.is_replayable)
         })
     }
 
-    /// Held while the seats of subscriptions are updated and reported, so that rooms get the reports in order.
+    /// The lock under which the session's room subscriptions are updated and reported, so that rooms get the reports in order.
     pub fn subscriptions_lock(&self) -> &tokio::sync::Mutex<()> {
         self.subscriptions_lock.get_or_init(Box::default).as_ref()
     }
@@ -299,7 +300,8 @@ impl SessionHandle {
         self.about.waits_until.load(Ordering::Relaxed) == 0
     }
 
-    /// Whether the session is resumable and its device has push notifications, so that it hibernates when it is disconnected.
+    /// Whether the session is resumable and its device has push notifications. When disconnected, such a session *hibernates*: it
+    /// waits much longer for its client.
     pub fn can_hibernate(&self) -> bool {
         self.push.resume_seconds() > 0 && self.about.resumable.load(Ordering::Relaxed)
     }
@@ -403,17 +405,17 @@ impl SessionHandle {
         self.may_be_restricted.store(may_be, Ordering::Release);
     }
 
-    /// Whether storage may have a record of this session, because its presence was sent outside this server.
+    /// Whether storage may have a session record for this session (see `presence/records.rs`).
     pub fn is_recorded(&self) -> bool {
         self.is_recorded.load(Ordering::Acquire)
     }
 
-    /// Notes that storage may have a record of this session.
+    /// Notes that storage may have a session record for this session.
     pub fn set_recorded(&self) {
         self.is_recorded.store(true, Ordering::Release);
     }
 
-    /// Whether the session's initial presence is waiting for its record to be stored.
+    /// Whether the session's initial presence is waiting until its session record is stored.
     pub fn is_arriving(&self) -> bool {
         self.is_arriving.load(Ordering::Acquire)
     }

@@ -6,16 +6,16 @@
 use eider_xmpp::jid::Jid;
 use serde::{Deserialize, Serialize};
 
-/// A room that the session has joined, or to which its account is subscribed.
+/// A session's record of one room that it has joined, or to which its account is subscribed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Seat {
     /// The room's address, with the nick unless this is a subscription.
     pub address: Jid,
     /// The end of the room's archive at the join. Earlier messages may still be in the session's mailbox.
     pub since: i64,
-    /// The archive position of the last message that is on its way to the client.
+    /// The archive position of the room's last message that was queued for the client.
     pub heard: i64,
-    /// Whether the session's backup copy on another server (its mirror) has that position.
+    /// Whether the session's backup copy on another server (its mirror) has the current value of `heard`.
     #[serde(skip)]
     pub is_mirrored: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -11,14 +11,15 @@ use smallvec::SmallVec;
 /// The maximum number of debts in memory per account. Beyond it, the ledger drops the debts that no session holds, and the next
 /// catch-up reads the archive again.
 const OUTSTANDING_MAX: usize = 16_384;
-/// The maximum number of debts that sessions can leave in storage. Any more are paid as soon as another session acknowledges
-/// them. This leaves room for other debts, because these stay until a client returns, which can take long.
+/// The maximum number of debts that sessions can leave in storage. Any further debt is paid as soon as another session acknowledges
+/// it. Left debts stay until their client returns, which can take long, so they may fill only half of the ledger.
 const LEFT_MAX: usize = OUTSTANDING_MAX / 2;
 
 /// The keys of the sessions that hold a debt.
 pub type Holders = SmallVec<[u64; 1]>;
 
-/// A holder that stands for a client that has acknowledged the debt. No session has this key.
+/// A placeholder in [`Holders`]: one client has acknowledged the message, but another session has left it in storage and must still
+/// read it. No session has this key.
 const ACKED_HOLDER: u64 = 0;
 
 /// The acknowledged positions: all up to `up_to`, and the listed ranges above it.
@@ -156,8 +157,8 @@ impl Ledger {
         self.drops
     }
 
-    /// Whether live delivery can skip this session. That is so if a catch-up read the message after its commit, and the session
-    /// now holds the debt or it is paid.
+    /// Whether live delivery can skip this session, because a catch-up read the message between its commit and its live delivery.
+    /// The session then already holds the debt, or the debt is paid.
     pub fn spares(&self, position: i64, session: u64) -> bool {
         position <= self.known_to
             && match self.outstanding.get(&position) {
@@ -275,8 +276,8 @@ impl Ledger {
                 && !self.outstanding.contains_key(&position))
     }
 
-    /// Returns the state to store once all offline messages are acknowledged. The watermark is normally stored with the next
-    /// archive row, but there may be none soon.
+    /// Returns the state to store, once, when the last offline message has been acknowledged. The watermark is normally stored with
+    /// the account's next archive row, but there may be none soon.
     pub fn take_paid_backlog(&mut self) -> Option<Acknowledged> {
         let is_paid = self.had_backlog && self.is_settled();
         self.had_backlog &= !is_paid;
@@ -336,6 +337,7 @@ impl Ledger {
         }
     }
 
+    /// The paid positions of a complete ledger: everything up to `known_to` that is not in `outstanding`.
     fn acknowledged(&self) -> Acknowledged {
         let Some((&first, _)) = self.outstanding.first_key_value() else {
             return Acknowledged {

@@ -120,13 +120,13 @@ struct Inner {
     held_bytes: usize,
     limit_bytes: usize,
     closed: bool,
-    /// Set by [`Mailbox::close_for_restart`].
+    /// Whether stanzas that would be lost are queued although the mailbox is closed. See [`Mailbox::close_for_restart`].
     queues_after_close: bool,
-    /// Set by [`Mailbox::set_asleep`].
+    /// Whether the session is disconnected and its device has push notifications.
     is_asleep: bool,
     gap: Option<Gap>,
     overflowed: bool,
-    /// Owed messages are left in storage until the session has read all of them.
+    /// Whether new owed messages are left in storage even if they fit, because the session has not read the earlier ones yet.
     behind: bool,
     /// Whether a message was left in storage since the session last started to read.
     left: bool,
@@ -138,6 +138,8 @@ struct Inner {
 }
 
 impl Inner {
+    /// Queues a stanza if it fits. Otherwise its [`Origin`] decides whether it is left in storage, dropped or refused, or whether
+    /// the session must end.
     fn push(&mut self, delivery: Delivery) -> Result<(), Refused> {
         if self.closed {
             self.admit_late(&delivery)?;
@@ -196,7 +198,7 @@ impl Inner {
         self.has_room(0, self.limit_bytes / 4 * 3)
     }
 
-    /// Records what is needed to make up for a dropped copy later.
+    /// Records that a presence or a pubsub notification was dropped, so that the current state can be sent later.
     fn record_missed(&mut self, stanza: &Stanza) {
         match stanza.kind() {
             Kind::Presence => {
@@ -455,7 +457,8 @@ impl Mailbox {
         self.inner.lock().left = false;
     }
 
-    /// Whether nothing was left in storage since [`Mailbox::reads_owed`]. If so, owed messages are queued normally again.
+    /// Ends a read of owed messages, so that new ones are queued normally again. Returns false if more were left in storage since
+    /// [`Mailbox::reads_owed`]; the session must then continue to read.
     pub fn has_read_owed(&self) -> bool {
         let mut inner = self.inner.lock();
         inner.behind &= inner.left;
@@ -524,6 +527,7 @@ impl Mailbox {
         }
     }
 
+    /// Waits until `ready` returns true or the mailbox is closed. It is checked again whenever the session takes its mail.
     async fn wait(&self, mut ready: impl FnMut(&mut Inner) -> bool) {
         loop {
             let notified = self.room.notified();

@@ -329,6 +329,7 @@ impl Sessions {
         Some(session)
     }
 
+    /// Tells `run` that the session's mailbox is full, and later that it has room again.
     fn report_full(&self, run: Run, session: &Arc<SessionHandle>) {
         let (full, peers) = (self.remote_sessions.full.clone(), self.peers.clone());
         if !full.lock().insert((run, session.key)) {

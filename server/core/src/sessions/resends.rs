@@ -1,13 +1,12 @@
 //! Duplicate detection: a message that a client resends is not stored or delivered twice.
 //!
-//! After a restart or an unclean end of its session, a client may resend messages that it never saw acknowledged. The account's
-//! next messages are then compared with its recent ones by origin-id. A plain `id` is compared only on a stream that has just
-//! failed to resume a session (see `resends/fingerprint.rs`). All other messages are new.
+//! After a restart or an unclean end of its session, a client may resend messages that it never saw acknowledged. Its account is
+//! then a *suspect*: the next messages are compared by origin-id with the account's recent ones, the [`Window`]. A plain `id` is
+//! compared only on a stream that has just failed to resume a session (see `resends/fingerprint.rs`). All other messages are new.
 //!
-//! If the client fails again before its resends are acknowledged, it sends them a third time. They were then stored by a session
-//! before the one that it fails to resume (see [`Lineage`]). Such a client returns quickly. If the session that it fails to
-//! resume began more than `LINEAGE_MAX_AGE` ago, the client has had time to read the acknowledgements, so a repeat of an earlier
-//! session's message counts as new.
+//! If the connection breaks again before the resends are acknowledged, the client sends them a third time, and the originals belong
+//! to an even earlier session. A resumption id therefore also names the earlier sessions, its [`Lineage`]. They are ignored if the
+//! newest one began more than `LINEAGE_MAX_AGE` ago, because the client has then had time to read its acknowledgements.
 
 pub mod federation;
 mod fingerprint;
@@ -105,7 +104,7 @@ impl Watch {
         concerns.then(|| suspicion.failed.clone())
     }
 
-    /// Frees the state once no more duplicates are expected.
+    /// Resets the state to [`Watch::No`] if the period for comparisons has ended.
     pub fn forget_if_over(&mut self, now: Instant) {
         let is_over = match self {
             Watch::No => return,
@@ -124,9 +123,9 @@ impl Watch {
 pub struct Suspicion {
     /// The sessions that its stream failed to resume.
     failed: Lineage,
-    /// Fixed when the session begins, however late its first message comes.
+    /// The end of the period for comparisons. It counts from the session's start, however late the first message comes.
     until: Instant,
-    /// See [`Watch::narrow`].
+    /// If set, only this number of the session's latest messages is compared.
     last: Option<usize>,
 }
 
@@ -184,6 +183,7 @@ impl Suspects {
         }
     }
 
+    /// Makes the account a suspect, because `session` has ended uncleanly.
     fn lost(
         &mut self,
         account: AccountId,
@@ -219,6 +219,7 @@ impl Suspects {
         }
     }
 
+    /// Decides whether a new session's messages must be compared, and which of the `failed` sessions may have sent the originals.
     fn watch(
         &self,
         account: AccountId,
@@ -291,8 +292,8 @@ impl Resends {
         self.suspects.lock().watch(account, failed, now, time)
     }
 
-    /// Like [`Resends::watch`], for a restored session with the lineage from its id. If it had only just begun, its client may
-    /// not have resent anything yet.
+    /// Like [`Resends::watch`], for a restored session with the lineage from its id. Its messages are compared only if it had just
+    /// begun, because its client may not have resent anything yet.
     pub fn watch_saved(
         &self,
         account: AccountId,
@@ -341,7 +342,8 @@ impl Resends {
         Ok(Watch::Window(Box::new(Window::new(sent, suspicion))))
     }
 
-    /// The recently sent messages in the archive. Ages count from its last message, so that a clock change makes none older.
+    /// Reads the account's recently sent messages from its archive. Their age counts from the newest archived message, so that a
+    /// change of the clock cannot hide any.
     async fn archived(
         &self,
         account: AccountId,

@@ -80,7 +80,7 @@ impl Resumables {
         self.ids.seal(session.jid, session.since.0.cast_unsigned())
     }
 
-    /// Decodes an id. One that this server has not issued gives sessions that never existed, or none.
+    /// Decodes a resumption id. A forged id yields an empty list, or sessions that never existed.
     pub fn read(&self, id: &str) -> Lineage {
         let blocks = id.as_bytes().chunks(ID_LEN).take(LINEAGE_MAX);
         let sealed = blocks.filter_map(|block| std::str::from_utf8(block).ok());

@@ -1,5 +1,5 @@
-//! Records that a session has missed stanzas that nothing will send again. Such a session cannot be resumed: only a new login
-//! makes its client read the archives and join its rooms again.
+//! A *gap* records that a session has missed stanzas that nothing will send again. A session with a gap cannot be resumed: only a
+//! new login makes its client read the archives and join its rooms again.
 
 use std::sync::atomic::Ordering;
 
@@ -38,8 +38,8 @@ impl Delivery {
         }
     }
 
-    /// Whether this is from a local room that recovers by itself if the mailbox refuses it. Rooms do not do so for private
-    /// messages.
+    /// Whether this is a local room's stanza whose loss the room repairs by itself if the mailbox refuses it. That is true of all
+    /// its stanzas except private messages.
     pub fn is_repeated_by_room(&self) -> bool {
         self.origin == Origin::Room
             && (self.position > 0
@@ -129,7 +129,8 @@ impl Mailbox {
         self.inner.lock().gap
     }
 
-    /// The gap that the session has once it is restored. Its saved form does not list the presence that is still to be resent.
+    /// The gap that the session would have if it were saved and restored now. Dropped presence and notifications count as a gap
+    /// too, because the saved form does not record that they must be resent.
     pub fn gap_if_restored(&self) -> Option<Gap> {
         let inner = self.inner.lock();
         inner.gap.max(inner.missed.any().then_some(Gap::State))

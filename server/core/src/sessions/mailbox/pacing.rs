@@ -22,7 +22,7 @@ pub(super) struct Delay {
 }
 
 impl Inner {
-    /// A burst leaves a quarter of the queue to other senders.
+    /// Whether a stanza of this size fits, if a quarter of the queue is reserved for other senders.
     fn has_room_for_burst(&self, bytes: usize) -> bool {
         self.has_room(bytes + STANZA_OVERHEAD_BYTES, self.limit_bytes / 4 * 3)
     }

@@ -96,6 +96,7 @@ struct ReportedDoubt {
 }
 
 impl State {
+    /// The current doubt about messages from `from` to `to`. A doubt that another member has reported overrides the local one.
     fn doubt(&mut self, from: &Jid, to: &Jid, now: Instant) -> Option<&mut Doubt> {
         if !self.reported.contains_key(from) {
             return self.doubt_of_streams(from, to, now);
@@ -128,6 +129,7 @@ impl State {
         }
     }
 
+    /// Updates a pair of domains after one of its streams has begun or ended, and starts a doubt if duplicates are now possible.
     fn note(
         &mut self,
         theirs: &str,
@@ -174,7 +176,8 @@ impl State {
     }
 }
 
-/// Why a message may be a duplicate: its sender's home has reported that, or it was repeated after a failover.
+/// Returns the doubt for a peer message: the one that its sender has `reported`, or else a new one if the message itself was
+/// `repeated` after a failover.
 pub fn doubt_of(
     reported: Option<messages::Doubt>,
     repeated: Option<Timestamp>,
@@ -234,7 +237,7 @@ impl FederatedResends {
         self.state.lock().note_elsewhere(theirs, now);
     }
 
-    /// Records the doubt that `run` has reported for this sender's next message. Returns whether that may be a duplicate.
+    /// Records whether `run` has forwarded this sender's next message with a doubt. Returns whether the message may be a duplicate.
     pub fn tell(&self, from: &Jid, run: Run, reported: Option<&messages::Doubt>) -> bool {
         let (all, now) = (&mut self.state.lock().reported, Instant::now());
         let known = all.get_mut(from).filter(|known| now <= known.doubt.until);
@@ -312,8 +315,8 @@ impl FederatedResends {
         }
     }
 
-    /// Checks whether a message is a duplicate, and calls `then` before another stream can deliver the same one. `will_store` is
-    /// whether a new message will be stored.
+    /// Checks whether a message is a duplicate, and passes the result to `then`. That runs under the lock, so that no other stream
+    /// can deliver the same message in between. `will_store` is whether the message will be stored if it is new.
     pub fn look<R>(
         &self,
         stanza: &Stanza,
@@ -400,6 +403,7 @@ impl FederatedResends {
         Ok(())
     }
 
+    /// Reads from the archive the keys of about `wanted` of the latest messages that the account has received from `from`.
     async fn archived(
         &self,
         from: &Jid,
