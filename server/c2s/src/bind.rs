@@ -189,7 +189,7 @@ pub fn wire(authenticated: Authenticated) -> Wire {
     Wire::new(transport, framer, buffered, context, peer, meter)
 }
 
-/// RFC 6120 §4.9.3.19: redirects the client to this address with `see-other-host`.
+/// Redirects the client to `address` with the stream error `see-other-host` (RFC 6120 §4.9.3.19), and closes the stream.
 pub async fn send_on(authenticated: Authenticated, address: String) {
     let mut wire = wire(authenticated);
     wire.end(Some(&StreamError::see_other_host(address)));
@@ -298,6 +298,7 @@ impl Binding {
         self.grounds.revoked(account, revocations, storage).await
     }
 
+    /// Runs the negotiation until the stream has bound a resource, was passed to an existing session, or has ended.
     async fn negotiate(&mut self) -> Outcome {
         if let Some(transfer) = self.goes_on.take() {
             let id = transfer.session.clone();
@@ -410,6 +411,7 @@ impl Binding {
         }
     }
 
+    /// Chooses the resource for a bind request, applies `login.resource_conflict`, and registers the session.
     async fn bind(&mut self, bind: &Element) -> Result<Arc<SessionHandle>, StanzaError> {
         let requested = bind
             .child_text("resource", ns::BIND)
@@ -492,7 +494,7 @@ impl Binding {
         let account = self.identity.account.as_str();
         let handle = self.parts.resumables.find(id, account)?;
         self.describe(&handle);
-        // A stream that is carried to another home has not logged in again.
+        // A stream that has followed its session from another cluster member has not logged in again.
         if matches!(resume, Resume::Asked { .. }) {
             handle.set_device_password(self.grounds.device_password);
         }
@@ -554,7 +556,7 @@ async fn insert_session(
             }
         };
         let _ = holder.mailbox.control(command);
-        // A session whose client has just reconnected does not give way, but another one might.
+        // A session whose client has just reconnected ignores the eviction, so the next round may choose another session.
         let _ = tokio::time::timeout(REPLACE_POLL_INTERVAL, holder.ended().cancelled()).await;
     }
     Err(StanzaError::new(StanzaCondition::Conflict))

@@ -50,7 +50,7 @@ pub struct CatchUp {
     pub reading: Option<BoxFuture<'static, Page>>,
     /// A page that waits until the mailbox has been emptied.
     pub page: Option<Page>,
-    /// Whether to start over at the end, because another session gave up messages that may precede the cursor.
+    /// Whether to start over at the end, because another session has released messages that may precede the cursor.
     pub again: bool,
     /// Whether the session's active privacy list denied messages. They stay in storage, so reading again would not help.
     pub has_denied: bool,
@@ -79,7 +79,7 @@ impl OwedMessages {
         }
     }
 
-    /// Records in the cache that the account's last session has ended with no messages owed.
+    /// Resets the cached count of the account's owed messages, because its last session has ended with none owed.
     pub fn settled(&self, bare: &str) {
         if let Some(Some(cached)) = self.cache.cached(bare) {
             cached.owed.settle(tokio::time::Instant::now());
@@ -100,7 +100,7 @@ impl OwedMessages {
         rule.discards()
     }
 
-    /// The page after `cursor`.
+    /// Reads the next page of owed messages, after the archive position `cursor`.
     pub fn page(
         self: &Arc<Self>,
         owner: AccountId,

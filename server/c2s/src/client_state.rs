@@ -27,7 +27,7 @@ enum Urgency {
     Discardable,
 }
 
-/// State of one session. Lost with its stream (XEP-0352 §5).
+/// Whether a session's client is inactive, and the stanzas held back for it. A new stream resets this (XEP-0352 §5).
 #[derive(Debug, Default)]
 pub struct ClientState {
     inactive: bool,

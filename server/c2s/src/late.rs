@@ -1,5 +1,5 @@
-//! Completes the saved sessions at the end of a shutdown. Other sessions, remote servers and components still send to a session
-//! after it has been saved.
+//! Adds late stanzas to the saved sessions at the end of a shutdown. Other sessions, remote servers and components still send to a
+//! session after it has been saved.
 
 use std::collections::HashMap;
 

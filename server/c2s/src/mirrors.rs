@@ -35,6 +35,7 @@ struct Mirror {
 }
 
 impl Mirror {
+    /// Applies an update: drops the acknowledged stanzas, appends the new ones, and replaces the counters.
     fn take(&mut self, news: MirrorNews) {
         if let Some((slot, id, account, state)) = news.state {
             self.slot = Some(slot);

@@ -7,7 +7,8 @@ use eider_xmpp::jid::Jid;
 
 use crate::session::SessionParts;
 
-/// Makes a device with push log in again and read the archives, if it is in a remote room whose domain `is_affected`.
+/// Marks a session as having missed stanzas if its device has push notifications and it is in a remote room whose domain
+/// `is_affected`. The session can then not be resumed, so its client logs in again and reads the archives.
 pub fn assume_missed(
     parts: &SessionParts,
     session: &SessionHandle,

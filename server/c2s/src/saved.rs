@@ -52,14 +52,15 @@ pub struct Saved {
     /// Bytes and stanzas its client has sent.
     #[serde(default)]
     sent: (u64, u64),
-    /// The debts that the session left in storage ([`Ledger::left_by`](eider_core::sessions::ledger::Ledger::left_by)).
+    /// The archive positions of messages that stayed in storage because the session's queue was full, each with whether another
+    /// client has acknowledged it.
     #[serde(default)]
     pub(crate) left: Vec<(i64, bool)>,
     pub(crate) queue: Vec<SavedDelivery>,
     /// The rooms that the session has joined, each with the last message received from it.
     #[serde(default)]
     pub(crate) seats: Seats,
-    /// Set if this is a mirror whose home has failed: the debts that the account had acknowledged.
+    /// Set if the session comes from a mirror: the archive positions that the account had acknowledged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) mirrored: Option<(i64, Vec<(i64, i64)>)>,
     /// Whether its home has recently failed, so that the client may resend messages that were stored but not counted.
@@ -100,7 +101,7 @@ impl Hibernation {
     fn of(handle: &SessionHandle) -> Option<Hibernation> {
         let seconds = handle.push.resume_seconds();
         let since = handle.about.waits_since.load(Ordering::Relaxed);
-        // A session that is not resumable is saved only while its stream is carried to another member.
+        // A session that is not resumable is saved only while its open stream moves to another member.
         handle
             .can_hibernate()
             .then_some(Hibernation { seconds, since })
@@ -156,7 +157,7 @@ pub struct Restored {
     pub waited: Duration,
 }
 
-/// The state that a session needs when its client resumes after a failover.
+/// The state of a session whose home has failed. It is needed when the client resumes.
 #[derive(Debug, Clone, Copy)]
 pub struct Orphaned {
     /// The most stanzas that the client can have received, unless the failed home continued without its mirror.

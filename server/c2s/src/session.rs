@@ -1,9 +1,10 @@
 //! A client session: a bound resource, its state, and the task that owns both.
 //!
 //! With stream management, the task outlives its stream. All its events are polled in one place, `Session::poll`, so that reading
-//! from the client and writing to it never block each other. A stored message is *owed* to the account (a *debt*) until a client
-//! acknowledges it, which *pays* the debt. In a cluster, the account belongs to a *slot*, which is served by one member, its
-//! *home*.
+//! from the client and writing to it never block each other.
+//!
+//! A stored message is *owed* to the account (a *debt*) until a client acknowledges it, which *pays* the debt. In a cluster, the
+//! account belongs to a *slot*, which is served by one member, its *home*. A `Wire` here is the client's buffered connection.
 
 mod carried;
 mod deliver;
@@ -59,9 +60,7 @@ use crate::stream_management::StreamManagement;
 /// The parts of the server that all sessions share.
 pub struct SessionParts {
     pub config: ConfigWatch,
-    /// Routes the client's stanzas.
     pub router: Arc<Router>,
-    /// The registry of bound sessions.
     pub sessions: Arc<Sessions>,
     /// The sessions that can be resumed, by id.
     pub resumables: Arc<Resumables>,
@@ -74,11 +73,10 @@ pub struct SessionParts {
     pub saver: Saver,
     /// The archive writer, which also stores which debts are paid.
     pub writer: Writer,
-    /// Reads owed messages.
+    /// Reads offline messages from storage.
     pub catch_up: Arc<crate::catch_up::OwedMessages>,
     /// Traffic classes.
     pub policy: Arc<Policy>,
-    /// The server's metrics.
     pub metrics: Arc<Metrics>,
     /// Records stanzas for `eider trace`.
     pub tracer: Tracer,

@@ -82,7 +82,7 @@ impl From<Delivery> for Sent {
     }
 }
 
-/// State of one enabled session.
+/// The stream management state of one session.
 #[derive(Debug)]
 pub struct StreamManagement {
     /// The id for resumption; `None` if the client did not ask for it.
@@ -112,7 +112,7 @@ pub struct StreamManagement {
 }
 
 impl StreamManagement {
-    /// Counters at zero.
+    /// Creates the state with all counters at zero.
     pub fn new(id: Option<String>, resume: Duration) -> StreamManagement {
         StreamManagement {
             id,
@@ -162,7 +162,7 @@ impl StreamManagement {
         self.queue.push_back(sent);
     }
 
-    /// Where a stanza's bytes are counted.
+    /// The counter that includes this stanza's bytes.
     fn bytes_of(&mut self, sent: &Sent) -> &mut usize {
         match sent.origin {
             Origin::Answer => &mut self.answer_bytes,

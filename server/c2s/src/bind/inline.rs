@@ -123,7 +123,8 @@ impl Binding {
         Some(bound.with_children(metadata.ok()))
     }
 
-    /// Like `record_resource`, after a resumption: the session may have been bound by a classic login.
+    /// After a resumption, closes the session if its login was revoked meanwhile, and stores the client's resource if that has
+    /// changed. The session may have been bound by a classic login, which stores no resource.
     pub(super) async fn record_resumed(&self) {
         // If the device password was revoked between login and resumption, the revocation missed this session, which may have
         // been recorded under a different password at that time.

@@ -71,7 +71,7 @@ impl Router {
         if to.bare_str() == from.bare.as_str() {
             return None;
         }
-        // Remote users have no block list on this server.
+        // The outer `None` means "not cached". Remote users have no block list on this server.
         let lookup = |bare: &str, domain: &str| match config.host(domain) {
             Some(_) => self.cache.cached(bare),
             None => Some(None),

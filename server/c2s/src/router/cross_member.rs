@@ -29,6 +29,7 @@ const RESEND_WINDOW_SECONDS: u64 = 7_200;
 /// The tolerated difference between the clocks of two members.
 const SKEW_SECONDS: u64 = 60;
 
+/// The sessions that the sender's client failed to resume.
 fn lineage(doubt: &Doubt) -> Lineage {
     let session = |&(jid, since): &(u64, i64)| Resumable {
         jid,
@@ -38,8 +39,8 @@ fn lineage(doubt: &Doubt) -> Lineage {
 }
 
 impl Router {
-    /// Marks a message as a possible duplicate if its client may have sent it before. The recipient's home must check for
-    /// itself: the recipient's side is committed first, so it can exist although the sender's archive has nothing.
+    /// Returns a `Doubt` if the client may have sent this message before. The recipient's home must check for a duplicate itself:
+    /// the recipient's side is committed first, so it can exist although the sender's archive has nothing.
     fn doubt(&self, from: &SessionHandle, own: &Message) -> Option<Doubt> {
         let failed = self.resend_suspects(from, own)?;
         let began = Timestamp::from_system(from.since).minus_seconds(RESEND_WINDOW_SECONDS);
@@ -114,8 +115,8 @@ impl Router {
         Step::Committing(handled)
     }
 
-    /// Handles the recipient's side of a message that another member sent; `run` identifies that member's process. Returns when
-    /// the next message may start.
+    /// Handles the recipient's side of a message from another member, whose process is `run`: applies the recipient's rules, drops
+    /// a duplicate, and stores or delivers the message. Returns when the sender's next message may start.
     pub async fn receive(
         &self,
         stanza: Stanza,

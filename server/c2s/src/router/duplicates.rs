@@ -43,7 +43,7 @@ impl Router {
                     Step::Done
                 })
             }
-            // A message without an id leaves the suspicion in place, because the next one may have an id.
+            // This message has no id to compare. The state stays, because the next message may have one.
             Watch::No | Watch::Suspect(_) => None,
         }
     }
@@ -104,7 +104,8 @@ impl Router {
             .look(&stamped, (account, will_be_stored), on_checked)
     }
 
-    /// Waits for the decision of a filter or a restriction. A refusal is not sent for a duplicate of a stored message.
+    /// Waits for the `decision` of a filter or a restriction, and has the stanza routed if it is allowed. Otherwise sends the
+    /// refusal, unless the stanza is a resend of a message that is already stored.
     pub(super) fn refuse_unless_stored(
         &self,
         from: &Arc<SessionHandle>,
@@ -133,6 +134,7 @@ impl Router {
         })
     }
 
+    /// Loads the account's recent messages for duplicate detection, and has the stanza routed again.
     fn load_resends(&self, from: &Arc<SessionHandle>, stanza: &Stanza, why: Suspicion) -> Step {
         let (resends, writer, session) = (self.resends.clone(), self.writer.clone(), from.clone());
         read_first(from, stanza, move || {

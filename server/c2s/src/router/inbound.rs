@@ -375,8 +375,8 @@ impl Router {
         }
     }
 
-    /// Stores the error for an acknowledged but undeliverable message, so that even an offline sender gets it. Returns false if
-    /// the sender has no account, and `None` if the database fails.
+    /// Stores the error for a message that was accepted from its sender but cannot be delivered, so that the sender gets the error
+    /// even if it is offline. Returns false if the sender has no account, and `None` if the database fails.
     async fn keep_for_sender(&self, reply: &Stanza) -> Option<bool> {
         let peers = &self.sessions.peers;
         match peers.enter(reply.to()?) {

@@ -15,6 +15,7 @@ use eider_xmpp::stanza::{IqType, Stanza, error_reply, iq_result};
 use super::{After, Router, Step, answer, refuse};
 
 impl Router {
+    /// Routes an IQ by its destination: to a remote server, a request handler, a room or a session.
     pub(super) fn iq(
         &self,
         config: &Arc<Config>,

@@ -29,7 +29,8 @@ fn recipient<'a>(config: &Config, stanza: &'a Stanza) -> Option<&'a Jid> {
 }
 
 impl Router {
-    /// The step that must come before a session's stanza is routed, if its recipient may have to be created.
+    /// Returns a step that creates the recipient of a session's stanza, and then has the stanza routed again. `None` if the
+    /// recipient exists, or its source need not be asked.
     pub(super) fn new_recipient(
         &self,
         config: &Config,
@@ -69,7 +70,7 @@ impl Router {
         (!exists && !stanza.from().is_some_and(is_separated)).then(|| to.bare())
     }
 
-    /// Creates that recipient if its source knows it. Returns false if the sender has been answered with an error.
+    /// Creates the recipient of a remote stanza if the source knows the name. Returns false if the stanza was refused instead.
     pub(super) async fn create_for_arrival(&self, stanza: &Stanza, account: BareJid) -> bool {
         let done = match self.cache.load(&account).await {
             Ok(Some(_)) => Ok(()),

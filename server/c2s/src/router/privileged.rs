@@ -123,8 +123,8 @@ impl Router {
         true
     }
 
-    /// §7.1: whether an error is about presence that this server forwarded. The user did not address the component, and must not
-    /// hear of it.
+    /// §7.1: whether a component's error answers presence that this server forwarded to it. Such an error is dropped, because the
+    /// user never addressed the component.
     async fn answers_forwarded_presence(
         &self,
         component: &ExternalComponent,
@@ -173,7 +173,7 @@ impl Router {
         error.map_or(Ok(()), |error| Err(StanzaError::from_element(&error)))
     }
 
-    /// A request for an upload slot in the component's own name. Every file needs an owner, which is its `upload_account`.
+    /// Requests an upload slot for a component. Every file needs an owner, so the request is made as its `upload_account`.
     async fn upload_for(
         &self,
         component: &ExternalComponent,

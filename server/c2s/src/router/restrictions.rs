@@ -29,13 +29,13 @@ fn is_excluded(account: &CachedAccount, stanza: &Stanza, to: &Jid) -> bool {
             && stanza.presence_type() == Ok(PresenceType::Unavailable))
 }
 
-/// A roster item without a subscription does not count, because the account can create it alone.
+/// Whether there is a presence subscription with `jid`. A mere roster item does not count, because the account can add it alone.
 fn is_contact(contacts: &Contacts, jid: &str) -> bool {
     let state = contacts.state(jid);
     state.to() || state.from()
 }
 
-/// The addressees of a stanza for whom the limits on strangers must be checked. The database may still know them.
+/// The addressees of a stanza who are strangers as far as memory shows. The database may show that they have written before.
 fn strangers(
     (config, cache): (&Config, &AccountCache),
     (account, contacts): (&CachedAccount, &Contacts),
@@ -100,6 +100,7 @@ impl Router {
         }))
     }
 
+    /// Whether cached data shows that the stanza is allowed. Also refreshes the session's `may_be_restricted` flag.
     fn is_surely_allowed(&self, from: &SessionHandle, stanza: &Stanza, to: &Jid) -> bool {
         // Cleared before the lookup, so that a concurrent change of the account sets it again.
         from.set_may_be_restricted(false);

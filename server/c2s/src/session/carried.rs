@@ -49,7 +49,7 @@ impl Session {
         self.outlasts_stream() || self.onward().is_some()
     }
 
-    /// Returns the carrier for the stream, if the slot is moving and the stream can be carried.
+    /// Returns the object that forwards the stream to the next home, if the slot is moving and the stream can be forwarded.
     fn onward(&self) -> Option<Arc<dyn Onward>> {
         let (onward, wire) = (&self.parting.as_ref()?.onward, self.wire.as_ref()?);
         onward.can_carry(wire).then(|| onward.clone())
@@ -103,7 +103,7 @@ impl Session {
         }));
     }
 
-    /// Attaches the carried stream, sends it the stanzas that arrived during the move, and restores the session's settings.
+    /// On the next home: attaches the carried stream, sends it the stanzas that arrived during the move, and restores the settings.
     pub(super) fn take_carried(&mut self, mut wire: Wire, transfer: GoesOn) {
         let Some(sm) = self.sm.as_mut().filter(|_| self.wire.is_none()) else {
             return refuse(wire, None);

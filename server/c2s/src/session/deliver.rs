@@ -55,8 +55,8 @@ impl Session {
         }
     }
 
-    /// RFC 6120 §10.1: a direct stanza or a copy of an owed message must wait, because its sender may also have sent owed
-    /// messages. Other stanzas that the server generates wait only if one from the same sender is waiting.
+    /// Whether a stanza must wait until the owed messages are sent (RFC 6120 §10.1). A direct stanza or a copy of an owed message
+    /// must, because its sender may also have sent owed messages. Other stanzas wait only behind one from the same sender.
     fn comes_after_owed(&self, delivery: &Delivery) -> bool {
         let Some(sender) = delivery.stanza.from() else {
             return false;
@@ -93,7 +93,7 @@ impl Session {
         }
     }
 
-    /// Adds a stanza to the write buffer and to the queue of unacknowledged stanzas.
+    /// Adds a stanza to the write buffer and to the queue of unacknowledged stanzas. A room's duplicate is dropped.
     pub(super) fn put(&mut self, mut delivery: Delivery) {
         if let Some(room) = delivery.stanza.from().filter(|_| delivery.position > 0)
             && !(self.handle).with_seats(|seats| {
@@ -224,6 +224,7 @@ impl Session {
         }
     }
 
+    /// Updates the session's mirror, and writes the pending output unless it must wait for the mirror's confirmation.
     pub(super) fn poll_write(&mut self, cx: &mut Context<'_>) -> Progress {
         if self.send_mirror_update() {
             Progress::Some

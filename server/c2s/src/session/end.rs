@@ -255,8 +255,8 @@ impl Session {
         false
     }
 
-    /// Unregisters a session that was saved for its next home, and waits until that home is known. A client whose stream is not
-    /// carried is disconnected only then, so that it reconnects to the new home.
+    /// Unregisters a session that was saved for its next home, and waits until that home is known. If the stream does not move with
+    /// the session, the client is disconnected only then, so that it reconnects to the new home.
     async fn move_away(&mut self) {
         let (parts, handle) = (&self.parts, &self.handle);
         if let Some(id) = self.sm.as_ref().and_then(|sm| sm.id.as_deref()) {

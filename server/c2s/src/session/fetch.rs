@@ -29,7 +29,7 @@ impl Session {
         }
     }
 
-    /// Extends that time, because the client is fetching.
+    /// Restarts the wait for the client's queries, because it has just been sent an archive result.
     pub(super) fn note_fetch(&mut self) {
         if self.waits_for_fetch() {
             self.await_fetch();

@@ -389,7 +389,7 @@ impl Session {
         }
     }
 
-    /// Handles a lost connection. Stanzas that were already read are still processed.
+    /// Handles a lost connection. A resumable session waits for its client. Any other ends once its inbox is empty.
     pub(super) fn lost(&mut self, why: &'static str) -> Progress {
         if self.is_resumable() {
             tracing::debug!(jid = %self.handle.full, why, "waiting for the client to return");

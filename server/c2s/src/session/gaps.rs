@@ -21,15 +21,17 @@ pub(super) struct Gaps {
     pub check: Option<Box<ArchiveCheck>>,
     /// Returns whether the account's subscribed rooms can replay all that the session has missed. A resumption waits for it.
     pub replay_check: Option<JoinHandle<bool>>,
-    /// Whether client state indication holds back a stanza that a failover would lose.
+    /// Whether client state indication is holding back a stanza that a failover would lose.
     holds_back: bool,
     /// Whether the mirror lacks something, so that it must not be resumed.
     pub is_mirror_incomplete: bool,
 }
 
 impl Session {
-    /// Disconnects a device with push that has missed messages. Runs before each write: a device that received a later message
-    /// would query its archives from that message on, and never see the missed ones.
+    /// Collects the results of the checks for gaps, and disconnects a device with push notifications that has missed messages.
+    ///
+    /// This runs before each write: a device that received a later message would query its archives from that message on, and never
+    /// see the missed ones.
     pub(super) fn poll_gaps(&mut self, cx: &mut Context<'_>) -> Progress {
         if let Some(check) = self.gaps.check.as_mut() {
             if self.pending_resume.is_some() {
@@ -97,7 +99,7 @@ impl Session {
     fn has_unmirrored(&self) -> bool {
         let is_lost = |queued: &Queued| match queued {
             Queued::Stanza(delivery) if delivery.debt.is_none() => is_lost_in_failover(delivery),
-            // The message stays in storage, but another device would receive and clear it long before a sleeping phone.
+            // The message stays in storage, but another device would acknowledge it long before a sleeping phone reads it.
             Queued::Stanza(_) | Queued::Owed(_) => self.handle.can_hibernate(),
         };
         self.gaps.check.is_some()

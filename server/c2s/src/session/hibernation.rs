@@ -18,7 +18,8 @@ pub(super) struct WakeReasons {
 }
 
 impl Session {
-    /// Wakes a disconnected device while it can still resume, and again if it has missed something.
+    /// Sends a silent push notification that makes a hibernating device resume. That happens once for each of the [`WakeReasons`]:
+    /// the queue is half full, stanzas were missed, or the session is about to expire.
     pub(super) fn watch_sleep(&mut self) {
         let detached_at = self.detached_at.filter(|_| self.handle.can_hibernate());
         if detached_at.is_some() != self.sleep.is_some() {
@@ -63,8 +64,8 @@ impl Session {
         detached_at + self.resume_time().saturating_sub(self.waited)
     }
 
-    /// When a disconnected session outlasts its ordinary resumption time. It then holds back presence as for an inactive client,
-    /// so that days of presence do not fill its queue. `None` if it does so already.
+    /// When a disconnected session starts to hibernate: at the end of its ordinary resumption time. It then holds back presence as
+    /// for an inactive client, so that days of presence do not fill its queue. `None` if it is holding back already.
     pub(super) fn hibernates_at(&self, detached_at: Instant) -> Option<Instant> {
         let ordinary = self.sm.as_ref()?.resume;
         let at = detached_at + ordinary.saturating_sub(self.waited);

@@ -95,8 +95,8 @@ impl Session {
             .resend_missed(&self.handle, Missed { presence, events });
     }
 
-    /// The failover state that the next home needs. It also applies after the client has resumed, because the client may not have
-    /// resent everything yet.
+    /// The failover state to save with the session, if its previous home failed recently. It is kept for a while after the client
+    /// has resumed, because the client may not have resent everything yet.
     pub(super) fn recent_failover(&self) -> Option<Orphaned> {
         let sm = self.sm.as_ref()?;
         let own = self.parts.resumables.read(sm.id.as_ref()?).first().copied();
@@ -181,8 +181,8 @@ impl Session {
         must_wait
     }
 
-    /// Lets the mirror drop the stanzas that the client has acknowledged. Nothing waits for that, because a client that resumes
-    /// repeats its count.
+    /// Tells the mirror which stanzas the client has acknowledged, so that it can drop them. Nothing waits for this update, because
+    /// a client that resumes repeats its count.
     fn mirror_acknowledgement(&mut self, heir: Run) -> Option<()> {
         let (mirrored, sm) = (self.mirrored.as_ref()?, self.sm.as_ref()?);
         let (was_confirmed, version) = (mirrored.is_confirmed, mirrored.version);
@@ -195,6 +195,7 @@ impl Session {
         Some(())
     }
 
+    /// Builds the update with the changes since the last one, or with the whole session, and records it as sent.
     fn build_mirror_update(&mut self, is_whole: bool) -> Option<MirrorNews> {
         let (mirrored, sm, handle) = (self.mirrored.as_mut()?, self.sm.as_ref()?, &self.handle);
         let queue = sm.unacknowledged();

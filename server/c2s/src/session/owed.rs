@@ -20,8 +20,8 @@ use crate::catch_up::{CatchUp, Owed, Page};
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 
 impl Session {
-    /// Starts a catch-up if the resource has just begun to take messages. Called after each of its own presences, and before each
-    /// message.
+    /// Starts a catch-up if the resource has just become available with a non-negative priority. Also starts or stops the events of
+    /// its subscribed rooms. Called after each of the client's presences, and before each message to it.
     pub(super) fn after_presence(&mut self) {
         if self.handle.takes_messages() {
             if !self.took_messages {
@@ -132,7 +132,7 @@ impl Session {
             });
     }
 
-    /// The mailbox had no room for the message at `position`. It is read from storage, in order with the live stanzas.
+    /// Starts a catch-up for the message at `position`, which did not fit into the mailbox, and marks its place among live stanzas.
     pub(super) fn on_left_in_storage(&mut self, position: i64) {
         if !self.start_catch_up() {
             // This resource does not take its account's messages, so the message stays owed to the account.
@@ -143,6 +143,7 @@ impl Session {
         }
     }
 
+    /// Takes the next step of a catch-up: finishes the current read, delivers its page, or starts to read the next page.
     pub(super) fn poll_owed(&mut self, cx: &mut Context<'_>) -> Progress {
         if self.catch_up.is_none() {
             return Progress::None;
@@ -180,7 +181,7 @@ impl Session {
         Progress::Some
     }
 
-    /// A page is read only while less than half of the session's queue limit is in use.
+    /// Whether the next page may be read: the client is connected and reading, and less than half of the queue limit is in use.
     fn has_room_for_owed(&self) -> bool {
         self.wire.is_some()
             && !self.is_congested()
@@ -210,6 +211,7 @@ impl Session {
         Progress::Some
     }
 
+    /// Delivers a page of owed messages, except those that are paid, held by a connected session, expired or denied.
     fn deliver_owed(&mut self, mut owed: Vec<Owed>) {
         let (has_active_list, mut has_denied) = (self.handle.active_list().is_some(), false);
         let claimed: Vec<Owed> = self

@@ -81,6 +81,7 @@ impl Session {
         Progress::Some
     }
 
+    /// Resumes the session on `wire`: applies the client's count `h`, sends `<resumed/>`, and resends the unacknowledged stanzas.
     fn resume(
         &mut self,
         mut wire: Wire,

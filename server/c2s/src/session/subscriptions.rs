@@ -24,14 +24,14 @@ impl Session {
             && delivery.gap_if_dropped().is_none()
     }
 
-    /// Starts to check whether a resuming client has missed more than its rooms replay.
+    /// Starts to check whether the subscribed rooms can still replay everything that a resuming client has missed.
     pub(super) fn check_replay(&mut self, resume: &Resume) {
         if matches!(resume, Resume::Asked { .. }) {
             self.gaps.replay_check = self.parts.router.rooms().can_replay(&self.handle);
         }
     }
 
-    /// Lets the rooms of a hibernating session be unloaded.
+    /// Stops the events of subscribed rooms for a hibernating session, so that those rooms can be unloaded.
     pub(super) fn pause_subscriptions(&self) {
         self.parts.router.rooms().unfollow(&self.handle);
         if let Some(saving) = self.save_delivered() {
