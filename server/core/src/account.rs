@@ -1,4 +1,4 @@
-//! Local accounts: their cached data, the storage and delivery of their messages, their rosters and their presence.
+//! Local accounts: their cached data, changes to them, their clients, groups, invitations, privacy lists and account sources.
 
 pub mod cache;
 pub mod changes;

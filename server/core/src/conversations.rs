@@ -26,7 +26,7 @@ use crate::spec::Component;
 const UNREAD_MAX: usize = 100;
 /// The most rooms in a list.
 const ROOMS_MAX: u32 = 5_000;
-/// The most windows that one storage call reads.
+/// The most windows (ranges of archive rows) that one storage call reads.
 const WINDOWS_MAX: usize = 128;
 /// The size above which a page of latest messages ends early.
 const PAGE_BYTES: usize = 256 * 1024;
@@ -49,7 +49,6 @@ pub struct Conversation {
 /// Computes conversation lists. It works on any member of a cluster.
 #[derive(Clone)]
 pub struct Conversations {
-    /// The database.
     pub storage: Arc<dyn Storage>,
     /// Knows which rooms an account cannot reach.
     pub accounts: Arc<AccountCache>,

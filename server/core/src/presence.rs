@@ -138,7 +138,8 @@ impl Presence {
         assert!(set && self.rooms.set(rooms).is_ok(), "set once");
     }
 
-    /// Runs the background work that keeps remote contacts up to date, for as long as it is polled.
+    /// Runs the background work that writes session records, follows shared groups, and resends lost or deferred presence, for as
+    /// long as it is polled.
     pub async fn look_after(self: Arc<Self>) {
         tokio::join!(
             self.write_records(),
@@ -266,8 +267,8 @@ impl Presence {
         if initial {
             let own = own.unwrap_or(before);
             let mut subscribers = own.contacts.iter().filter(|contact| contact.state.from());
-            // Record the session if a contact would still show it as available after a crash of this process. In a cluster, any
-            // contact might.
+            // Write a session record (`records.rs`) if a contact would still show the session as available after a crash of this
+            // process. In a cluster, any contact might.
             let may_be_seen = self.sessions.peers.is_member()
                 || subscribers.any(|contact| config.host(contact.jid.domain()).is_none());
             if may_be_seen && !has_record {
@@ -550,7 +551,7 @@ fn priority(stanza: &Stanza) -> Result<i8, StanzaError> {
     }
 }
 
-/// A presence of type unavailable and nothing else.
+/// An unavailable presence from `from`, without children.
 pub fn unavailable_of(from: &Jid) -> Stanza {
     let gone = Element::new("presence", ns::CLIENT)
         .with_attr("from", from.as_str())
@@ -558,7 +559,7 @@ pub fn unavailable_of(from: &Jid) -> Stanza {
     Stanza::from_element(&gone)
 }
 
-/// Sends a presence that the session has requested, by its own presence or a probe.
+/// Sends a presence that the session has requested, by its own presence or a probe. It is queued even if the mailbox is full.
 fn show(to: &SessionHandle, stanza: Stanza) {
     let _ = to.mailbox.push(Delivery::answer(stanza));
 }

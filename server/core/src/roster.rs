@@ -86,7 +86,7 @@ pub struct Limits {
     pub pending_bytes: u32,
 }
 
-/// The answer to a roster get.
+/// The answer to a client's request for its roster.
 #[derive(Debug, PartialEq)]
 pub enum Got {
     /// The whole roster: `<query/>` of the result.
@@ -106,7 +106,7 @@ pub struct Removal {
     pub presence: Presence,
 }
 
-/// All rosters.
+/// Reads, caches and changes the rosters of all accounts.
 pub struct Rosters {
     /// The shared groups, whose contacts are added to the stored ones.
     pub groups: GroupCache,
@@ -173,7 +173,7 @@ impl Rosters {
             .map_or(State::None, |view| view.state(jid)))
     }
 
-    /// Keeps everybody else from changing the roster until dropped.
+    /// Locks an account's roster against other changes until the guard is dropped.
     pub async fn lock(&self, account: AccountId) -> OwnedMutexGuard<()> {
         let hash = self.hasher.hash_one(account) % LOCKS as u64;
         let lock = &self.locks[usize::try_from(hash).expect("less than LOCKS")];

@@ -107,8 +107,8 @@ fn is_from_person(message: &Stanza) -> bool {
     !matches!(kind, MessageType::Error | MessageType::Groupchat) && visible(message).is_some()
 }
 
-/// False if the recipient certainly does not exist. The stanza then counts towards its sender's limit, but not towards the limit
-/// that all new accounts share.
+/// Whether the recipient may exist. A stanza to a missing account counts towards its sender's limit, but not towards the limit that
+/// all new accounts share.
 async fn may_exist(storage: &dyn Storage, to: &Addressee) -> Result<bool, StanzaError> {
     let Some(name) = to.jid.localpart().filter(|_| to.needs_account) else {
         return Ok(true);
@@ -128,7 +128,7 @@ impl Correspondents {
         }
     }
 
-    /// Notes a message to an account.
+    /// Remembers the sender of a message to an account without full trust, so that the account may reply freely.
     pub fn note(&self, account: &CachedAccount, from: &Jid, message: &Stanza) {
         if account.status.trust == Trust::Trusted || !is_from_person(message) {
             return;

@@ -209,7 +209,7 @@ impl AccountChanges {
         }
     }
 
-    /// For commands that run without a server, and therefore without sessions.
+    /// Creates an instance for commands that run without a server, and therefore without sessions.
     pub fn without_running_server(
         storage: Arc<dyn Storage>,
         config: Arc<Config>,
@@ -361,6 +361,7 @@ impl AccountChanges {
         }
     }
 
+    /// Stores a change together with its hook events, invalidates the caches, and closes the affected sessions.
     async fn apply_change(
         &self,
         config: &Config,
@@ -441,7 +442,7 @@ impl AccountChanges {
         }
     }
 
-    /// False only if the account is certainly missing or disabled, so that a database outage closes no session.
+    /// Whether the account exists and is enabled. True if the database fails, so that an outage closes no session.
     async fn is_usable(&self, account: &Account) -> bool {
         let found = self
             .storage

@@ -124,6 +124,7 @@ impl Clients {
         Ok(clients)
     }
 
+    /// Revokes a client: deletes its record or device password, closes its session, and removes its push registrations.
     async fn end(
         &self,
         account: &BareJid,

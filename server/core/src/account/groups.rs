@@ -24,7 +24,7 @@ const OLD_MEMBERS_MAX: usize = 500;
 /// The maximum length of a group's name.
 const NAME_BYTES: usize = 200;
 const ITEMS_PER_TRANSACTION: usize = 500;
-/// How often, and how many times, a new account is checked for having its rooms.
+/// How often, and how many times, [`AccountChanges::first_room`] checks whether a new account has been added to its groups' rooms.
 const APPLIED_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const APPLIED_POLLS: usize = 100;
 
@@ -46,7 +46,7 @@ impl AccountChanges {
         !self.sessions.peers.all_support(FeatureLevel::V0_2)
     }
 
-    /// Creates a group, or stores how it differs from `before`. Another name renames it.
+    /// Creates a group, or stores how it differs from `before`. If the names differ, the group is renamed.
     ///
     /// # Errors
     /// If the database fails, or an older cluster member could not serve the group.

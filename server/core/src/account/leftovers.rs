@@ -42,7 +42,7 @@ pub(super) async fn delete(
     Ok(())
 }
 
-/// Reads one field of the configuration that the room service stores.
+/// Whether a room is members-only, according to the configuration that the room service has stored.
 fn is_members_only(room: &RoomRecord) -> bool {
     #[derive(Deserialize)]
     struct Stored {

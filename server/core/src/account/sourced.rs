@@ -107,8 +107,8 @@ impl SourcedAccounts {
         (!is_local).then_some(source)
     }
 
-    /// Creates an account for an administrator, whose word is enough if the source cannot look names up. Returns false if the
-    /// source has no such user.
+    /// Creates an account at an administrator's request. If the source cannot look names up, the account is created unchecked.
+    /// Returns false if the source has no such user.
     ///
     /// # Errors
     /// If the account exists, the host is full, or the source or the database gives no answer.

@@ -43,7 +43,8 @@ pub(super) struct Covered {
     floor: i64,
     next_imported: i64,
     hidden_up_to: i64,
-    /// A restore or an import raises the floor above existing rows. Their deletion then leaves it unchanged, so check daily.
+    /// The day of the summary, which forces a daily check for deleted rows. A restore or an import raises `floor` above existing
+    /// rows, so their deletion does not change it.
     day: i64,
 }
 

@@ -54,6 +54,7 @@ impl<'a> Update<'a> {
         self.cost * CONVERSATIONS_PER_ROW > self.cache.chats.len() + self.cache.rooms.len()
     }
 
+    /// Brings the cache up to date: plans a scan for each chat and room that has changed, and runs the scans.
     pub async fn run(&mut self, rooms: &[Room]) -> Result<(), Error> {
         let mut owners: Vec<AccountId> = rooms.iter().map(|room| room.id).collect();
         owners.push(self.account);

@@ -38,7 +38,7 @@ pub(super) struct Webhook {
 }
 
 impl Webhook {
-    /// If `networks` is given, it connects only to addresses in them.
+    /// Creates the client for a URL. If `networks` is given, it connects only to addresses in them.
     pub(super) fn new(
         url: &str,
         key: Option<Vec<u8>>,
@@ -147,7 +147,7 @@ pub(crate) fn is_public_or_within(ip: IpAddr, is_https: bool, networks: &[IpNet]
         || is_within(&SocketAddr::new(ip, 0), networks)
 }
 
-/// An IPv4 address that is written as IPv6 counts as IPv4, because that is where the connection goes.
+/// Whether an address is in these networks. An IPv4 address written as IPv6 counts as IPv4, because the connection goes there.
 fn is_within(address: &SocketAddr, networks: &[IpNet]) -> bool {
     let ip = address.ip().to_canonical();
     !ip.is_unspecified() && networks.iter().any(|network| network.contains(&ip))

@@ -35,7 +35,7 @@ pub fn kept(own: &Message) -> SenderCopy {
     }
 }
 
-/// The inverse of [`kept`]: rebuilds the sender's side at the room's home.
+/// The inverse of [`kept`]: rebuilds the sender's side of a message at the room's home.
 pub fn own_side(stanza: Stanza, copy: SenderCopy) -> Option<Message> {
     let (from, to) = (stanza.from()?.clone(), stanza.to()?.clone());
     let row = |account| Row {

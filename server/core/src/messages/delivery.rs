@@ -198,7 +198,7 @@ impl LocalDelivery {
             })
     }
 
-    /// Records a committed message that could not be delivered as a debt. The account's best session then reads it from
+    /// Records a committed message that could not be delivered as a debt, and tells one of the account's sessions to read it from
     /// storage.
     pub fn owe(&self, account: &str, position: i64) {
         self.sessions.with(account, |entry| {
@@ -363,6 +363,8 @@ impl Deliver for LocalDelivery {
     }
 }
 
+/// Pushes a message and its carbon copies to an account's sessions, and records in the ledger which of them hold the debt. Returns
+/// true if a session has accepted the message, or will read it from storage.
 fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza) -> bool {
     let debt = incoming
         .stored

@@ -153,7 +153,8 @@ impl RemoteDomains {
         *last
     }
 
-    /// Returns a guard that keeps this member the home of the recipient's domain, or else the slot to forward the stanza to.
+    /// Returns a guard that keeps the recipient's domain on this member. The error is the domain's slot, if the stanza must be
+    /// forwarded to its home instead.
     fn enter(&self, stanza: &Stanza) -> Result<Stay, Slot> {
         let domain = stanza.to().map(Jid::domain).unwrap_or_default();
         self.peers.enter_slot(self.peers.slot_of_domain(domain))
@@ -214,6 +215,7 @@ impl RemoteDomains {
         }
     }
 
+    /// Checks that there is a route and that the federation rules allow the stanza, and then passes it to `send`.
     fn deliver_by(
         &self,
         outbound: Outbound,

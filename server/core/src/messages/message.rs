@@ -45,7 +45,7 @@ pub struct Message {
     pub events: Vec<HookEvent>,
     /// The notification for the sender when it is delivered or stored, if the sender requested one (XEP-0079).
     pub notification: Option<Stanza>,
-    /// Set if the sender's home is another member, which waits for this confirmation.
+    /// Set if the sender is on another cluster member, which waits for the confirmation that the message was stored or delivered.
     pub receipt: Option<Receipt>,
 }
 

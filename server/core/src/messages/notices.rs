@@ -53,7 +53,7 @@ async fn read(storage: &dyn Storage) -> Result<BTreeMap<String, Texts>, Error> {
     }))
 }
 
-/// Returns false if the session's mailbox is full or closed.
+/// Sends a text to a session as a headline from its host. Returns false if the session's mailbox is full or closed.
 fn send(session: &SessionHandle, text: &str) -> bool {
     let message = Element::new("message", ns::CLIENT)
         .with_attr("type", "headline")
@@ -143,7 +143,7 @@ impl Notices {
         is_due
     }
 
-    /// Sends the welcome message if the account is new, which it is until its first session has ended.
+    /// Sends the welcome message if the account is new. An account is new until its first session has ended.
     async fn welcome(&self, session: &SessionHandle, text: &str) {
         let localpart = session.bare.localpart().unwrap_or_default();
         let found = self

@@ -302,7 +302,7 @@ impl Pipeline {
         // bare JID (RFC 6121 §8.5.3.1).
         let is_online = reachable || takers == Takers::Resource;
         if !is_online && can_expire(&stanza) {
-            // An archive query would still return it after it has expired.
+            // Do not archive a message with an expiry time, because an archive query would still return it after it has expired.
             rows.iter_mut().for_each(|row| row.archived &= !row.debt);
         }
         let offline_row = rows.iter().find(|row| row.debt).filter(|_| !is_online);

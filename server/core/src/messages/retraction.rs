@@ -90,7 +90,8 @@ impl Retraction {
         })
     }
 
-    /// Keeps the ids and the delay. Duplicate detection needs the origin-id, and an imported message needs the others.
+    /// Builds the tombstone for a message. It keeps the ids and the delay: duplicate detection needs the origin-id, and an imported
+    /// message needs the others.
     fn tombstone(&self, message: &Stanza) -> Stanza {
         let now = eider_base::clock::timestamp();
         let retracted = Fragment::new(&retraction::retracted(

@@ -46,8 +46,8 @@ const WAIT_MAX: Duration = Duration::from_millis(4_500);
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// How often changed watermarks are written. In between, each new row also stores its owner's watermark.
 const LEDGER_PERIOD: Duration = Duration::from_secs(2);
-/// The sender's archive copy of an already delivered message is not urgent. It waits to share a commit with another message,
-/// until this long after the last commit that delivered one.
+/// How long a sender's archive copy of an already delivered message may wait to share a commit with another message. It counts from
+/// the last commit that delivered a message.
 const LINGER: Duration = Duration::from_millis(10);
 
 /// Why a message was not stored.
@@ -386,6 +386,7 @@ impl WriterTask {
         }
     }
 
+    /// Collects everything that a batch must store in one transaction.
     fn commit_of(&self, batch: &Batch) -> Commit {
         let mut commit = Commit::default();
         let now = eider_base::clock::timestamp();

@@ -145,7 +145,7 @@ impl Presence {
         }
     }
 
-    /// Stops at the first sign that the database is still unavailable.
+    /// Delivers the held incoming presence. It stops with an error if the database is still unavailable.
     async fn retry_incoming(&self) -> Result<(), Error> {
         let accounts: Vec<BareJid> = self.backlog.incoming.lock().keys().cloned().collect();
         for account in accounts {

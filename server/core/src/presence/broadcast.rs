@@ -137,7 +137,8 @@ impl Presence {
         handled(answers).await;
     }
 
-    /// Reads the block list that [`Presence::send_to_contact`] needs. If that fails, the presence is delivered later.
+    /// Loads the recipient's block list, and then calls [`Presence::send_to_contact`]. If that fails, the presence is held for
+    /// later.
     pub(super) async fn load_and_send(
         &self,
         to: &BareJid,
@@ -293,9 +294,9 @@ impl Presence {
         }
     }
 
-    /// Sends the dropped unavailable presence, and then the current presence of the account's other resources and of all
-    /// contacts, including offline ones, as fast as the client reads. If more was dropped than is remembered, each account's
-    /// presence is preceded by unavailable presence from its bare JID.
+    /// Repairs a client's view after its mailbox has dropped presence. Sends the dropped unavailable presence, and then the current
+    /// presence of the account's other resources and of all contacts, as fast as the client reads. If more was dropped than is
+    /// remembered, each account's presence is preceded by unavailable presence from its bare JID.
     fn show_again(self: &Arc<Self>, viewer: &Arc<SessionHandle>) {
         let (this, to) = (self.clone(), viewer.clone());
         viewer.presence_resend.start(viewer.ended(), async move {
@@ -326,7 +327,8 @@ impl Presence {
         });
     }
 
-    /// Reads what [`Presence::show`] needs. If that fails, the contact's presence is broadcast again later.
+    /// Loads the contact's account and roster, and then sends its presence to `viewer`. If that fails, the contact's presence is
+    /// broadcast again later.
     pub(super) async fn load_and_show(
         &self,
         contact: &BareJid,
@@ -490,6 +492,8 @@ impl Presence {
         Some(entry.state.from())
     }
 
+    /// Sends the presence of each resource of `from` to `to`, or unavailable presence if `gone` is set. Returns the pending answers
+    /// if `to` is on another member.
     fn show_account(&self, from: &BareJid, to: &BareJid, gone: bool) -> Vec<Answer> {
         let (peers, mut answers) = (&self.sessions.peers, Vec::new());
         let remote_slot = peers.remote_slot(&to.to_jid());

@@ -1,9 +1,10 @@
-//! Session records: the stored list of sessions that remote contacts and rooms see as available.
+//! *Session records*: a database row for each session that somebody outside this process sees as available.
 //!
-//! Those contacts and rooms outlive a crash of this server, so after the restart they are sent unavailable presence for the
-//! clients that do not return. In a cluster, the same applies to contacts with another *home*: the member that serves an account.
-//! Only sessions that such a contact or room sees have a record. Records are written in the background, with the session's state
-//! at the time of writing. Only initial presence waits for its record.
+//! Remote contacts and rooms outlive a crash of this server. After the restart, the records show which of them must be sent
+//! unavailable presence for the clients that do not return. In a cluster, the same applies to contacts with another *home*: the
+//! member that serves an account.
+//!
+//! Records are written in the background, with the session's state at that time. Only initial presence waits for its record.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -113,9 +114,9 @@ impl Presence {
         }
     }
 
-    /// Called when slots move here, by a handover or a failover. The returned future sends unavailable presence for their lost
-    /// sessions; clients need not wait for it. `takeover` is when any member last took over the slots of a failed one. The time
-    /// for clients to return counts from then, so a move does not restart it.
+    /// Recovers the sessions that were lost when `slots` moved here, by a handover or a failover. The returned future sends their
+    /// unavailable presence; clients need not wait for it. `takeover` is when any member last took over the slots of a failed one.
+    /// The time for clients to return counts from then, so a move does not restart it.
     pub fn recover_lost_sessions(
         self: &Arc<Self>,
         slots: &Slots,
@@ -193,6 +194,7 @@ impl Presence {
         }
     }
 
+    /// Writes the scheduled changes to session records in batches, for as long as it is polled.
     pub(super) async fn write_records(&self) {
         let (waiters, mut arriving) = mpsc::unbounded_channel();
         *self.records.waiters.lock() = Some(waiters);

@@ -185,6 +185,7 @@ impl Presence {
         }
     }
 
+    /// Waits until a domain is reachable, and then resends presence and pings the joined rooms for each affected session.
     async fn close_gap(self: Arc<Self>, domain: String) {
         let is_back = self.wait_until_reachable(&domain).await;
         let gap = self.gaps.state.lock().gaps.remove(&domain);

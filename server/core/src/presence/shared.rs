@@ -222,6 +222,8 @@ impl Presence {
         }
     }
 
+    /// Sends an account the roster pushes for these changed contacts, and the presence for the subscriptions that it gains or
+    /// loses.
     async fn push_shared(
         self: &Arc<Self>,
         account: &BareJid,

@@ -470,8 +470,7 @@ impl Presence {
         }
     }
 
-    /// RFC 6121 §2.1.6: a push of `query` to every interested resource of the account. To be
-    /// called under the roster's lock.
+    /// RFC 6121 §2.1.6: sends a push of `query` to every interested resource of the account. To be called under the roster's lock.
     pub fn push_roster(self: &Arc<Self>, account: &BareJid, query: &Element) {
         self.apply_roster_push(account, query);
         for watcher in self.watchers() {

@@ -17,7 +17,7 @@ use crate::account::cache::Known;
 use crate::sessions::SessionHandle;
 use crate::sessions::control::Control;
 
-/// The most accounts from which one registration takes its token. There are several only if tokens used to be shared.
+/// The most other accounts from which a new registration removes its token. There are several only if tokens used to be shared.
 const OWNERS_MAX: u32 = 100;
 
 impl Push {

@@ -47,8 +47,8 @@ pub struct InRoom {
 }
 
 impl InRoom {
-    /// A remote room counts as private unless it is known to be public, because a missed message is worse than a needless
-    /// notification.
+    /// The defaults for a remote room. It counts as private unless it is known to be public, because a missed message is worse than
+    /// a needless notification.
     fn remote(stanza: &Stanza) -> InRoom {
         InRoom {
             is_private: true,
@@ -238,6 +238,7 @@ fn mention_in(stanza: &Stanza) -> Option<Stanza> {
     (message.from()?.bare_str() == stanza.from()?.as_str()).then_some(message)
 }
 
+/// Selects the devices that satisfy `is_recipient` and have not muted the stanza, and summarises the stanza for them.
 fn select(
     account: &CachedAccount,
     stanza: &Stanza,

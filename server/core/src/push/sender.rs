@@ -93,6 +93,7 @@ impl Sender {
         }
     }
 
+    /// Decides whether the device must be notified of an event now. A connected device first gets time to acknowledge the stanza.
     async fn next_step(&mut self, pending: &PendingEvent) -> Step {
         let now = clock::timestamp();
         if pending.summary.at < now.minus_seconds(GIVE_UP_SECONDS).0 {

@@ -25,7 +25,7 @@ pub struct GroupCache {
     pub(crate) all_stale: Notify,
     /// Held while hosts are read again and their changes are sent to clients.
     pub(crate) refreshing: tokio::sync::Mutex<()>,
-    /// Tells the keeper that accounts may have become due.
+    /// Wakes the task that applies groups to their accounts. It runs on the keeper, the cluster member that does maintenance.
     pub some_due: Notify,
 }
 

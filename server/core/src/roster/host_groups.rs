@@ -36,11 +36,11 @@ struct Person {
     jid: BareJid,
     name: Option<String>,
     circle: usize,
-    /// The person in each state that a shared contact can have, for all rosters to borrow.
+    /// The person as a [`Contact`] in each subscription state that a shared contact can have, so that all rosters can borrow them.
     contacts: [Contact; 4],
 }
 
-/// The people who are in exactly the same groups, and therefore have the same contacts.
+/// A *circle*: the people who are in exactly the same groups, and therefore have the same contacts.
 #[derive(Debug)]
 struct Circle {
     /// The groups, without their members.

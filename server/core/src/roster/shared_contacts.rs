@@ -63,6 +63,7 @@ impl Plan {
         self.len() == 0
     }
 
+    /// Plans the change that makes an item a mutual contact in these shared groups, and records the user's own part in it.
     fn share(&mut self, old: &RosterItem, groups: &[String]) {
         let is_mutual = old.subscription == Subscription::Both;
         if is_mutual && old.shared.as_ref().is_some_and(|one| one.groups == groups) {

@@ -14,7 +14,7 @@ use super::addressees::Addressee;
 
 /// How long a stranger is assumed to be counted already.
 const COUNTED_TIME: Duration = Duration::from_secs(3_600);
-/// The time in which refusals add up, and until whose end they are repeated.
+/// How long refusals are counted from the first one, and repeated from memory.
 const REFUSAL_TIME: Duration = Duration::from_secs(60);
 /// The refusals after which the database is no longer asked about one recipient, and about any further stranger.
 const REFUSALS_PER_RECIPIENT: u32 = 5;
@@ -57,7 +57,8 @@ impl Decisions {
             .hash_one((sender, to.jid.as_str(), to.is_message, to.is_request))
     }
 
-    /// Stanzas with text have their own key, because only their refusal marks the account as limited.
+    /// The key for all refusals of a sender. Stanzas with text have their own, because only their refusal marks the account as
+    /// limited.
     fn account_key(&self, sender: Sender, to: &Addressee) -> u64 {
         self.hasher.hash_one((sender, to.has_text))
     }

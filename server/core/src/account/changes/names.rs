@@ -13,8 +13,8 @@ use super::{Account, AccountChanges, Change};
 /// The database entry with the salt of all marks.
 const SALT_KEY: &str = "name_salt";
 
-/// A stored timestamp that records when an account was removed or disabled, or a host erased. Its key contains only a salted hash
-/// of the name, so it can be kept after personal data is erased.
+/// A *mark* is a stored timestamp that records when an account was removed or disabled, or a host erased. Its key contains only a
+/// salted hash of the name, so it can be kept after personal data is erased.
 #[derive(Clone, Copy)]
 pub enum Mark<'a> {
     /// The account was removed, and its name is still reserved, because other servers still trust the address.
@@ -26,7 +26,7 @@ pub enum Mark<'a> {
 }
 
 impl Mark<'_> {
-    /// Erasing a host deletes the keys that start with `name/HOST/`.
+    /// The mark's key in the database. Erasing a host deletes the keys that start with `name/HOST/`.
     fn key(self, salt: &[u8]) -> String {
         let (prefix, name) = match self {
             Mark::Held(account) => (format!("name/{}/held", account.host), account.jid()),

@@ -1,5 +1,5 @@
-//! A web service may have millions of users, so only active accounts are polled: those with a session or a push registration.
-//! The others are checked when they log in.
+//! Limits the periodic check of accounts whose source is a web service, which may have millions of users. Only *active* accounts
+//! are polled: those with a session or a push registration. The others are checked when they log in.
 
 use std::collections::BTreeSet;
 
@@ -72,7 +72,8 @@ impl SourcedAccounts {
         }
     }
 
-    /// Without an answer, `login` stays as it is, because devices keep working during an outage.
+    /// Asks the source whether an account that is logging in is still allowed, and updates the account and `login`. If the source
+    /// gives no answer, `login` stays unchanged, so that devices keep working during an outage.
     pub(super) async fn check_at_login(
         &self,
         account: &BareJid,
@@ -90,7 +91,7 @@ impl SourcedAccounts {
             Answer::Allowed => activation_updates(&login.status, self.stored_kind(source.kind)),
             _ if login.disabled => return Ok(()),
             Answer::Disabled => vec![StatusUpdate::DisabledBySource(true)],
-            // One answer does not show whether the source works, so the devices are kept.
+            // A single answer does not prove that the source works, so only suspend the account, which keeps its devices.
             Answer::Absent | Answer::Mismatch => vec![StatusUpdate::Suspend],
             _ => return Ok(()),
         };

@@ -14,6 +14,7 @@ use eider_xmpp::jid::BareJid;
 const ADMINS_MAX: u32 = 1_000;
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
+/// The host's accounts that are stored as administrators from its source.
 async fn marked(storage: &dyn Storage, host: &str) -> Result<Vec<AccountSummary>, Error> {
     let filter = AccountFilter {
         source_admin: true,

@@ -50,7 +50,7 @@ impl Binding {
     /// # Errors
     /// If the source has stopped showing the id, for example because its service account has lost a right.
     pub fn of(status: &AccountStatus, kind: SourceKind, person: &Person) -> Result<Binding, Fault> {
-        // A provider's accounts are disabled until their first sign-in.
+        // An OpenID Connect account is disabled until its first sign-in, and may be bound nevertheless.
         let may_bind =
             status.disabled_by.is_none() || (kind == SourceKind::Oidc && status.subject.is_none());
         let is_owner_gone =

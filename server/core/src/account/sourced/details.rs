@@ -8,7 +8,7 @@ use super::{SourcedAccounts, admins};
 use crate::account::user_search;
 
 impl SourcedAccounts {
-    /// Writes only what has changed. A failure prevents no login, because the next check tries again.
+    /// Copies the details that have changed. A failure is only logged and prevents no login, because the next check tries again.
     pub(super) async fn copy_details(
         &self,
         source: &HostSource,

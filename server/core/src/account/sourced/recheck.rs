@@ -21,7 +21,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::{MISMATCH, SourcedAccounts, activation_updates};
 use crate::account::changes::Change;
 
-/// The accounts that are read at once. A round ends after this many faults in a row.
+/// The number of accounts that are read at once. A round also fails after this many consecutive errors of the source.
 const PAGE_SIZE: u32 = 50;
 /// If the source knows no account, and at least this many would be disabled, it is assumed to be misconfigured.
 const IMPLAUSIBLE_MISSING_ACCOUNTS: u32 = 5;
@@ -85,7 +85,8 @@ impl SourcedAccounts {
         }
     }
 
-    /// Starts a round twice within `recheck_seconds`, which leaves the other half for the round itself.
+    /// Checks a host's accounts in rounds. One starts every half `recheck_seconds`, which leaves the other half for the round
+    /// itself.
     async fn rounds(self: Arc<Self>, host: String) {
         while let Some(source) = self.sources.of(&host) {
             let seconds = source.settings.recheck_seconds.max(1);
@@ -109,6 +110,8 @@ impl SourcedAccounts {
         }
     }
 
+    /// Checks a host's accounts once. If the first pass left accounts enabled because the source was not yet known to work, a
+    /// second pass disables them, unless the source seems to be broken.
     async fn round(&self, source: &HostSource) -> Result<(), Fault> {
         let mut pass = Pass::default();
         self.pass(source, &mut pass).await?;
@@ -140,7 +143,7 @@ impl SourcedAccounts {
         Ok(())
     }
 
-    /// Samples the host's accounts, because the few active ones may all have left.
+    /// Whether the source knows any of a sample of the host's accounts. The few active ones may all belong to users who have left.
     async fn knows_anybody(&self, source: &HostSource) -> Result<bool, Fault> {
         let sample = self
             .changes
@@ -195,6 +198,7 @@ impl SourcedAccounts {
         }
     }
 
+    /// Asks the source about each account once, and applies the answers.
     async fn pass(&self, source: &HostSource, pass: &mut Pass) -> Result<(), Fault> {
         // Use only a quarter of the source's concurrent queries, and leave the rest for logins.
         let concurrency = source.settings.concurrent_queries.div_ceil(4) as usize;
@@ -317,6 +321,7 @@ fn local_updates(source: &HostSource, account: &AccountSummary) -> Vec<StatusUpd
 }
 
 impl Pass {
+    /// The status changes that follow from the source's answer about an account.
     fn updates(
         &mut self,
         kind: AccountSource,

@@ -20,6 +20,8 @@ struct Outcome {
 }
 
 impl Outcome {
+    /// The outcome for a local recipient. The flags say whether the addressed resource, or the whole account, hides from the
+    /// sender.
     fn of_local(
         out: &Outgoing<'_>,
         next: &Next,

@@ -11,9 +11,9 @@ const STUCK_AFTER: Duration = Duration::from_secs(10);
 /// How the last commit ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
-    /// Durable.
+    /// The commit is durable.
     Written,
-    /// Surely not stored.
+    /// The commit has certainly failed.
     Failed,
     /// Not known yet. The writer is querying the database.
     Unknown,

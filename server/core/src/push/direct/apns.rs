@@ -28,7 +28,7 @@ pub(super) struct Apns {
     token: Mutex<Option<(String, i64)>>,
 }
 
-/// The token becomes part of a URL, and the key may be valid for other apps of the same team.
+/// Validates a device's token and topic. The token becomes part of a URL, and the key may be valid for other apps of the same team.
 pub(super) fn check(settings: &PushService, target: &Target) -> Result<(), &'static str> {
     if !target.token.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return Err("device_id must be the device token in hexadecimal");

@@ -132,7 +132,7 @@ fn error_code(error: &Value) -> Option<&str> {
     details.find_map(|detail| detail["errorCode"].as_str())
 }
 
-/// The message has no collapse key, because FCM throttles those that have one.
+/// Builds the FCM message. It has no collapse key, because FCM throttles messages that have one.
 fn message(target: &Target, content: &Content) -> Value {
     let is_shown = content.body.is_some() && !target.is_data_only;
     let mut data = content.data(!is_shown);

@@ -94,7 +94,7 @@ impl Service {
         }
     }
 
-    /// The client is created on first use, so that an unreadable `ca_file` is reported and retried like other failures.
+    /// The HTTPS client. It is created on first use, so that an unreadable `ca_file` is reported and retried like other failures.
     fn client(&self) -> Result<&Client, String> {
         if let Some(client) = self.client.get() {
             return Ok(client);
@@ -129,7 +129,8 @@ impl Service {
         Outcome::Accepted
     }
 
-    /// Decides whether the device or the service is at fault. Wrong settings must not remove any registration.
+    /// Converts a failure to an [`Outcome`], and logs it if the service is at fault. Wrong settings must not remove any
+    /// registration.
     fn judge(&self, failure: Failure) -> Outcome {
         let has_worked = self.has_worked.load(Ordering::Relaxed);
         let is_service_fault = match failure.cause {

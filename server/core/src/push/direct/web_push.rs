@@ -43,7 +43,7 @@ pub(super) struct WebPush {
     vendors: Cache<String, Arc<Semaphore>>,
 }
 
-/// Checks a subscription. The addresses of a name are checked for each connection.
+/// Validates a subscription's endpoint and keys. The addresses of a host name are checked later, for each connection.
 pub(super) fn check(settings: &PushService, target: &Target) -> Result<(), &'static str> {
     let url = target.token.parse::<Uri>().unwrap_or_default();
     let is_https = url.scheme_str() == Some("https");
@@ -115,7 +115,7 @@ impl WebPush {
         })
     }
 
-    /// RFC 8292 §3. Apple requires `sub`, and asks servers to reuse their tokens.
+    /// Builds the `Authorization` header (RFC 8292 §3). Apple requires `sub`, and asks servers to reuse their tokens.
     fn authorization(&self, host: &str, endpoint: &str) -> String {
         let url = endpoint.parse::<Uri>().unwrap_or_default();
         let scheme = url.scheme_str().unwrap_or_default();
