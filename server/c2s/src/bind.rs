@@ -235,7 +235,7 @@ struct Binding {
     parts: Arc<SessionParts>,
     identity: Identity,
     /// The credentials of the login, for checking whether they were revoked since.
-    grounds: LoginBasis,
+    login_basis: LoginBasis,
     stored: Acknowledged,
     account: Option<eider_storage::AccountId>,
     tls: (ProtocolVersion, &'static str),
@@ -243,7 +243,7 @@ struct Binding {
     failed: Lineage,
     wire: Option<Wire>,
     /// Set if the stream is following its session from another cluster member.
-    goes_on: Option<Box<GoesOn>>,
+    transfer: Option<Box<GoesOn>>,
     /// The requests of a SASL2 login, until `<success/>` is sent.
     inline: Option<Box<Inline>>,
     /// The session that the stream was last passed to.
@@ -263,19 +263,19 @@ impl Binding {
             .map(|login| acknowledged(&login.watermark))
             .unwrap_or_default();
         let tls = (authenticated.tls.version, authenticated.tls.suite);
-        let grounds = std::mem::take(&mut authenticated.grounds);
-        let goes_on = authenticated.goes_on.take();
+        let login_basis = std::mem::take(&mut authenticated.grounds);
+        let transfer = authenticated.goes_on.take();
         let inline = authenticated.inline.take();
         let wire = Some(wire(authenticated));
         Binding {
             inline,
             resumed: None,
-            goes_on,
+            transfer,
             tls,
             failed: Lineage::new(),
             parts,
             identity,
-            grounds,
+            login_basis,
             stored,
             account,
             wire,
@@ -295,12 +295,14 @@ impl Binding {
         let revocations = &parts.sessions.revocations;
         let storage = parts.storage.as_ref();
         let account = &self.identity.account;
-        self.grounds.revoked(account, revocations, storage).await
+        self.login_basis
+            .revoked(account, revocations, storage)
+            .await
     }
 
     /// Runs the negotiation until the stream has bound a resource, was passed to an existing session, or has ended.
     async fn negotiate(&mut self) -> Outcome {
-        if let Some(transfer) = self.goes_on.take() {
+        if let Some(transfer) = self.transfer.take() {
             let id = transfer.session.clone();
             // If the session has not arrived here, disconnect silently. The client reacts as to a network failure.
             return self
@@ -469,7 +471,7 @@ impl Binding {
             *handle.resends.lock() = watch;
         }
         self.describe(&handle);
-        handle.set_device_password(self.grounds.device_password);
+        handle.set_device_password(self.login_basis.device_password);
         self.parts.metrics.session_added(handle.bare.domain());
         self.parts.metrics.sessions_started.inc();
         tracing::info!(
@@ -496,7 +498,7 @@ impl Binding {
         self.describe(&handle);
         // A stream that has followed its session from another cluster member has not logged in again.
         if matches!(resume, Resume::Asked { .. }) {
-            handle.set_device_password(self.grounds.device_password);
+            handle.set_device_password(self.login_basis.device_password);
         }
         let resume = Control::Resume(Box::new((self.wire.take()?, resume)));
         match handle.mailbox.control(resume) {
@@ -550,7 +552,7 @@ async fn insert_session(
         let (holder, command) = match sessions.insert(handle, stored.clone(), max) {
             Ok(()) => return Ok(()),
             Err(InsertSessionError::Taken(holder)) => (holder, Control::Replaced),
-            Err(InsertSessionError::Full(Some(disconnected))) => (disconnected, Control::GiveWay),
+            Err(InsertSessionError::Full(Some(disconnected))) => (disconnected, Control::Evict),
             Err(InsertSessionError::Full(None)) => {
                 return Err(StanzaError::over("sessions_per_account").kind(ErrorType::Wait));
             }

@@ -89,7 +89,7 @@ impl Step {
     /// Keeps the addressee's slot on this member until an IQ `set` has completed.
     fn holding_slot(self, request: &Stanza, stay: Stay) -> Step {
         match self {
-            Step::Run(run) if stay.matters() && request_kind(request) == Some(true) => {
+            Step::Run(run) if stay.holds_slot() && request_kind(request) == Some(true) => {
                 Step::Run(Box::pin(run.inspect(move |_| drop(stay))))
             }
             step => step,
@@ -228,7 +228,7 @@ impl Router {
             refuse(from, stanza, &error);
             return Step::Done;
         }
-        if let Some(step) = self.denied(from, (&to, destination), stanza) {
+        if let Some(step) = self.check_privacy_list(from, (&to, destination), stanza) {
             return step;
         }
         let is_to_pubsub = matches!(destination, Destination::Component(Component::Pubsub, _));
@@ -389,7 +389,7 @@ impl Router {
     }
 
     fn submit(&self, from: &SessionHandle, message: Message) -> Step {
-        if let Some(error) = self.over_bound(&message) {
+        if let Some(error) = self.offline_limit_error(&message) {
             refuse(from, &message.stanza, &error);
             return Step::Done;
         }
@@ -397,7 +397,7 @@ impl Router {
     }
 
     /// The error for a message that exceeds its recipient's offline limit, or `None` if it is within it. Also counts the refusal.
-    fn over_bound(&self, message: &Message) -> Option<StanzaError> {
+    fn offline_limit_error(&self, message: &Message) -> Option<StanzaError> {
         message.over_bound.then(|| {
             let archived = message.rows.iter().any(|row| row.debt && row.archived);
             self.metrics.refused(if archived {
@@ -494,7 +494,7 @@ where
 {
     let (from, stanza) = (from.clone(), stanza.clone());
     let may_be_stored = |from: &SessionHandle, stanza: &Stanza| {
-        stanza.kind() == Kind::Message && from.resends.lock().holds(stanza, Instant::now())
+        stanza.kind() == Kind::Message && from.resends.lock().may_be_resend(stanza, Instant::now())
     };
     Step::Run(Box::pin(async move {
         let mut waits = may_be_stored(&from, &stanza);

@@ -200,7 +200,7 @@ impl Session {
         let about = &session.handle.about;
         about.stream_management.store(true, Ordering::Relaxed);
         about.resumable.store(true, Ordering::Relaxed);
-        session.wait();
+        session.start_waiting();
         if restored.mirrored.is_some() {
             session.check_failover();
         }
@@ -422,10 +422,10 @@ impl Session {
     fn handle_control(&mut self, control: Control) -> Progress {
         match control {
             Control::Replaced => return Progress::End(SessionEnd::Replaced),
-            Control::GiveWay if self.wire.is_none() && self.pending_resume.is_none() => {
-                return Progress::End(SessionEnd::GaveWay);
+            Control::Evict if self.wire.is_none() && self.pending_resume.is_none() => {
+                return Progress::End(SessionEnd::Evicted);
             }
-            Control::GiveWay => {}
+            Control::Evict => {}
             Control::Kick(kick) => return Progress::End(SessionEnd::Kicked(kick)),
             Control::Overflow => return Progress::End(SessionEnd::Overflow),
             Control::Resume(resume) => {
@@ -447,7 +447,7 @@ impl Session {
     }
 
     /// Ends the session with a stream error that the client caused.
-    fn violated(&self, error: StreamError) -> Progress {
+    fn end_with_error(&self, error: StreamError) -> Progress {
         Progress::End(SessionEnd::Violated(error))
     }
 }

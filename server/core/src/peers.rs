@@ -51,7 +51,7 @@ use futures_util::future::join_all;
 use host_slots::HostSlots;
 use lanes::{Held, Lanes};
 pub use open_slots::Stay;
-use open_slots::{Doors, State};
+use open_slots::{LocalSlots, State};
 use parking_lot::{Mutex, RwLock};
 use protocol::Route;
 pub use protocol::{Encode, Handle, PeerMessage};
@@ -104,7 +104,7 @@ struct Shared {
     connect: Connect,
     /// The current view. It is changed only while `gates` is locked.
     view: watch::Sender<Arc<View>>,
-    doors: Doors,
+    local_slots: LocalSlots,
     gates: Mutex<Gates>,
     /// `None` marks a dead run.
     peers: RwLock<HashMap<Run, Option<Arc<Peer>>, RandomState>>,
@@ -136,7 +136,7 @@ impl Shared {
 
     /// Whether a slot is closed for a move, but still assigned to this run.
     fn is_moving_away(&self, slot: Slot) -> bool {
-        !self.doors.of(slot).is(State::Leaving) && self.view.borrow().home(slot) == self.own
+        !self.local_slots.of(slot).is(State::Leaving) && self.view.borrow().home(slot) == self.own
     }
 
     fn with_gates<R>(&self, work: impl FnOnce(&mut Gates, &View) -> R) -> R {
@@ -153,7 +153,10 @@ impl GateOutput for Shared {
     }
 
     fn is_busy(&self, slot: Slot, is_busy: bool) {
-        self.doors.of(slot).is_busy.store(is_busy, Ordering::SeqCst);
+        self.local_slots
+            .of(slot)
+            .is_busy
+            .store(is_busy, Ordering::SeqCst);
     }
 }
 
@@ -235,7 +238,7 @@ impl Peers {
             metrics,
             connect,
             view: watch::Sender::default(),
-            doors: Doors::default(),
+            local_slots: LocalSlots::default(),
             gates: Mutex::default(),
             peers: RwLock::default(),
             lanes: Arc::default(),
@@ -324,7 +327,8 @@ impl Peers {
     /// The slot, if the work must be sent to its home as a peer message.
     pub fn enter_slot(&self, slot: Slot) -> Result<Stay, Slot> {
         let stay = self.stay(slot);
-        let is_busy = |shared: &Arc<Shared>| shared.doors.of(slot).is_busy.load(Ordering::SeqCst);
+        let is_busy =
+            |shared: &Arc<Shared>| shared.local_slots.of(slot).is_busy.load(Ordering::SeqCst);
         let is_busy = self.0.as_ref().is_some_and(is_busy);
         stay.filter(|_| !is_busy).ok_or(slot)
     }
@@ -332,7 +336,9 @@ impl Peers {
     /// Like [`Peers::enter_slot`], but ignores unanswered peer messages. `None` if the slot is not served here.
     pub fn stay(&self, slot: Slot) -> Option<Stay> {
         let shared = self.0.as_ref();
-        shared.map_or(Some(Stay::default()), |shared| shared.doors.enter(slot))
+        shared.map_or(Some(Stay::default()), |shared| {
+            shared.local_slots.enter(slot)
+        })
     }
 
     /// The slot of an address, if work for it must be sent as a peer message.
@@ -348,7 +354,7 @@ impl Peers {
 
     fn is(&self, slot: Slot, state: State) -> bool {
         let shared = self.0.as_ref();
-        shared.is_none_or(|shared| shared.doors.of(slot).is(state))
+        shared.is_none_or(|shared| shared.local_slots.of(slot).is(state))
     }
 
     /// Whether a slot is served here.
@@ -369,7 +375,9 @@ impl Peers {
     /// The [`epoch`](messages::Who::epoch) for the sessions of an account that is served here.
     pub fn epoch(&self, account: &str) -> u64 {
         let shared = self.0.as_ref();
-        shared.map_or(0, |shared| shared.doors.of(self.slot(account)).opened())
+        shared.map_or(0, |shared| {
+            shared.local_slots.of(self.slot(account)).opened()
+        })
     }
 
     pub async fn until(&self, condition: impl Fn(&View) -> bool) {

@@ -334,7 +334,7 @@ impl Presence {
     async fn unavailable(&self, from: &Arc<SessionHandle>, stanza: &Stanza) {
         let stamped = stanza.rewrite().from(from.full.clone()).no_to().build();
         let addressed = stamped.rewrite().to(from.full.clone()).build();
-        show(from, addressed);
+        send_as_answer(from, addressed);
         self.set_unavailable(from, &stamped).await;
     }
 
@@ -560,12 +560,12 @@ pub fn unavailable_of(from: &Jid) -> Stanza {
 }
 
 /// Sends a presence that the session has requested, by its own presence or a probe. It is queued even if the mailbox is full.
-fn show(to: &SessionHandle, stanza: Stanza) {
+fn send_as_answer(to: &SessionHandle, stanza: Stanza) {
     let _ = to.mailbox.push(Delivery::answer(stanza));
 }
 
 /// Sends a presence, or drops it if the mailbox is full. [`Presence::resend_missed`] then sends the current state later.
-fn push(to: &SessionHandle, stanza: Stanza) {
+fn send_as_copy(to: &SessionHandle, stanza: Stanza) {
     let _ = to.mailbox.push(Delivery::copy(stanza));
 }
 

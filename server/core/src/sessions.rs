@@ -69,8 +69,8 @@ impl Entry {
     /// The account's best session for reading owed messages: a connected one if possible, then the highest priority. Only available
     /// sessions with a non-negative priority qualify.
     pub fn heir(&self) -> Option<Arc<SessionHandle>> {
-        let takers = self.sessions.iter().filter(|other| other.takes_messages());
-        takers
+        let recipients = self.sessions.iter().filter(|other| other.takes_messages());
+        recipients
             .max_by_key(|other| (other.has_stream(), other.priority()))
             .cloned()
     }

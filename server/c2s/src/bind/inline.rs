@@ -129,12 +129,12 @@ impl Binding {
         // If the device password was revoked between login and resumption, the revocation missed this session, which may have
         // been recorded under a different password at that time.
         if let Some(handle) = self.resumed.as_ref()
-            && self.grounds.device_password.is_some()
+            && self.login_basis.device_password.is_some()
             && let Some(kick) = self.revoked().await
         {
             let _ = handle.mailbox.control(Control::Kick(kick));
         }
-        if let Some((handle, client)) = self.resumed.as_ref().zip(self.grounds.client.as_ref())
+        if let Some((handle, client)) = self.resumed.as_ref().zip(self.login_basis.client.as_ref())
             && handle.full.resource() != Some(client.resource.as_str())
             && let Some(kick) = self.record_resource(handle).await
         {
@@ -145,7 +145,7 @@ impl Binding {
     /// Stores a SASL2 client's new resource, and ends its session with the old one, so that revoking the client reaches its only
     /// session. Returns why the new session must end, if the client was revoked meanwhile.
     pub(super) async fn record_resource(&self, handle: &Arc<SessionHandle>) -> Option<Kick> {
-        let (account, client) = self.account.zip(self.grounds.client.as_ref())?;
+        let (account, client) = self.account.zip(self.login_basis.client.as_ref())?;
         let resource = handle.full.resource()?;
         let old = match self.replace_resource(account, &client.id, resource).await {
             Ok(Some(old)) => old,

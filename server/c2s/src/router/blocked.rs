@@ -36,7 +36,7 @@ impl Router {
 
     /// XEP-0016 §2.13: stops an IQ to another account if the sender's privacy list denies it. In a cluster, only the member that
     /// serves the sender knows that list.
-    pub(super) fn denied(
+    pub(super) fn check_privacy_list(
         &self,
         from: &Arc<SessionHandle>,
         (to, destination): (&Jid, Destination<'_>),
@@ -61,7 +61,7 @@ impl Router {
     }
 
     /// XEP-0191 §3.3 and §3.5: stops an IQ between two accounts if one blocks the other.
-    pub(super) fn blocked(
+    pub(super) fn check_blocking(
         &self,
         config: &Config,
         from: &Arc<SessionHandle>,

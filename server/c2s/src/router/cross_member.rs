@@ -150,7 +150,7 @@ impl Router {
                 return receipt.answer(Verdict::Accepted);
             }
         }
-        if let Some(error) = self.over_bound(&message) {
+        if let Some(error) = self.offline_limit_error(&message) {
             return receipt.answer(Verdict::Refused(error_reply(&message.stanza, &error)));
         }
         message.receipt = Some(receipt.accepting());

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use eider_base::slots::{Run, Slot};
 use eider_config::{Config, Feature};
 use eider_core::destination::Destination;
-use eider_core::messages::delivery::Takers;
+use eider_core::messages::delivery::Recipients;
 use eider_core::messages::message::{Message, Row};
 use eider_core::messages::writer::SERVICE_WEIGHT;
 use eider_core::peers::messages::Doubt;
@@ -37,7 +37,7 @@ impl InboundRoute for Router {
             if !self.sessions.hooks.filters_stanzas()
                 || Box::pin(self.allows_arrival(&stanza)).await
             {
-                self.admit(stanza).await;
+                self.handle_or_forward(stanza).await;
             }
         })
     }
@@ -71,12 +71,12 @@ impl InboundRoute for Router {
                 return true;
             };
             let stored = match outbound.kept {
-                Some(_) => self.keep_for_sender(&reply).await,
+                Some(_) => self.store_error_for_sender(&reply).await,
                 None => Some(false),
             };
             if stored != Some(true) {
                 // Route it like an error from the remote server, so that it reaches any sender, including a room.
-                self.admit(reply).await;
+                self.handle_or_forward(reply).await;
             }
             stored.is_some()
         })
@@ -102,7 +102,7 @@ impl InboundRoute for Router {
 
 impl Router {
     /// Handles a stanza that needs no more filtering, or passes it to the home of its addressee.
-    async fn admit(&self, stanza: Stanza) {
+    async fn handle_or_forward(&self, stanza: Stanza) {
         let Some((from, to)) = stanza.from().zip(stanza.to()) else {
             return;
         };
@@ -195,7 +195,7 @@ impl Router {
             let has_component = |jid: &Jid| config.component(jid.domain()).is_some();
             // This server does not relay between remote servers.
             if has_component(from) || has_component(to) {
-                Box::pin(self.pass_on(stanza)).await;
+                Box::pin(self.relay(stanza)).await;
             }
             return;
         }
@@ -356,7 +356,7 @@ impl Router {
     }
 
     /// Relays a stanza between a component and another component or a remote server. Only the outbox may store it.
-    async fn pass_on(&self, stanza: Stanza) {
+    async fn relay(&self, stanza: Stanza) {
         let must_be_stored = match stanza.kind() {
             Kind::Message => offline::storable(&stanza, stanza.message_type()),
             Kind::Presence => stanza
@@ -377,7 +377,7 @@ impl Router {
 
     /// Stores the error for a message that was accepted from its sender but cannot be delivered, so that the sender gets the error
     /// even if it is offline. Returns false if the sender has no account, and `None` if the database fails.
-    async fn keep_for_sender(&self, reply: &Stanza) -> Option<bool> {
+    async fn store_error_for_sender(&self, reply: &Stanza) -> Option<bool> {
         let peers = &self.sessions.peers;
         match peers.enter(reply.to()?) {
             Ok(_stay) => self.keep_locally(reply).await,
@@ -388,7 +388,7 @@ impl Router {
         }
     }
 
-    /// Stores the error for an undeliverable message at its sender's home. The result is that of `keep_for_sender`.
+    /// Stores the error for an undeliverable message at its sender's home. The result is that of `store_error_for_sender`.
     pub async fn keep_locally(&self, reply: &Stanza) -> Option<bool> {
         let (Some(from), Some(to)) = (reply.from(), reply.to()) else {
             return Some(false);
@@ -403,9 +403,9 @@ impl Router {
             debt: true,
         };
         let message = Message {
-            takers: Some(match to.resource() {
-                Some(_) => Takers::Resource,
-                None => Takers::Account,
+            recipients: Some(match to.resource() {
+                Some(_) => Recipients::Resource,
+                None => Recipients::Account,
             }),
             rows: smallvec![row],
             ..Message::new(reply.clone(), from.clone(), to.clone())

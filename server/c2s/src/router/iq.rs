@@ -30,7 +30,7 @@ impl Router {
         }
         let host = match destination {
             Destination::Remote => {
-                if let Some(step) = self.blocked(config, from, to, stanza) {
+                if let Some(step) = self.check_blocking(config, from, to, stanza) {
                     return step;
                 }
                 let stamped = stanza.addressed(&from.full, to);
@@ -61,7 +61,7 @@ impl Router {
             }
             Destination::Account(host) => host,
         };
-        if let Some(step) = self.blocked(config, from, to, stanza) {
+        if let Some(step) = self.check_blocking(config, from, to, stanza) {
             return step;
         }
         match to.to_full() {

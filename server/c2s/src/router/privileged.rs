@@ -142,7 +142,7 @@ impl Router {
     }
 
     /// Creates a handle that acts for an account or a host.
-    async fn acting(
+    async fn acting_handle(
         &self,
         who: &BareJid,
         captured: &Arc<CapturedReply>,
@@ -164,7 +164,9 @@ impl Router {
         let from = message.from().and_then(Jid::to_bare);
         let from = from.filter(|from| from.domain() == to.domain());
         let captured = Arc::<CapturedReply>::default();
-        let acting = self.acting(&from.ok_or_else(forbidden)?, &captured).await?;
+        let acting = self
+            .acting_handle(&from.ok_or_else(forbidden)?, &captured)
+            .await?;
         // The account's clients get a carbon copy, so wait until they have room for it.
         self.pace(&acting.full, message).await;
         self.route_and_wait(&acting, message, Turn::Now).await;
@@ -189,7 +191,7 @@ impl Router {
         let account = account.filter(|account| account.domain() == host);
         let account = account.ok_or_else(|| refused(format!("upload files on {host}")))?;
         let captured = Arc::<CapturedReply>::default();
-        let acting = self.acting(&account, &captured).await;
+        let acting = self.acting_handle(&account, &captured).await;
         let acting = acting.map_err(|error| match error.condition {
             StanzaCondition::Forbidden => {
                 refused(format!("upload files as {account}, which does not exist"))
@@ -220,7 +222,7 @@ impl Router {
             .with_attr("id", "roster")
             .with_child(payload);
         let captured = Arc::<CapturedReply>::default();
-        let acting = self.acting(account, &captured).await?;
+        let acting = self.acting_handle(account, &captured).await?;
         self.route_and_wait(&acting, &Stanza::from_element(&request), Turn::Now)
             .await;
         let reply = captured.0.lock().take();
@@ -242,7 +244,7 @@ impl Router {
         request: &Stanza,
     ) -> Result<(), StanzaError> {
         let captured = Arc::<CapturedReply>::default();
-        let acting = self.acting(account, &captured).await?;
+        let acting = self.acting_handle(account, &captured).await?;
         let component = original.from().map(Jid::bare).ok_or_else(forbidden)?;
         let too_many = || StanzaError::over("privileged_requests").kind(ErrorType::Wait);
         let (id, answered) = self
@@ -289,7 +291,7 @@ impl Actor for Router {
         Box::pin(async move {
             if stanza.kind() == Kind::Message && stanza.message_type() == MessageType::Groupchat {
                 let captured = Arc::<CapturedReply>::default();
-                let acting = self.acting(sender, &captured).await?;
+                let acting = self.acting_handle(sender, &captured).await?;
                 self.rooms.post(&acting, stanza.clone()).await?;
                 let refusal = captured.0.lock().take();
                 let error = refusal.and_then(|refusal| refusal.child("error", ns::CLIENT));
@@ -308,7 +310,7 @@ impl Actor for Router {
             let stay = self.sessions.peers.enter(&sender.to_jid());
             let stay = stay.map_err(|_| busy("the account is moving to another member"))?;
             let captured = Arc::<CapturedReply>::default();
-            let acting = self.acting(sender, &captured).await?;
+            let acting = self.acting_handle(sender, &captured).await?;
             let answered = if stanza.kind() == Kind::Iq {
                 let expected = self.pending_requests.expect(sender);
                 let (id, answered) =

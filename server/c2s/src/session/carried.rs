@@ -29,7 +29,7 @@ const FORWARDED_FLUSH_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// A stream that is detached while its session is being saved.
 pub(super) struct DetachedStream {
     pub wire: Box<Wire>,
-    goes_on: GoesOn,
+    transfer: GoesOn,
     onward: Arc<dyn Onward>,
 }
 
@@ -74,7 +74,7 @@ impl Session {
             let (now, watch) = (eider_base::clock::timestamp(), self.handle.resends.lock());
             (self.parts.resumables).register(&self.handle, now, watch.failed())
         });
-        let goes_on = GoesOn {
+        let transfer = GoesOn {
             session: session.clone(),
             sent: sm.sent,
             is_managed,
@@ -83,7 +83,7 @@ impl Session {
         };
         Some(DetachedStream {
             wire,
-            goes_on,
+            transfer,
             onward,
         })
     }
@@ -92,14 +92,14 @@ impl Session {
     pub(super) fn transfer_stream(&self, detached: DetachedStream) {
         let DetachedStream {
             mut wire,
-            goes_on,
+            transfer,
             onward,
         } = detached;
         let (identity, tls) = (self.identity.clone(), *self.handle.about.tls.lock());
         onward.carry(Box::pin(async move {
             let written = timeout(TRANSFER_TIMEOUT, poll_fn(|cx| wire.poll_write(cx)));
             written.await.ok()?.ok()?;
-            Some(wire.going_on(identity, tls, goes_on, Instant::now() + TRANSFER_TIMEOUT))
+            Some(wire.going_on(identity, tls, transfer, Instant::now() + TRANSFER_TIMEOUT))
         }));
     }
 
@@ -142,7 +142,7 @@ impl Session {
         self.reattach(wire, &transfer.session);
         unmanaged
             .into_iter()
-            .for_each(|delivery| self.put(delivery));
+            .for_each(|delivery| self.queue_output(delivery));
         self.request_acknowledgement();
         if transfer.is_inactive {
             self.client_state.deactivate();

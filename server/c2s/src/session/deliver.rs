@@ -51,7 +51,7 @@ impl Session {
         if self.catch_up.is_some() && self.comes_after_owed(&delivery) {
             self.put_behind_owed(delivery);
         } else {
-            self.pass(delivery);
+            self.send_or_hold(delivery);
         }
     }
 
@@ -78,26 +78,26 @@ impl Session {
     }
 
     /// Sends a stanza, unless client state indication holds it back.
-    pub(super) fn pass(&mut self, delivery: Delivery) {
+    pub(super) fn send_or_hold(&mut self, delivery: Delivery) {
         if self.client_state.is_urgent(&delivery.stanza, &self.handle) {
             for held in self.client_state.release() {
-                self.put(held);
+                self.queue_output(held);
             }
-            return self.put(delivery);
+            return self.queue_output(delivery);
         }
         if !self.client_state.is_inactive() {
-            return self.put(delivery);
+            return self.queue_output(delivery);
         }
         for delivery in self.hold_or_release(delivery) {
-            self.put(delivery);
+            self.queue_output(delivery);
         }
     }
 
     /// Adds a stanza to the write buffer and to the queue of unacknowledged stanzas. A room's duplicate is dropped.
-    pub(super) fn put(&mut self, mut delivery: Delivery) {
+    pub(super) fn queue_output(&mut self, mut delivery: Delivery) {
         if let Some(room) = delivery.stanza.from().filter(|_| delivery.position > 0)
             && !(self.handle).with_seats(|seats| {
-                seats.hear(
+                seats.record_received(
                     room.bare_str(),
                     delivery.position,
                     sub::is_event(&delivery.stanza),
@@ -261,7 +261,7 @@ impl Session {
                 self.pay_all_written();
                 Progress::Some
             }
-            Poll::Ready(Err(_)) => self.lost("connection broken"),
+            Poll::Ready(Err(_)) => self.on_connection_lost("connection broken"),
         }
     }
 

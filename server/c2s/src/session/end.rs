@@ -43,7 +43,7 @@ pub enum SessionEnd {
     /// The resource was bound again.
     Replaced,
     /// The session was disconnected, and its account needed room for a new session.
-    GaveWay,
+    Evicted,
     /// An administrator or a change to the account closed the session.
     Kicked(Kick),
     /// The client did not keep up with the answers to its requests, or with its account's pushes.
@@ -63,7 +63,7 @@ impl SessionEnd {
             SessionEnd::ResumeTimeout => "not resumed in time",
             SessionEnd::Violated(error) => error.condition.as_str(),
             SessionEnd::Replaced => "replaced",
-            SessionEnd::GaveWay => "gave way to a new session",
+            SessionEnd::Evicted => "gave way to a new session",
             SessionEnd::Kicked(Kick::Administrator) => "kicked",
             SessionEnd::Kicked(Kick::AccountGone) => "account gone",
             SessionEnd::Kicked(Kick::CredentialsChanged) => "password changed",
@@ -80,7 +80,7 @@ impl SessionEnd {
             SessionEnd::Closed
             | SessionEnd::Lost(_)
             | SessionEnd::ResumeTimeout
-            | SessionEnd::GaveWay => return None,
+            | SessionEnd::Evicted => return None,
             SessionEnd::Violated(error) => return Some(error.clone()),
             SessionEnd::Replaced => StreamCondition::Conflict,
             SessionEnd::Kicked(Kick::Administrator) => StreamCondition::PolicyViolation,
@@ -186,7 +186,7 @@ impl Session {
     /// Saves the session with all its queued stanzas. Returns false if that failed.
     async fn save(&mut self) -> bool {
         for delivery in self.client_state.release() {
-            self.put(delivery);
+            self.queue_output(delivery);
         }
         let behind_owed = std::mem::take(&mut self.behind_owed);
         if self.gaps.check.is_some() {
@@ -204,7 +204,7 @@ impl Session {
             match queued {
                 Queued::Owed(_) => catching_up = true,
                 Queued::Stanza(delivery) if catching_up && self.leave_owed(&delivery) => {}
-                Queued::Stanza(delivery) => self.put(delivery),
+                Queued::Stanza(delivery) => self.queue_output(delivery),
             }
         }
         let Some(sm) = &self.sm else { return false };

@@ -42,7 +42,7 @@ impl Session {
                 break;
             };
             match wire.next_frame() {
-                Err(error) => return self.violated(error),
+                Err(error) => return self.end_with_error(error),
                 Ok(Some(frame)) => match self.on_frame(frame) {
                     Progress::End(end) => return Progress::End(end),
                     _ => progressed = true,
@@ -76,8 +76,8 @@ impl Session {
                 Progress::None
             }
             Poll::Ready(Read::Some(bytes)) => self.on_read(bytes as u64),
-            Poll::Ready(Read::End) => self.lost("connection closed"),
-            Poll::Ready(Read::Broken(_)) => self.lost("connection broken"),
+            Poll::Ready(Read::End) => self.on_connection_lost("connection closed"),
+            Poll::Ready(Read::Broken(_)) => self.on_connection_lost("connection broken"),
         }
     }
 
@@ -109,7 +109,7 @@ impl Session {
             }
             Verdict::Disconnect => {
                 let violation = StreamError::new(StreamCondition::PolicyViolation);
-                return self.violated(violation.limit("traffic"));
+                return self.end_with_error(violation.limit("traffic"));
             }
         }
         Progress::Some
@@ -150,7 +150,7 @@ impl Session {
                 self.inbox.push_end(SessionEnd::Closed);
                 Progress::Some
             }
-            Frame::Open(_) => self.violated(StreamError::new(StreamCondition::BadFormat)),
+            Frame::Open(_) => self.end_with_error(StreamError::new(StreamCondition::BadFormat)),
         }
     }
 
@@ -163,7 +163,7 @@ impl Session {
         };
         match Stanza::parse(bytes, &wire.context, wire.limits()) {
             Ok(stanza) => self.on_stanza(stanza),
-            Err(error) => self.violated(error.into()),
+            Err(error) => self.end_with_error(error.into()),
         }
     }
 
@@ -196,7 +196,7 @@ impl Session {
             Err(_) => {
                 return match Stanza::parse(bytes, &wire.context, wire.limits()) {
                     Ok(stanza) => self.on_stanza(stanza),
-                    Err(error) => self.violated(error.into()),
+                    Err(error) => self.end_with_error(error.into()),
                 };
             }
         };
@@ -223,7 +223,7 @@ impl Session {
             // Not a known nonza. The stanza parser either accepts it or chooses the stream error.
             _ => match Stanza::parse(bytes, &wire.context, wire.limits()) {
                 Ok(stanza) => self.on_stanza(stanza),
-                Err(error) => self.violated(error.into()),
+                Err(error) => self.end_with_error(error.into()),
             },
         }
     }
@@ -249,7 +249,7 @@ impl Session {
             self.parts.presence.awake(&self.handle);
         }
         for delivery in self.client_state.activate() {
-            self.put(delivery);
+            self.queue_output(delivery);
         }
     }
 
@@ -275,7 +275,7 @@ impl Session {
     }
 
     fn unsupported(&self) -> Progress {
-        self.violated(StreamError::new(StreamCondition::UnsupportedStanzaType))
+        self.end_with_error(StreamError::new(StreamCondition::UnsupportedStanzaType))
     }
 
     /// Sends `<a/>`, but not ahead of the error for a message that it counts. A client that disconnects after the `<a/>` would
@@ -305,7 +305,7 @@ impl Session {
             return self.unsupported();
         };
         let Some(h) = element.attr("h").and_then(|h| h.parse().ok()) else {
-            return self.violated(StreamError::new(StreamCondition::BadFormat));
+            return self.end_with_error(StreamError::new(StreamCondition::BadFormat));
         };
         fault::reached(Point::AcknowledgementRead);
         sm.requested = false;
@@ -318,7 +318,9 @@ impl Session {
                 self.request_acknowledgement();
                 Progress::Some
             }
-            Err(HandledTooHigh { h, send_count }) => self.violated(handled_too_high(h, send_count)),
+            Err(HandledTooHigh { h, send_count }) => {
+                self.end_with_error(handled_too_high(h, send_count))
+            }
         }
     }
 
@@ -390,11 +392,11 @@ impl Session {
     }
 
     /// Handles a lost connection. A resumable session waits for its client. Any other ends once its inbox is empty.
-    pub(super) fn lost(&mut self, why: &'static str) -> Progress {
+    pub(super) fn on_connection_lost(&mut self, why: &'static str) -> Progress {
         if self.is_resumable() {
             tracing::debug!(jid = %self.handle.full, why, "waiting for the client to return");
             self.detach();
-            self.wait();
+            self.start_waiting();
             self.parts.presence.asleep(&self.handle);
             return Progress::Some;
         }

@@ -62,7 +62,7 @@ impl Session {
             && self.wire.is_some()
             && self.handle.can_hibernate()
         {
-            return self.lost("missed stanzas");
+            return self.on_connection_lost("missed stanzas");
         }
         self.watch_sleep();
         if self.mirrored.is_some() && self.has_unmirrored() != self.gaps.is_mirror_incomplete {

@@ -86,7 +86,7 @@ impl Session {
         let mut watch = parts.resends.watch(account, lineage, Instant::now(), now);
         let uncounted = parts.config.borrow().limits.uncounted();
         if (self.sm.as_ref()).is_some_and(|sm| sm.handled as usize >= uncounted) {
-            watch.narrow(uncounted);
+            watch.limit_to_latest(uncounted);
         }
         *self.handle.resends.lock() = watch;
         let (presence, events) = (orphaned.has_missed, false);
@@ -169,12 +169,12 @@ impl Session {
         let Some(news) = self.build_mirror_update(is_whole) else {
             return false;
         };
-        let haste = if must_wait {
+        let urgency = if must_wait {
             MirrorUrgency::Awaited
         } else {
             MirrorUrgency::Now
         };
-        let awaited = self.parts.sessions.peers.update_mirror(heir, news, haste);
+        let awaited = self.parts.sessions.peers.update_mirror(heir, news, urgency);
         if let Some(mirrored) = self.mirrored.as_mut() {
             mirrored.awaited = awaited;
         }

@@ -86,17 +86,17 @@ impl Session {
             // Another session of the account has read all owed messages.
             (Some((false, false)), _) if !self.behind_owed.iter().any(is_left) => {
                 (self.catch_up, self.owed_retry_at) = (None, None);
-                self.pass_all_behind_owed();
-                self.pass(delivery);
+                self.send_all_behind_owed();
+                self.send_or_hold(delivery);
             }
             _ => self.behind_owed.push_back(Queued::Stanza(delivery)),
         }
     }
 
-    fn pass_all_behind_owed(&mut self) {
+    fn send_all_behind_owed(&mut self) {
         let behind = std::mem::take(&mut self.behind_owed);
         for delivery in behind.into_iter().filter_map(Queued::into_stanza) {
-            self.pass(delivery);
+            self.send_or_hold(delivery);
         }
     }
 
@@ -136,8 +136,8 @@ impl Session {
     pub(super) fn on_left_in_storage(&mut self, position: i64) {
         if !self.start_catch_up() {
             // This resource does not take its account's messages, so the message stays owed to the account.
-            self.handle.mailbox.reads_owed();
-            self.handle.mailbox.has_read_owed();
+            self.handle.mailbox.begin_owed_read();
+            self.handle.mailbox.finish_owed_read();
         } else if !matches!(self.behind_owed.back(), Some(Queued::Owed(_))) {
             self.behind_owed.push_back(Queued::Owed(position));
         }
@@ -176,7 +176,7 @@ impl Session {
             };
         }
         let bare = self.handle.bare.as_str().to_owned();
-        self.handle.mailbox.reads_owed();
+        self.handle.mailbox.begin_owed_read();
         catch_up.reading = Some(self.parts.catch_up.page(owner, bare, catch_up.cursor));
         Progress::Some
     }
@@ -244,12 +244,12 @@ impl Session {
         self.take_mail();
         let fetched = self.fetched();
         for owed in claimed {
-            self.pass_before(owed.position);
+            self.send_waiting_before(owed.position);
             if fetched.contains(&owed.position) {
                 continue;
             }
             let debt = Some(owed.position);
-            self.pass(Delivery {
+            self.send_or_hold(Delivery {
                 debt,
                 ..Delivery::direct(owed.stanza)
             });
@@ -270,7 +270,7 @@ impl Session {
 
     /// Sends the live stanzas that arrived before the message at `position`, or before it was left in storage. A page can contain
     /// messages that were committed after them.
-    fn pass_before(&mut self, position: i64) {
+    fn send_waiting_before(&mut self, position: i64) {
         let is_before = |queued: &Queued| match queued {
             Queued::Owed(left) => *left <= position,
             Queued::Stanza(delivery) => delivery.debt.is_some_and(|debt| debt < position),
@@ -280,14 +280,14 @@ impl Session {
         };
         let before: Vec<Queued> = self.behind_owed.drain(..=last).collect();
         for delivery in before.into_iter().filter_map(Queued::into_stanza) {
-            self.pass(delivery);
+            self.send_or_hold(delivery);
         }
     }
 
     /// Called after the last page. Ends the catch-up, unless more messages were left in storage meanwhile.
     fn after_last_page(&mut self) {
         self.take_mail();
-        if self.handle.mailbox.has_read_owed() {
+        if self.handle.mailbox.finish_owed_read() {
             self.caught_up();
         }
     }
@@ -314,7 +314,7 @@ impl Session {
         if catch_up.again && self.start_catch_up() {
             return;
         }
-        self.pass_all_behind_owed();
+        self.send_all_behind_owed();
         self.request_acknowledgement();
         // A full ledger forgets debts, which must then be read again. That can go on for long, so live stanzas do not wait.
         if !is_complete && !catch_up.has_denied {

@@ -33,13 +33,13 @@ impl Session {
         self.requested_at = None;
         // Stanzas held back by client state indication are resent with the unacknowledged ones.
         for delivery in self.client_state.activate() {
-            self.put(delivery);
+            self.queue_output(delivery);
         }
         Some(wire)
     }
 
     /// Starts the resumption timeout, and records it in the handle for administrators.
-    pub(super) fn wait(&mut self) {
+    pub(super) fn start_waiting(&mut self) {
         let now = Instant::now();
         self.detached_at = Some(now);
         if self.sm.is_none() {
@@ -53,7 +53,7 @@ impl Session {
     }
 
     /// Attaches the stream that is waiting to resume. Called when the inbox is empty, so that `h` is exact.
-    pub(super) fn take_over(&mut self) -> Progress {
+    pub(super) fn attach_pending_stream(&mut self) -> Progress {
         let Some(resume) = self.pending_resume.take() else {
             return Progress::None;
         };
@@ -100,7 +100,7 @@ impl Session {
             Ok(paid) => paid,
             Err(error) => {
                 if self.detached_at.is_none() {
-                    self.wait();
+                    self.start_waiting();
                 }
                 // A SASL2 login goes on to bind a resource.
                 if inline.is_some() {

@@ -70,14 +70,14 @@ impl Session {
             .blocked_since
             .is_some_and(|since| now >= since + write_timeout)
         {
-            return self.lost("client takes nothing");
+            return self.on_connection_lost("client takes nothing");
         }
         if self
             .requested_at
             .is_some_and(|at| now >= at + write_timeout)
         {
             if self.waits_for_acknowledgement() {
-                return self.lost("client acknowledges nothing");
+                return self.on_connection_lost("client acknowledges nothing");
             }
             self.requested_at = Some(now);
         }
@@ -95,7 +95,7 @@ impl Session {
         };
         let probe_timeout = Duration::from_secs(config.keepalive.timeout_seconds.into());
         if self.probed_at.is_some_and(|at| now >= at + probe_timeout) {
-            return self.lost("no answer to a probe");
+            return self.on_connection_lost("no answer to a probe");
         }
         let interval = Duration::from_secs(config.keepalive.interval_seconds.into());
         if !interval.is_zero() && self.probed_at.is_none() && now >= wire.last_read + interval {

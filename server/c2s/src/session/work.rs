@@ -33,7 +33,7 @@ impl Session {
         }
         let is_checked = self.gaps.check.is_none() && self.gaps.replay_check.is_none();
         if self.inbox.is_empty() && self.pending_resume.is_some() && is_checked {
-            if let Progress::End(end) = self.take_over() {
+            if let Progress::End(end) = self.attach_pending_stream() {
                 return Progress::End(end);
             }
             progressed = true;

@@ -27,7 +27,7 @@ use crate::sessions::{Entry, SessionHandle, Sessions};
 
 /// Which of an account's resources get a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Takers {
+pub enum Recipients {
     /// The resource that the message is addressed to.
     Resource,
     /// All resources that share the highest non-negative priority (RFC 6121 §8.5.2.1.1).
@@ -40,7 +40,7 @@ pub enum Takers {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
     /// Deliver it to these resources.
-    Deliver(Takers),
+    Deliver(Recipients),
     /// Answer with `service-unavailable`.
     Refuse,
     /// Drop it silently.
@@ -59,13 +59,13 @@ pub(crate) fn message_verdict(
 ) -> Verdict {
     use MessageType::{Chat, Error, Groupchat, Headline, Normal};
     match (resource_bound, kind) {
-        (Some(true), _) => Verdict::Deliver(Takers::Resource),
+        (Some(true), _) => Verdict::Deliver(Recipients::Resource),
         (Some(false), Normal | Groupchat) | (None, Groupchat) => Verdict::Refuse,
         (Some(false), Headline | Error) | (None, Error) => Verdict::Drop,
-        (None, Headline) if reachable => Verdict::Deliver(Takers::Everyone),
+        (None, Headline) if reachable => Verdict::Deliver(Recipients::Everyone),
         (None, Headline) => Verdict::Drop,
         (Some(false), Chat) | (None, Chat | Normal) if reachable || is_storable => {
-            Verdict::Deliver(Takers::Account)
+            Verdict::Deliver(Recipients::Account)
         }
         // The message can be neither delivered nor stored, so the sender must be told.
         (Some(false), Chat) | (None, Chat | Normal) => Verdict::Refuse,
@@ -78,7 +78,7 @@ pub struct Incoming<'a> {
     pub stanza: &'a Stanza,
     pub to: &'a Jid,
     /// Which resources get it.
-    pub takers: Takers,
+    pub recipients: Recipients,
     /// Whether the other resources get carbon copies (XEP-0280).
     pub carbons: bool,
     /// The recipient's row, if the message has one.
@@ -149,12 +149,12 @@ impl LocalDelivery {
                 })
         };
         let mut bounced = false;
-        if let Some(takers) = message.takers {
+        if let Some(recipients) = message.recipients {
             let stored = stored(false);
             let accepted = self.message(&Incoming {
                 stanza: &message.stanza,
                 to: &message.to,
-                takers,
+                recipients,
                 carbons: message.carbons.received,
                 stored,
             });
@@ -435,21 +435,23 @@ type Targets = SmallVec<[Arc<SessionHandle>; 2]>;
 /// The sessions that get this message under RFC 6121 §8.5, according to their current state.
 fn targets(sessions: &[Arc<SessionHandle>], incoming: &Incoming<'_>) -> Targets {
     let named = incoming.to.resource();
-    if incoming.takers == Takers::Resource
+    if incoming.recipients == Recipients::Resource
         && let Some(handle) = sessions
             .iter()
             .find(|handle| handle.full.resource() == named)
     {
         return smallvec![handle.clone()];
     }
-    match incoming.takers {
-        Takers::Everyone => {
-            let takers = sessions.iter().filter(|handle| handle.takes_messages());
-            let takers = takers.filter(|handle| !handle.denies_message(incoming.stanza));
-            takers.cloned().collect()
+    match incoming.recipients {
+        Recipients::Everyone => {
+            let recipients = sessions.iter().filter(|handle| handle.takes_messages());
+            let recipients = recipients.filter(|handle| !handle.denies_message(incoming.stanza));
+            recipients.cloned().collect()
         }
         // If the resource has gone since the verdict, the message is delivered as if addressed to the bare JID.
-        Takers::Resource | Takers::Account => highest_priority(sessions.iter(), incoming.stanza),
+        Recipients::Resource | Recipients::Account => {
+            highest_priority(sessions.iter(), incoming.stanza)
+        }
     }
 }
 
@@ -458,10 +460,13 @@ fn highest_priority<'a>(
     sessions: impl Iterator<Item = &'a Arc<SessionHandle>> + Clone,
     message: &Stanza,
 ) -> Targets {
-    let takers =
+    let recipients =
         sessions.filter(|handle| handle.takes_messages() && !handle.denies_message(message));
-    let highest = takers.clone().filter_map(|handle| handle.priority()).max();
-    takers
+    let highest = recipients
+        .clone()
+        .filter_map(|handle| handle.priority())
+        .max();
+    recipients
         .filter(|handle| handle.priority() == highest)
         .cloned()
         .collect()

@@ -10,7 +10,7 @@ use eider_xmpp::stanza::{MessageType, Stanza};
 use smallvec::SmallVec;
 
 use crate::account::cache::Counted;
-use crate::messages::delivery::Takers;
+use crate::messages::delivery::Recipients;
 use crate::peers::Receipt;
 use crate::push::Wake;
 
@@ -22,7 +22,7 @@ pub struct Message {
     pub from: Jid,
     pub to: Jid,
     /// Which of the recipient's resources get it. `None` if this member delivers it to no local account.
-    pub takers: Option<Takers>,
+    pub recipients: Option<Recipients>,
     /// Set if the message is for a remote server.
     pub outward: Option<Outward>,
     /// Which sides get carbon copies (XEP-0280).
@@ -83,7 +83,7 @@ impl Message {
             stanza,
             from,
             to,
-            takers: None,
+            recipients: None,
             outward: None,
             carbons: Copies::default(),
             rows: SmallVec::new(),

@@ -23,7 +23,7 @@ use tokio::time::Instant;
 use self::outgoing::Outgoing;
 use crate::account::cache::{AccountCache, Bound, CachedAccount, Counted, Known};
 use crate::destination::Destination;
-use crate::messages::delivery::{Takers, Verdict, message_verdict};
+use crate::messages::delivery::{Recipients, Verdict, message_verdict};
 use crate::messages::federation::RemoteDomains;
 use crate::messages::message::{Message, Outward, Row};
 use crate::push::Wake;
@@ -285,8 +285,8 @@ impl Pipeline {
         let store_offline =
             recipient.is_some() && host.offline_messages && offline::storable(&stanza, kind);
         let (verdict, reachable) = self.verdict(out.to, kind, store_offline);
-        let takers = match verdict {
-            Verdict::Deliver(takers) => takers,
+        let recipients = match verdict {
+            Verdict::Deliver(recipients) => recipients,
             Verdict::Refuse => return refuse_or_wake(host, &self.sessions, out, recipient, stanza),
             Verdict::Drop => return Next::End(None),
         };
@@ -300,7 +300,7 @@ impl Pipeline {
             .and_then(|account| Wake::for_message(account, &self.sessions, &stanza, is_stored));
         // A message for a bound resource is not an offline message, even if that resource does not receive messages for the
         // bare JID (RFC 6121 §8.5.3.1).
-        let is_online = reachable || takers == Takers::Resource;
+        let is_online = reachable || recipients == Recipients::Resource;
         if !is_online && can_expire(&stanza) {
             // Do not archive a message with an expiry time, because an archive query would still return it after it has expired.
             rows.iter_mut().for_each(|row| row.archived &= !row.debt);
@@ -318,7 +318,7 @@ impl Pipeline {
         let resend_key = out.resend_key(&rows, &stanza);
         let message = Message {
             carbons: copies(host, out, &stanza),
-            takers: Some(takers),
+            recipients: Some(recipients),
             rows,
             text,
             resend_key,

@@ -30,7 +30,7 @@ impl Peers {
     /// could overtake them.
     pub fn direct_home(&self, slot: Slot) -> Option<Run> {
         let shared = self.0.as_ref()?;
-        let is_idle = !shared.doors.of(slot).is_busy.load(Ordering::SeqCst);
+        let is_idle = !shared.local_slots.of(slot).is_busy.load(Ordering::SeqCst);
         let view = shared.view.borrow();
         let home = view.home(slot);
         (is_idle && home != shared.own && view.runs.contains(&home)).then_some(home)

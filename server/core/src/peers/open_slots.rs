@@ -23,7 +23,7 @@ pub enum State {
 
 /// The state of one slot on this member, and the number of [`Stay`] guards that hold it.
 #[derive(Default)]
-pub struct Door {
+pub struct LocalSlot {
     state: AtomicU8,
     /// The revision at which the slot was last opened.
     opened: AtomicU64,
@@ -32,7 +32,7 @@ pub struct Door {
     guards: AtomicU32,
 }
 
-impl Door {
+impl LocalSlot {
     /// Whether the slot is at least in this state.
     pub fn is(&self, state: State) -> bool {
         self.state.load(SeqCst) >= state as u8
@@ -59,44 +59,44 @@ impl Door {
 }
 
 /// The local state of all slots, by index.
-pub struct Doors(Box<[Arc<Door>]>);
+pub struct LocalSlots(Box<[Arc<LocalSlot>]>);
 
-impl Default for Doors {
-    fn default() -> Doors {
-        Doors(Slot::all().map(|_| Arc::default()).collect())
+impl Default for LocalSlots {
+    fn default() -> LocalSlots {
+        LocalSlots(Slot::all().map(|_| Arc::default()).collect())
     }
 }
 
-impl Doors {
-    pub fn of(&self, slot: Slot) -> &Arc<Door> {
+impl LocalSlots {
+    pub fn of(&self, slot: Slot) -> &Arc<LocalSlot> {
         &self.0[slot.index()]
     }
 
     /// Keeps a slot on this member. `None` if it is not served here.
     pub fn enter(&self, slot: Slot) -> Option<Stay> {
-        let door = self.of(slot);
+        let local_slot = self.of(slot);
         // Count first and then check the state. Closing does the reverse, so one of the two always sees the other.
-        door.guards.fetch_add(1, SeqCst);
-        let stay = Stay(Some(door.clone()));
-        door.is(State::Leaving).then_some(stay)
+        local_slot.guards.fetch_add(1, SeqCst);
+        let stay = Stay(Some(local_slot.clone()));
+        local_slot.is(State::Leaving).then_some(stay)
     }
 }
 
 /// A guard that keeps a slot on this member until it is dropped.
 #[derive(Default)]
-pub struct Stay(Option<Arc<Door>>);
+pub struct Stay(Option<Arc<LocalSlot>>);
 
 impl Stay {
     /// Whether this guard holds a slot. The default guard, as used on a single server, holds none.
-    pub fn matters(&self) -> bool {
+    pub fn holds_slot(&self) -> bool {
         self.0.is_some()
     }
 }
 
 impl Drop for Stay {
     fn drop(&mut self) {
-        if let Some(door) = &self.0 {
-            door.guards.fetch_sub(1, SeqCst);
+        if let Some(local_slot) = &self.0 {
+            local_slot.guards.fetch_sub(1, SeqCst);
         }
     }
 }

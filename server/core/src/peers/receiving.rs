@@ -225,7 +225,7 @@ impl Shared {
                 return self.handle_request(run, peer, (number, address, encoded));
             }
             Frame::Tell(number, encoded) => {
-                return self.take(run, channel, (number, Stay::default()), &encoded, false);
+                return self.dispatch(run, channel, (number, Stay::default()), &encoded, false);
             }
             Frame::Begun(number) => {
                 return self.with_gates(|gates, view| gates.begun(number, view, &**self));
@@ -304,13 +304,13 @@ impl Shared {
         let ((number, address, encoded), is_stopping) = (&request, self.ending.is_cancelled());
         // Read the view first, because a slot opens before the view shows it.
         let is_view_current = self.view.borrow().revision >= address.revision;
-        let stay = self.doors.enter(address.slot);
+        let stay = self.local_slots.enter(address.slot);
         if stay.is_none() && !is_view_current && !is_stopping {
             return Some(request);
         }
-        let is_open = self.doors.of(address.slot).opened() <= address.revision;
+        let is_open = self.local_slots.of(address.slot).opened() <= address.revision;
         match stay.filter(|_| is_open && !is_stopping) {
-            Some(stay) => self.take(
+            Some(stay) => self.dispatch(
                 run,
                 &peer.channel,
                 (*number, stay),
@@ -323,7 +323,7 @@ impl Shared {
     }
 
     /// Decodes a message and starts its handler in the sender's lane. `pending` is described at [`RawReceipt`].
-    fn take(
+    fn dispatch(
         &self,
         run: Run,
         channel: &Arc<Channel>,

@@ -35,7 +35,7 @@ impl Peers {
         let dead: Vec<Run> = before.runs.difference(&view.runs).copied().collect();
         let (homes, successors) = shared.changes(&before, &view, opened);
         for slot in opened {
-            shared.doors.of(*slot).begin(view.revision);
+            shared.local_slots.of(*slot).begin(view.revision);
         }
         let priority_messages = shared.taker().map(|one| one.moved(&homes, &dead));
         view.runs.iter().for_each(|run| drop(shared.peer(*run)));
@@ -63,7 +63,11 @@ impl Peers {
         for (slot, message) in priority_messages.unwrap_or_default() {
             let (from, message) = (shared.slot_of_author(&message.route()), message.encode());
             gates.hold((from, slot), message, Waiting::First, Box::new(drop));
-            shared.doors.of(slot).is_busy.store(true, Ordering::SeqCst);
+            shared
+                .local_slots
+                .of(slot)
+                .is_busy
+                .store(true, Ordering::SeqCst);
         }
         self.set(opened, State::Open);
         let view = Arc::new(view);
@@ -94,7 +98,7 @@ impl Peers {
         let mut closed = slots.clone();
         let Some(shared) = &self.0 else { return closed };
         self.set(slots, State::Closing);
-        let is_empty = |slot: &Slot| shared.doors.of(*slot).is_empty();
+        let is_empty = |slot: &Slot| shared.local_slots.of(*slot).is_empty();
         if !until(time_limit, || slots.iter().all(is_empty)).await {
             closed.retain(is_empty);
         }
@@ -105,7 +109,7 @@ impl Peers {
     fn set(&self, slots: &Slots, state: State) {
         if let Some(shared) = &self.0 {
             for slot in slots {
-                shared.doors.of(*slot).set(state);
+                shared.local_slots.of(*slot).set(state);
             }
         }
     }

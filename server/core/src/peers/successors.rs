@@ -60,16 +60,16 @@ impl Peers {
         &self,
         run: Run,
         news: MirrorNews,
-        haste: MirrorUrgency,
+        urgency: MirrorUrgency,
     ) -> Option<BoxFuture<'static, bool>> {
         let shared = self.0.as_ref()?;
-        let is_awaited = haste == MirrorUrgency::Awaited;
+        let is_awaited = urgency == MirrorUrgency::Awaited;
         let Some(peer) = shared.peers.read().get(&run).cloned().flatten() else {
             return is_awaited.then(|| Box::pin(async { false }) as _);
         };
         let (waiter, answer) = is_awaited.then(reply_channel).unzip();
         let number = waiter.map_or(0, |waiter| shared.gates.lock().expect(run, waiter));
-        let send = |message: &dyn Encode| match haste {
+        let send = |message: &dyn Encode| match urgency {
             MirrorUrgency::Soon => (peer.channel).send_soon(&Frame::Tell(number, message.encode())),
             _ => peer.channel.send(&Frame::Tell(number, message.encode())),
         };

@@ -78,7 +78,7 @@ impl Shared {
     /// Counts a peer message, unless its slot is served here and it is only queued to keep its order.
     pub(super) fn count_sent(&self, slot: Slot, route: &Route<'_>, bytes: usize) {
         let names = [route.sender, route.addressee];
-        if names == [None, None] || self.doors.of(slot).is(State::Leaving) {
+        if names == [None, None] || self.local_slots.of(slot).is(State::Leaving) {
             return;
         }
         let [from, to] = names.map(|name| name.map_or("", domain_of));

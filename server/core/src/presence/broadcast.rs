@@ -10,7 +10,7 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::stanza::{Kind, Stanza};
 
-use super::{AccountData, Presence, push, refuses, show, unavailable_of};
+use super::{AccountData, Presence, refuses, send_as_answer, send_as_copy, unavailable_of};
 use crate::account::cache::CachedAccount;
 use crate::peers::{Answer, handled, messages};
 use crate::sessions::SessionHandle;
@@ -55,7 +55,7 @@ impl Prelude {
 
 fn show_unavailable(from: &Jid, viewer: &SessionHandle) {
     let gone = unavailable_of(from);
-    show(viewer, gone.rewrite().to(viewer.full.clone()).build());
+    send_as_answer(viewer, gone.rewrite().to(viewer.full.clone()).build());
 }
 
 /// RFC 6121 §4.3.1: asks another server for the presence of a contact.
@@ -77,9 +77,9 @@ impl Presence {
                     continue;
                 }
                 if handle.key == from.key {
-                    show(handle, addressed());
+                    send_as_answer(handle, addressed());
                 } else {
-                    push(handle, addressed());
+                    send_as_copy(handle, addressed());
                 }
             }
         });
@@ -181,7 +181,7 @@ impl Presence {
             for handle in entry.sessions.iter().filter(|h| h.priority().is_some()) {
                 let stanza =
                     addressed.get_or_insert_with(|| stanza.rewrite().to(to.clone()).build());
-                push(handle, stanza.clone());
+                send_as_copy(handle, stanza.clone());
             }
             Some(true)
         });
@@ -213,7 +213,8 @@ impl Presence {
                 tokio::task::yield_now().await;
             }
             match self.sessions.peers.enter(&contact.jid.to_jid()) {
-                Ok(_stay) if self.show(&contact.jid, viewer, own, Prelude::Nothing) => {}
+                Ok(_stay) if self.try_show_contact(&contact.jid, viewer, own, Prelude::Nothing) => {
+                }
                 Ok(_) => uncached.push(&contact.jid),
                 Err(slot) => answers.push(self.show_cross_member(
                     slot,
@@ -242,7 +243,7 @@ impl Presence {
         prelude: Prelude,
     ) {
         match self.sessions.peers.enter(&contact.to_jid()) {
-            Ok(_stay) if self.show(contact, viewer, own, prelude) => {}
+            Ok(_stay) if self.try_show_contact(contact, viewer, own, prelude) => {}
             Ok(_stay) => self.load_and_show(contact, viewer, own, prelude).await,
             Err(slot) => handled([self.show_cross_member(slot, contact, viewer, prelude)]).await,
         }
@@ -276,7 +277,7 @@ impl Presence {
                 if which(handle)
                     && let Some(presence) = handle.presence()
                 {
-                    show(viewer, presence.rewrite().to(viewer.full.clone()).build());
+                    send_as_answer(viewer, presence.rewrite().to(viewer.full.clone()).build());
                 }
             }
         });
@@ -285,7 +286,7 @@ impl Presence {
     /// Sends the current state to a resource whose full mailbox has dropped presence or notifications.
     pub fn resend_missed(self: &Arc<Self>, viewer: &Arc<SessionHandle>, missed: Missed) {
         if missed.presence {
-            self.show_again(viewer);
+            self.resend_all_presence(viewer);
         }
         if missed.events {
             for watcher in self.watchers() {
@@ -297,7 +298,7 @@ impl Presence {
     /// Repairs a client's view after its mailbox has dropped presence. Sends the dropped unavailable presence, and then the current
     /// presence of the account's other resources and of all contacts, as fast as the client reads. If more was dropped than is
     /// remembered, each account's presence is preceded by unavailable presence from its bare JID.
-    fn show_again(self: &Arc<Self>, viewer: &Arc<SessionHandle>) {
+    fn resend_all_presence(self: &Arc<Self>, viewer: &Arc<SessionHandle>) {
         let (this, to) = (self.clone(), viewer.clone());
         viewer.presence_resend.start(viewer.ended(), async move {
             to.mailbox.half_empty().await;
@@ -340,7 +341,7 @@ impl Presence {
             if self.load_account(contact).await.is_err() {
                 break;
             }
-            if self.show(contact, viewer, own, prelude) {
+            if self.try_show_contact(contact, viewer, own, prelude) {
                 return;
             }
             if prelude != Prelude::Withdrawn {
@@ -351,7 +352,7 @@ impl Presence {
     }
 
     /// Sends a contact's presence if the contact's roster allows it. Returns false if that roster is not cached.
-    pub(super) fn show(
+    pub(super) fn try_show_contact(
         &self,
         contact: &BareJid,
         viewer: &SessionHandle,
@@ -391,7 +392,10 @@ impl Presence {
                 {
                     match prelude {
                         Prelude::Withdrawn => show_unavailable(&handle.full, viewer),
-                        _ => show(viewer, presence.rewrite().to(viewer.full.clone()).build()),
+                        _ => send_as_answer(
+                            viewer,
+                            presence.rewrite().to(viewer.full.clone()).build(),
+                        ),
                     }
                 }
             }
@@ -442,7 +446,7 @@ impl Presence {
                     if stanza.from().is_some_and(|from| cache.blocks(from)) {
                         continue;
                     }
-                    show(to, stanza);
+                    send_as_answer(to, stanza);
                     to.mailbox.taken().await;
                 }
             }
@@ -479,7 +483,7 @@ impl Presence {
         if is_news && !gone && self.is_subscriber(from, to).await == Some(false) {
             return;
         }
-        handled(self.show_account(from, to, gone)).await;
+        handled(self.send_account_presence(from, to, gone)).await;
         for watcher in self.watchers().iter().filter(|_| is_news) {
             watcher.subscription_changed(from, to, !gone).await;
         }
@@ -494,7 +498,7 @@ impl Presence {
 
     /// Sends the presence of each resource of `from` to `to`, or unavailable presence if `gone` is set. Returns the pending answers
     /// if `to` is on another member.
-    fn show_account(&self, from: &BareJid, to: &BareJid, gone: bool) -> Vec<Answer> {
+    fn send_account_presence(&self, from: &BareJid, to: &BareJid, gone: bool) -> Vec<Answer> {
         let (peers, mut answers) = (&self.sessions.peers, Vec::new());
         let remote_slot = peers.remote_slot(&to.to_jid());
         // Collect the viewers first, so that two accounts are never locked at once.
@@ -522,7 +526,7 @@ impl Presence {
                     self.remote_domains.tell(presence.clone());
                 }
                 for viewer in viewers.iter().filter(|v| v.priority().is_some()) {
-                    push(viewer, presence.clone());
+                    send_as_copy(viewer, presence.clone());
                 }
                 if let Some(slot) = remote_slot {
                     let (to, stanza) = (to.clone(), presence);

@@ -53,7 +53,7 @@ impl Presence {
         } else {
             self.load_block_list(viewer).await
         };
-        if !self.show(contact, viewer, &own, prelude) {
+        if !self.try_show_contact(contact, viewer, &own, prelude) {
             self.load_and_show(contact, viewer, &own, prelude).await;
         }
     }

@@ -11,7 +11,7 @@ use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::stanza::{PresenceType, Stanza};
 use eider_xmpp::{datetime, ns};
 
-use super::{AccountData, Presence, refuses, show, with_caps};
+use super::{AccountData, Presence, refuses, send_as_answer, with_caps};
 use crate::account::cache::CachedAccount;
 use crate::destination::Destination;
 use crate::peers::{handled, messages};
@@ -182,7 +182,8 @@ impl Presence {
                     .iter()
                     .filter(|h| h.shows_to(&prober))
                     .filter_map(|h| h.presence());
-                presences.for_each(|p| show(from, p.rewrite().to(prober.clone()).build()));
+                presences
+                    .for_each(|p| send_as_answer(from, p.rewrite().to(prober.clone()).build()));
             }),
             ProbeAnswer::AvailabilityOnly {
                 resource,
@@ -190,7 +191,7 @@ impl Presence {
             } => {
                 if let Ok(full) = account.with_resource(&resource) {
                     let kind = (!available).then_some("unavailable");
-                    show(from, reply(&full.to_jid(), from, kind, None));
+                    send_as_answer(from, reply(&full.to_jid(), from, kind, None));
                 }
             }
         }
@@ -234,7 +235,7 @@ impl Presence {
             self.carry_out(config, effects).await;
         } else {
             let kind = Some("unsubscribed");
-            show(from, reply(&to.bare().to_jid(), from, kind, id.as_deref()));
+            send_as_answer(from, reply(&to.bare().to_jid(), from, kind, id.as_deref()));
         }
     }
 
@@ -259,7 +260,7 @@ impl Presence {
                     .with_attr("stamp", datetime::format_seconds(last.at.0)),
             );
         }
-        show(from, Stanza::from_element(&gone));
+        send_as_answer(from, Stanza::from_element(&gone));
     }
 }
 

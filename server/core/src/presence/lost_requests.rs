@@ -11,7 +11,7 @@ use eider_storage::{Error, Timestamp};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::stanza::Stanza;
 
-use super::{Presence, push};
+use super::{Presence, send_as_copy};
 use crate::roster::subscription::Request;
 
 /// A request that was stored this long before a takeover may not have reached the recipient's clients.
@@ -76,7 +76,7 @@ impl Presence {
             {
                 for session in self.sessions.of(account.as_str()) {
                     if session.priority().is_some() {
-                        push(&session, stanza.clone());
+                        send_as_copy(&session, stanza.clone());
                     }
                 }
             }

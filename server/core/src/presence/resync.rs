@@ -22,7 +22,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::broadcast::probe;
-use super::{Presence, push, unavailable_of};
+use super::{Presence, send_as_copy, unavailable_of};
 use crate::sessions::SessionHandle;
 
 /// The pause between two scans of all sessions.
@@ -302,7 +302,7 @@ impl Presence {
             let left = unavailable_of(&session.full);
             self.remote_domains
                 .tell(left.rewrite().to(occupant.clone()).build());
-            push(&session, removal_presence(&occupant, &session.full));
+            send_as_copy(&session, removal_presence(&occupant, &session.full));
         }
     }
 }

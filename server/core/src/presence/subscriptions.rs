@@ -22,7 +22,7 @@ use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 use tokio::time::timeout;
 
-use super::{Presence, push, refuses};
+use super::{Presence, refuses, send_as_copy};
 use crate::destination::Destination;
 use crate::peers::messages;
 use crate::peers::payload::Follows;
@@ -57,7 +57,7 @@ enum Effect {
 }
 
 impl Effects {
-    fn show(&mut self, from: &BareJid, to: &BareJid, shown: Shown) {
+    fn add_presence(&mut self, from: &BareJid, to: &BareJid, shown: Shown) {
         if shown != Shown::Nothing {
             self.0.push_back(Effect::Shown {
                 from: from.clone(),
@@ -69,15 +69,15 @@ impl Effects {
 
     /// Adds the effects of a stanza that `to` has received from `from`. A `subscribed` reply precedes the contact's presence, and
     /// an `unsubscribed` reply follows the unavailable presence.
-    fn follow(&mut self, from: &BareJid, to: &BareJid, (reply, shown): Follows) {
+    fn add_received(&mut self, from: &BareJid, to: &BareJid, (reply, shown): Follows) {
         if shown == Shown::Unavailable {
-            self.show(to, from, shown);
+            self.add_presence(to, from, shown);
         }
         if let Some(reply) = reply {
             self.add_stanza(to, from, reply);
         }
         if shown == Shown::Current {
-            self.show(to, from, shown);
+            self.add_presence(to, from, shown);
         }
     }
 
@@ -194,7 +194,7 @@ impl Presence {
         let mut effects = Effects::default();
         // Unavailable presence goes before a cancellation (RFC 6121 §3.2.2), and current presence after an approval (§3.1.5).
         if decision.presence == Shown::Unavailable {
-            effects.show(&from, &to, decision.presence);
+            effects.add_presence(&from, &to, decision.presence);
         }
         if decision.route {
             effects.0.push_back(Effect::Send {
@@ -205,7 +205,7 @@ impl Presence {
             });
         }
         if decision.presence == Shown::Current {
-            effects.show(&from, &to, decision.presence);
+            effects.add_presence(&from, &to, decision.presence);
         }
         if !self.carry_out(config, effects).await {
             return Err(unconfirmed());
@@ -216,7 +216,7 @@ impl Presence {
     /// The effects that send the account's current presence to a newly subscribed contact.
     pub fn shown(&self, account: &BareJid, contact: &BareJid) -> Effects {
         let mut effects = Effects::default();
-        effects.show(account, contact, Shown::Current);
+        effects.add_presence(account, contact, Shown::Current);
         effects
     }
 
@@ -242,7 +242,7 @@ impl Presence {
         let received = self.receive(config, from, to, request, &stanza).await;
         if let Some(decision) = received.map_err(|error| error.to_error())? {
             let mut effects = Effects::default();
-            effects.follow(from, to, decision);
+            effects.add_received(from, to, decision);
             self.carry_out(config, effects).await;
         }
         Ok(())
@@ -252,7 +252,7 @@ impl Presence {
     pub fn removed(&self, account: &BareJid, contact: &BareJid, removal: &Removal) -> Effects {
         let mut effects = Effects::default();
         self.requests_changed(account, PendingChange::Drop);
-        effects.show(account, contact, removal.presence);
+        effects.add_presence(account, contact, removal.presence);
         for request in &removal.cancellations {
             effects.add_stanza(account, contact, *request);
         }
@@ -288,7 +288,7 @@ impl Presence {
                 } => {
                     let sending = self.send_to_account(config, (&from, &to), request, &stanza);
                     match sending.await {
-                        Ok(Some(follows)) => effects.follow(&from, &to, follows),
+                        Ok(Some(follows)) => effects.add_received(&from, &to, follows),
                         Ok(None) => {}
                         Err(error) => {
                             tracing::warn!(error, "a subscription stanza may be lost");
@@ -322,7 +322,7 @@ impl Presence {
         let mut reply: BoxFuture<'static, Option<Option<Follows>>> = Box::pin(answer.get());
         let waited = timeout(HOME_TIMEOUT, &mut reply).await;
         let Ok(answered) = waited else {
-            self.follow_later(from.clone(), to.clone(), reply);
+            self.await_late_reply(from.clone(), to.clone(), reply);
             return Ok(None);
         };
         answered.ok_or_else(|| "the recipient's home member failed before it answered".to_owned())
@@ -330,7 +330,7 @@ impl Presence {
 
     /// Waits in the background for a late reply from the recipient's member, and runs its effects. The size limit of the queues
     /// between members also limits the number of these tasks.
-    fn follow_later(
+    fn await_late_reply(
         self: &Arc<Self>,
         from: BareJid,
         to: BareJid,
@@ -343,7 +343,7 @@ impl Presence {
                     // `unsubscribed` only confirms an `unsubscribe`. This late, it could cancel a newer request.
                     let reply = reply.filter(|reply| *reply != Request::Unsubscribed);
                     let mut effects = Effects::default();
-                    effects.follow(&from, &to, (reply, shown));
+                    effects.add_received(&from, &to, (reply, shown));
                     let config = this.config.borrow().clone();
                     this.carry_out(&config, effects).await;
                 }
@@ -410,7 +410,7 @@ impl Presence {
                     Deliver::Interested => handle.interested(),
                 };
                 if is_recipient {
-                    push(handle, stanza.clone());
+                    send_as_copy(handle, stanza.clone());
                 }
             }
         });
@@ -449,7 +449,7 @@ impl Presence {
                 ..Entry::default()
             };
             let (cancellations, presence) = removal(entry);
-            effects.show(account, &contact.jid, presence);
+            effects.add_presence(account, &contact.jid, presence);
             for request in cancellations {
                 effects.add_stanza(account, &contact.jid, request);
             }

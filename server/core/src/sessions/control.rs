@@ -12,7 +12,7 @@ pub enum Control {
     /// Another stream bound the same resource (RFC 6120 §7.7.2.2): end with `conflict`.
     Replaced,
     /// The account has reached its session limit: end this disconnected session to make room, unless its client has reconnected.
-    GiveWay,
+    Evict,
     /// An administrator or the account's removal ends the session.
     Kick(Kick),
     /// The mailbox is over its limit: end. Stored messages that were not delivered remain for the next session.

@@ -171,7 +171,7 @@ impl SessionHandle {
 
     /// Creates a handle for a federated user. Stanzas for it are sent through `route`.
     pub fn visitor(jid: Jid, route: Arc<dyn OutboundRoute>) -> SessionHandle {
-        let mailbox = Mailbox::leading(Arc::new(ToServer {
+        let mailbox = Mailbox::forwarding(Arc::new(ToServer {
             route,
             to: jid.clone(),
         }));
@@ -186,7 +186,7 @@ impl SessionHandle {
         route: Arc<dyn OutboundRoute>,
     ) -> SessionHandle {
         let jid = who.to_jid();
-        let mailbox = Mailbox::leading(Arc::new(ToServer {
+        let mailbox = Mailbox::forwarding(Arc::new(ToServer {
             route,
             to: jid.clone(),
         }));

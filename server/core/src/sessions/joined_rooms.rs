@@ -84,7 +84,7 @@ impl Seats {
 
     /// Records a room's message, which is either plain or a subscription's event. Returns false for a duplicate, which can arrive
     /// when the room has moved between servers.
-    pub fn hear(&mut self, room: &str, position: i64, is_event: bool) -> bool {
+    pub fn record_received(&mut self, room: &str, position: i64, is_event: bool) -> bool {
         let mut is_new = true;
         for seat in self
             .0

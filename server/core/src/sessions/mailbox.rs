@@ -289,7 +289,7 @@ impl Mailbox {
     }
 
     /// A mailbox that forwards everything to another member or a remote server.
-    pub fn leading(outlet: Arc<dyn Outlet>) -> Mailbox {
+    pub fn forwarding(outlet: Arc<dyn Outlet>) -> Mailbox {
         Mailbox {
             outlet: Some(outlet),
             ..Mailbox::new(0)
@@ -333,7 +333,7 @@ impl Mailbox {
     ///
     /// # Errors
     /// [`Refused::Full`] if that member should stop sending for now, and [`Refused::Closed`] if the stanza was not queued.
-    pub(crate) fn push_over(&self, delivery: Delivery) -> Result<(), Refused> {
+    pub(crate) fn push_over_limit(&self, delivery: Delivery) -> Result<(), Refused> {
         if self.outlet.is_some() || delivery.origin == Origin::Copy {
             return self.push(delivery);
         }
@@ -453,13 +453,13 @@ impl Mailbox {
     }
 
     /// Notes that the session starts to read owed messages, which include all that were left in storage so far.
-    pub fn reads_owed(&self) {
+    pub fn begin_owed_read(&self) {
         self.inner.lock().left = false;
     }
 
     /// Ends a read of owed messages, so that new ones are queued normally again. Returns false if more were left in storage since
-    /// [`Mailbox::reads_owed`]; the session must then continue to read.
-    pub fn has_read_owed(&self) -> bool {
+    /// [`Mailbox::begin_owed_read`]; the session must then continue to read.
+    pub fn finish_owed_read(&self) -> bool {
         let mut inner = self.inner.lock();
         inner.behind &= inner.left;
         !inner.behind

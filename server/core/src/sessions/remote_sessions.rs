@@ -219,7 +219,7 @@ impl RemoteSessions {
 
 /// A placeholder for a session whose home is not known yet, and that may have ended.
 pub fn absent(full: Jid) -> SessionHandle {
-    let mailbox = Mailbox::leading(Arc::new(ToHome::new(NOBODY, (0, 0), None)));
+    let mailbox = Mailbox::forwarding(Arc::new(ToHome::new(NOBODY, (0, 0), None)));
     SessionHandle::with(full, None, None, eider_base::clock::now(), mailbox)
 }
 
@@ -269,7 +269,7 @@ impl Sessions {
                 self.peers.mailboxes(run),
             ));
             let (account, now) = (who.account.map(AccountId), eider_base::clock::now());
-            let mailbox = Mailbox::leading(outlet.clone());
+            let mailbox = Mailbox::forwarding(outlet.clone());
             let handle = SessionHandle::with(who.full, account, who.peer, now, mailbox);
             let handle = Arc::new(handle.with_key(who.key));
             known.push((Arc::downgrade(&handle), Arc::downgrade(&outlet)));
@@ -315,7 +315,7 @@ impl Sessions {
             position: push.position,
             ..Delivery::copy(push.stanza.clone())
         };
-        match session.mailbox.push_over(delivery) {
+        match session.mailbox.push_over_limit(delivery) {
             Ok(()) => {}
             Err(Refused::Closed) => {
                 let gone = messages::Gone {

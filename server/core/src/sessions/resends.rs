@@ -71,7 +71,7 @@ impl Watch {
     }
 
     /// Limits the comparison to this number of the session's own latest messages.
-    pub fn narrow(&mut self, messages: usize) {
+    pub fn limit_to_latest(&mut self, messages: usize) {
         if let Watch::Suspect(suspicion) = self {
             suspicion.failed.truncate(1);
             suspicion.last = Some(messages);
@@ -80,7 +80,7 @@ impl Watch {
 
     /// Whether a message may already be stored. Call it before each database attempt: it extends the comparison period, so that
     /// the message is compared however long an outage lasts.
-    pub fn holds(&mut self, stanza: &Stanza, now: Instant) -> bool {
+    pub fn may_be_resend(&mut self, stanza: &Stanza, now: Instant) -> bool {
         let suspicion = match self {
             Watch::No => return false,
             Watch::Suspect(suspicion) => suspicion,
@@ -457,15 +457,18 @@ mod tests {
         let suspects = Suspects::new(now, Timestamp(0));
         let mut watch = suspects.watch(AccountId(1), Lineage::new(), now, Timestamp(1));
         let plain = stanza("<message from='a@h/1' to='b@h' id='1'/>");
-        assert!(!watch.holds(&plain, now), "it has no name that counts");
+        assert!(
+            !watch.may_be_resend(&plain, now),
+            "it has no name that counts"
+        );
         let mut late = now + CHECK_PERIOD;
         for _ in 0..10 {
-            assert!(watch.holds(&stanza(SENT), late));
+            assert!(watch.may_be_resend(&stanza(SENT), late));
             late += ATTEMPT_TIME;
             watch.forget_if_over(late);
         }
         watch.forget_if_over(late + ATTEMPT_TIME);
-        assert!(!watch.holds(&stanza(SENT), late));
+        assert!(!watch.may_be_resend(&stanza(SENT), late));
     }
 
     #[test]

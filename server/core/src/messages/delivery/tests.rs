@@ -30,7 +30,7 @@ fn deliver(delivery: &LocalDelivery, position: i64) -> bool {
     delivery.message(&Incoming {
         stanza: &stanza,
         to: &to,
-        takers: Takers::Account,
+        recipients: Recipients::Account,
         carbons: false,
         stored: Some(Stored {
             owner: OWNER,

@@ -9,7 +9,7 @@ use super::outgoing::Outgoing;
 use super::{Next, Pipeline, Sides};
 use crate::account::cache::CachedAccount;
 use crate::destination::Destination;
-use crate::messages::delivery::Takers;
+use crate::messages::delivery::Recipients;
 use crate::messages::message::Message;
 
 /// What would happen to a message without its rules, as far as this server knows.
@@ -31,20 +31,20 @@ impl Outcome {
             Next::Deliver(message) | Next::Commit(message) if !message.over_bound => Some(message),
             _ => None,
         };
-        let takers = message.and_then(|message| message.takers);
+        let recipients = message.and_then(|message| message.recipients);
         let deliver = match message {
             Some(message) if message.owed.is_some() => Deliver::Stored,
             Some(message) if hides_all && message.rows.iter().any(|row| row.debt) => {
                 Deliver::Stored
             }
-            _ if takers.is_some() && !hides_all => Deliver::Direct,
+            _ if recipients.is_some() && !hides_all => Deliver::Direct,
             _ => Deliver::None,
         };
         // §3.3.3: for a bare JID, only offline storage counts as an exact match.
         let is_exact = if out.to.is_bare() {
             (deliver != Deliver::None).then_some(deliver == Deliver::Stored)
         } else {
-            Some(takers == Some(Takers::Resource) && !hides_resource)
+            Some(recipients == Some(Recipients::Resource) && !hides_resource)
         };
         Outcome {
             deliver: Some(deliver),

@@ -106,7 +106,7 @@ impl Service {
     pub async fn send(&self, account: &BareJid, target: &Target, content: &Content) -> Outcome {
         let (client, settings) = match self.client() {
             Ok(client) => (client, &self.settings),
-            Err(reason) => return self.judge(Failure::new(Cause::Credentials, reason)),
+            Err(reason) => return self.classify_failure(Failure::new(Cause::Credentials, reason)),
         };
         let _vendor_permit = match &self.protocol {
             Protocol::WebPush(web) => web.vendor_limit(target).acquire_owned().await.ok(),
@@ -122,7 +122,7 @@ impl Service {
             }
         };
         if let Err(failure) = sent {
-            return self.judge(failure);
+            return self.classify_failure(failure);
         }
         self.has_worked.store(true, Ordering::Relaxed);
         self.is_failing.store(false, Ordering::Relaxed);
@@ -131,7 +131,7 @@ impl Service {
 
     /// Converts a failure to an [`Outcome`], and logs it if the service is at fault. Wrong settings must not remove any
     /// registration.
-    fn judge(&self, failure: Failure) -> Outcome {
+    fn classify_failure(&self, failure: Failure) -> Outcome {
         let has_worked = self.has_worked.load(Ordering::Relaxed);
         let is_service_fault = match failure.cause {
             Cause::Credentials => true,

@@ -52,11 +52,14 @@ fn after_an_overflow_stored_messages_stay_in_storage_until_read() {
     // There is room again, but new messages must not overtake those that were left in storage.
     assert_eq!(take(&mailbox, 0).stanzas.len(), 0);
     assert_eq!(mailbox.push(owed(5)), Err(Refused::Owed));
-    mailbox.reads_owed();
+    mailbox.begin_owed_read();
     assert_eq!(mailbox.push(owed(6)), Err(Refused::Owed));
-    assert!(!mailbox.has_read_owed(), "6 came after the reading began");
-    mailbox.reads_owed();
-    assert!(mailbox.has_read_owed());
+    assert!(
+        !mailbox.finish_owed_read(),
+        "6 came after the reading began"
+    );
+    mailbox.begin_owed_read();
+    assert!(mailbox.finish_owed_read());
     take(&mailbox, 0);
     assert_eq!(take(&mailbox, 0).stanzas.len(), 0);
     assert_eq!(mailbox.push(owed(7)), Ok(()));
