@@ -53,9 +53,9 @@ impl Peers {
         }
     }
 
-    /// Sends an update to the run that has a session's mirror. For [`MirrorUrgency::Awaited`], the result waits briefly for the reply: it
-    /// is false if the update failed, and true if it was confirmed or timed out. After a timeout, the run counts as slow until it
-    /// answers anything.
+    /// Sends an update to the run that has a session's mirror. For [`MirrorUrgency::Awaited`], the result waits briefly for the
+    /// reply: it is false if the update failed, and true if it was confirmed or timed out. After a timeout, the run counts as slow
+    /// until it answers anything.
     pub fn update_mirror(
         &self,
         run: Run,
