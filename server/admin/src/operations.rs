@@ -1,8 +1,9 @@
-//! The table of administrative operations. Each is declared once, in the file of its topic. Front ends, authorization,
-//! forwarding between members and the offline mode of the command line all read that declaration.
+//! The table of administrative operations. Each operation is a type that implements [`Operation`], in the file of its topic. The
+//! front ends (control socket, ad-hoc commands, HTTP), authorization, forwarding between members and the offline mode of the
+//! command line all work from its [`Declaration`].
 
-/// Declares the inputs of operations. Derives that every input needs are added here, and so is the description that a front end
-/// needs to build a form or a schema.
+/// Declares the structs that hold the arguments of operations. It adds the derives that they all need, and implements [`Input`]
+/// from their doc comments, which front ends show in forms and schemas.
 macro_rules! inputs {
     ($(
         $(#[doc = $summary:literal])+
@@ -176,7 +177,8 @@ pub trait Input: Serialize + DeserializeOwned + ToSchema + Send + Sync + 'static
     /// The name and description of each field.
     const FIELDS: &'static [(&'static str, &'static str)];
 
-    /// Erases the type. This is not generic, so that a crate that sends the request does not compile the operation again.
+    /// Wraps the arguments in an untyped [`Request`]. This is not generic, so that a crate that sends the request does not compile
+    /// the operation again.
     fn into_request(self) -> Request;
 }
 
@@ -187,14 +189,14 @@ pub trait Operation: Input {
     /// Its name, scope, placement and front ends.
     const DECLARATION: Declaration;
 
-    /// The addresses and domains that it reads or changes. A caller who is limited to some hosts must administer the host of
-    /// each. If there are none, it concerns the whole server, and such a caller is refused.
+    /// The addresses and domains that the operation reads or changes. A caller who is limited to some hosts must administer the
+    /// host of each address. An empty list means the whole server, and such a caller is refused.
     fn concerns(&self) -> Vec<&str> {
         Vec::new()
     }
 
-    /// The address for [`Placement::Home`], or the member's id for [`Placement::Member`]; by default, the first address that
-    /// it concerns.
+    /// Selects the member that runs the operation: an address for [`Placement::Home`], or a member's id for [`Placement::Member`].
+    /// The default is the first address of [`Operation::concerns`].
     fn place(&self, _config: &Config) -> Option<&str> {
         self.concerns().first().copied()
     }

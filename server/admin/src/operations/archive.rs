@@ -174,7 +174,7 @@ impl ArchiveMessages {
     }
 }
 
-/// The key of the account's archive, if it may be read.
+/// Checks that archives may be read, and returns the account's id, which identifies its archive.
 pub(super) async fn open(
     context: &Context,
     account: &str,

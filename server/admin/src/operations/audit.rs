@@ -101,14 +101,14 @@ impl Operation for AuditList {
                 "`after` is not the id of an audit entry",
             ));
         }
-        // Ids are hexadecimal.
+        // Without `after`, start at the newest entry: ids are hexadecimal, so all of them sort before "g".
         let before = self.after.as_deref().unwrap_or("g");
         let limit = self.limit.unwrap_or(DEFAULT_ENTRIES).min(ENTRIES_MAX);
         let mut entries = context
             .storage()
             .audit_list(host.as_deref(), before, limit)
             .await?;
-        // Only the operator reads the entries of a domain's previous owner.
+        // If the host was erased and added again, its new administrators must not see the previous owner's entries.
         if context.caller.hosts != Limit::All
             && let Some(host) = &host
             && let Some(erased) = Mark::HostErased(host).get(context.storage()).await?

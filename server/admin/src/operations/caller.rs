@@ -91,7 +91,8 @@ impl Caller {
         }
     }
 
-    /// A session that sends an ad-hoc command to `host`. It gets that host if the access rules allow it, and never another.
+    /// The caller for a session that sends an ad-hoc command to `host`. It may administer that host if the access rules allow it,
+    /// and never another host.
     pub fn account(session: &Arc<SessionHandle>, host: &str, policy: &Policy) -> Self {
         let subject = Subject {
             account: session.account.map(|_| session.bare.as_str()),

@@ -13,6 +13,7 @@ pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<RoomClearHistory>(),
 ];
 
+/// A retention rule that keeps no messages.
 const NOTHING: Keep = Keep {
     not_before: None,
     rows_max: Some(0),
@@ -49,7 +50,7 @@ impl Operation for UserClearHistory {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let owner = context.account_id(&context.account(&self.account)?).await?;
         let messages = retain(context.storage(), owner, NOTHING).await?;
-        // The cached list names the contacts.
+        // Clear the cached conversation list too, because it shows whom the account has talked to.
         context.storage().conversation_cache_put(owner, &[]).await?;
         Ok(HistoryCleared { messages })
     }
@@ -74,7 +75,7 @@ impl Operation for RoomClearHistory {
             return Err(failure.hint("eider room list"));
         };
         let messages = retain(storage, record.id, NOTHING).await?;
-        // A loaded room has its latest messages in memory, for clients that join.
+        // A loaded room keeps its latest messages in memory for clients that join, so it must be reloaded.
         if let Ok(live) = context.live() {
             live.rooms.reload(&room).await;
         }

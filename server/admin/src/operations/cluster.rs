@@ -205,7 +205,8 @@ impl Operation for ClusterRecover {
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        // A member that is waiting for a lost cluster handles this in `Answers::run`. This one has a cluster.
+        // A member that is waiting for a lost cluster handles this request in `Answers::run`. If the request gets here, the member
+        // is part of a running cluster, so it is refused.
         cluster(context)?;
         Err(running("creating a new cluster"))
     }

@@ -50,12 +50,13 @@ impl Context {
         Ok(live)
     }
 
-    /// Changes accounts and rooms, whether or not the server is running.
+    /// The service that changes accounts and rooms. It works whether or not the server is running.
     pub fn accounts(&self) -> AccountChanges {
         self.commands.accounts()
     }
 
-    /// Takes the outcomes of `Peers::ask_all_by_run`, and tells the caller which members did not answer. Returns the answers.
+    /// Returns the answers to a request that was sent to all members with `Peers::ask_all_by_run`. The members that did not answer
+    /// are reported to the caller in a progress reply.
     pub async fn answers<T>(&self, outcomes: Vec<(u64, Option<T>)>) -> Vec<T> {
         let cluster = self
             .commands

@@ -168,7 +168,8 @@ impl Operation for CommandRun {
 }
 
 impl CommandRun {
-    /// Checks the arguments. They go into the environment, where they can be taken neither for options nor for shell code.
+    /// Checks the arguments, and prepares the process to start. The arguments are passed as environment variables, so that they
+    /// cannot be interpreted as options or shell code.
     fn program(&self, command: &CustomCommand) -> Result<Command, String> {
         let (name, fixed) = command
             .command
@@ -203,7 +204,7 @@ impl CommandRun {
     }
 }
 
-/// A program's output as text that XML and terminals can take.
+/// Converts a program's output to text without the control characters that XML forbids or terminals interpret.
 fn text(bytes: &[u8]) -> String {
     let mut text = String::from_utf8_lossy(bytes).into_owned();
     text.retain(|c| matches!(c, '\n' | '\t') || is_printable(c));

@@ -36,11 +36,12 @@ pub enum Needs {
     Server,
     /// An existing database. If the server is stopped, the command line runs the operation itself.
     Database,
-    /// The same, but a missing database is created.
+    /// A database, which is created if it is missing. Otherwise like `Database`.
     NewOrExistingDatabase,
 }
 
-/// How a request is marked on the control socket and between members. A released tag never changes.
+/// The keys that identify the operation in a JSON request, on the control socket and between members. A tag never changes once it
+/// has been released.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Tag {
     /// The value of the key `request`.
@@ -60,7 +61,7 @@ impl Tag {
     }
 }
 
-/// How a list continues. Its operation has the arguments `after` and `limit`.
+/// How to request the next page of a list. The operation has the arguments `after` and `limit`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Paging {
     /// The result is an array, and `after` takes this field of its last item.
@@ -90,7 +91,7 @@ pub struct Declaration {
     pub needs: Needs,
     /// The front ends that may offer it; by default, the control socket and HTTP.
     pub front_ends: &'static [FrontEnd],
-    /// How it continues, if it is a list with pages.
+    /// How to request the next page, if the result is a list with pages.
     pub paging: Option<Paging>,
     /// Whether it sends events until the caller disconnects. Its first reply then reports that it has started.
     pub streams: bool,
@@ -136,16 +137,19 @@ impl Declaration {
         self
     }
 
+    /// Sets [`Tag::request`], for an operation whose tag differs from its name.
     pub const fn tagged(mut self, request: &'static str) -> Self {
         self.tag.request = request;
         self
     }
 
+    /// Sets [`Tag::request`] and [`Tag::wanted`].
     pub const fn tagged_in(mut self, request: &'static str, wanted: &'static str) -> Self {
         self.tag.wanted = Some(wanted);
         self.tagged(request)
     }
 
+    /// Sets [`Tag::request`] and [`Tag::field`].
     pub const fn tagged_with(mut self, request: &'static str, field: &'static str) -> Self {
         self.tag.field = Some(field);
         self.tagged(request)

@@ -8,14 +8,14 @@ use crate::protocol::Failure;
 
 pub(super) const OPERATIONS: &[Entry] = &[Entry::of::<UserErase>()];
 
-/// What is deleted with an account.
+/// The report's list of the data that is deleted with an account.
 const GONE: [&str; 4] = [
     "the account, its password, devices and push registrations",
     "its roster, vCard, bookmarks, encryption keys and other private data",
     "its own message archive and uploads; a running server deletes the files shortly",
     "its room memberships and pubsub subscriptions, and the rooms and nodes that only it could use",
 ];
-/// What no erasure deletes.
+/// The report's list of the data that an erasure never deletes.
 const REMAINS: [&str; 12] = [
     "its messages in other people's archives, and its address in their rosters, block lists and settings",
     "what other people have written to it or about it, such as quotations and mentions",
@@ -79,7 +79,7 @@ impl Operation for UserErase {
         };
         let (existed, done) = eraser.erase(&context.config, &account, scope).await?;
         if let Ok(live) = context.live() {
-            // Shared groups keep the name until they have removed the contact from their members' rosters.
+            // Shared groups store the account's name until they have removed it from their members' rosters, so wait for that.
             live.groups.settle().await;
         }
         tracing::info!(account = account.jid(), "account erased by command");

@@ -140,7 +140,7 @@ pub fn local(federation: &Federation, wanted: &FederationRequest) -> Done {
     done
 }
 
-/// Carries out a request on every member, and tells the caller which did not answer.
+/// Runs a request on every member, and merges the results. Fails if a member does not answer, unless the request only lists.
 async fn on_all_members(
     context: &Context,
     federation: &Federation,

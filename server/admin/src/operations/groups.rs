@@ -97,7 +97,7 @@ inputs! {
 }
 
 impl GroupAdd {
-    /// Creates an empty group.
+    /// The arguments that create an empty group.
     pub fn of(group: String) -> GroupAdd {
         GroupAdd {
             group,
@@ -110,7 +110,7 @@ impl GroupAdd {
 }
 
 impl GroupSet {
-    /// Changes nothing.
+    /// The arguments that leave a group unchanged.
     pub fn of(group: String) -> GroupSet {
         GroupSet {
             group,
@@ -172,7 +172,7 @@ fn info(host: &str, group: &SharedGroup) -> GroupInfo {
     }
 }
 
-/// The part of a group's address that decides who may administer it.
+/// The host in a group's address (`name@host`), as the result of `concerns`.
 fn domain(group: &str) -> Vec<&str> {
     Vec::from_iter(group.rsplit_once('@').map(|(_, host)| host))
 }
@@ -267,6 +267,7 @@ async fn change_members(
     Ok(())
 }
 
+/// Applies the parts of a change that say who sees the group: `shown_to` and `everybody`.
 async fn change_viewers(
     context: &Context,
     host: &str,

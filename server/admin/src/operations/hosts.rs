@@ -91,7 +91,8 @@ impl Operation for HostShow {
     }
 }
 
-/// It concerns the whole server, so that the administrator of a host cannot add it again without its limits.
+/// It has no `concerns`, so only an administrator of the whole server can run it. Otherwise the administrator of a removed host
+/// could add that host again, without its limits.
 impl Operation for HostAdd {
     type Output = HostChanged;
     const DECLARATION: Declaration =
@@ -103,7 +104,7 @@ impl Operation for HostAdd {
     }
 }
 
-/// It must not be forwarded: which options may be changed depends on the caller.
+/// It runs on the member that received it, because the caller decides which options may be changed, and is not forwarded.
 impl Operation for HostSet {
     type Output = HostChanged;
     const DECLARATION: Declaration = Declaration::changes("hosts", "host-set")

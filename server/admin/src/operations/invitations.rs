@@ -88,7 +88,7 @@ inputs! {
 }
 
 impl InvitationCreate {
-    /// Checks that each group has places for this invitation and for those that are still open.
+    /// Checks that no group would exceed its member limit if this invitation and all open ones were used.
     async fn check_places(&self, context: &Context, host: &str, uses: u32) -> Result<(), Failure> {
         if self.groups.is_empty() {
             return Ok(());
@@ -114,6 +114,7 @@ impl InvitationCreate {
         Ok(())
     }
 
+    /// Validates and returns the invitation's groups, number of uses and note.
     async fn terms(&self, context: &Context, host: &str) -> Result<InvitationTerms, Failure> {
         let uses = self.uses.unwrap_or(1);
         let note = self.note.clone().filter(|note| !note.trim().is_empty());
@@ -377,7 +378,7 @@ impl Commands {
     }
 }
 
-/// The prepared name of a configured host. The default is the first host.
+/// Returns the normalised name of a configured host, or of the first host if `host` is `None`.
 pub(crate) fn served(host: Option<&str>, config: &Config) -> Result<String, Failure> {
     let found = match host {
         Some(host) => BareJid::new(None, host)

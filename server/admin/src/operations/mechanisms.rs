@@ -1,4 +1,5 @@
-//! The operation that shows which SCRAM mechanisms hosts offer, and the check before one is withdrawn.
+//! The operation that shows which SCRAM mechanisms each host offers. A host offers a mechanism only if its enabled accounts have
+//! keys for it, so enabling an account without those keys *withdraws* the mechanism. `check_enabling` guards against that.
 
 use eider_config::Host;
 use eider_core::account::changes::Account;

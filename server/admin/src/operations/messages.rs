@@ -106,8 +106,8 @@ struct Route {
 }
 
 impl Route {
-    /// Looks up the message that was just sent, because another member may have stored it. A failed query is not reported as an
-    /// error, since the caller would then send the message again.
+    /// The stanza-id of the message that was just sent. It is looked up in the archive, because another member may have stored the
+    /// message. A failed query gives `None` and no error, since the caller would otherwise send the message again.
     async fn stanza_id(&self, context: &Context, id: &str) -> Option<String> {
         let owner = match self.room {
             Some(room) => room,
@@ -150,8 +150,8 @@ impl MessageSend {
         Ok(acting::address(recipient.domain())?.bare())
     }
 
-    /// The route of a message to a room of `host`. The room's rules do not apply, so the caller's right to
-    /// the sender must also cover the room.
+    /// The route of a message to a room of `host`. The message bypasses the room's rules, so the sender must belong to `host`: the
+    /// caller was authorized only for the sender's host.
     async fn in_room(&self, context: &Context, host: &str) -> Result<Route, Failure> {
         let room = rooms::named(&self.to, &context.config)?;
         let sender = match &self.from {

@@ -20,6 +20,7 @@ const NEWER_ARGUMENTS: &[(&str, &[&str])] = &[
     ("roster-set", &["mutual"]),
 ];
 
+/// Refuses a request that sets one of the newer arguments, unless all members have been upgraded.
 pub(crate) fn check(commands: &Commands, request: &Request) -> Result<(), Failure> {
     let name = request.declaration().name;
     let Some((_, newer)) = NEWER_ARGUMENTS.iter().find(|entry| entry.0 == name) else {

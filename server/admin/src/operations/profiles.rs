@@ -61,7 +61,7 @@ async fn show(context: &Context, address: &str) -> Result<ProfileInfo, Failure> 
         .await?
         .and_then(|card| Element::parse_stored(card.xml).ok());
     let photo = add_to_vcard(card, &profile).and_then(|card| vcard::photo(&card));
-    // The type that the user has declared is not trusted.
+    // Detect the image type from the bytes, because the type that the user has declared is not trusted.
     let photo = photo.map(|photo| vcard::Photo::new(photo.bytes, "image/png"));
     Ok(ProfileInfo {
         account: account.jid(),

@@ -50,6 +50,8 @@ struct Rebinding<'a> {
 }
 
 impl Rebinding<'_> {
+    /// Binds one account to the id that the source has for its name now, and counts the outcome. An account that the source had
+    /// disabled is enabled again if that person is active.
     async fn account(&mut self, stored: AccountSummary) -> Result<(), Failure> {
         let (context, source, steps) = (self.context, &self.source, Steps::default());
         let account = Account {
@@ -100,6 +102,7 @@ impl Rebinding<'_> {
         Ok(())
     }
 
+    /// Rebinds all accounts of a host, and then its groups.
     async fn host(&mut self, host: &str) -> Result<(), Failure> {
         let (storage, mut after) = (self.context.storage(), None::<String>);
         loop {

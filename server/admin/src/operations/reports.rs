@@ -341,7 +341,8 @@ async fn messages(context: &Context, report: &Report) -> Result<Vec<Evidence>, F
     Ok(found)
 }
 
-/// The real addresses behind a room's nicknames are disclosed only to the administrators of the room's host.
+/// The room and the real sender of a reported room message. Returns `None` unless the caller administers the room's host, because
+/// only its administrators may see the real addresses behind nicknames.
 fn origin(
     context: &Context,
     message: &Stanza,

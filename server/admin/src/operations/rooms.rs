@@ -223,7 +223,7 @@ impl Operation for RoomCreate {
     }
 }
 
-/// The values of the fields are left out, because one of them can be the room's password.
+/// The arguments of a room change for the audit log. The fields' values are left out, because one can be the room's password.
 fn audited_change(
     room: &str,
     fields: &[(String, String)],
@@ -402,7 +402,7 @@ pub fn named(text: &str, config: &Config) -> Result<BareJid, Failure> {
     Err(Failure::new(FailureKind::NotFound, what).hint(hint))
 }
 
-/// The settings of a room's host, which [`named`] has found.
+/// The configuration of a room's host. [`named`] has already checked that the host exists.
 fn host_of(config: &Config, room: &BareJid) -> Host {
     let mut hosts = config.hosts.iter();
     let host = hosts.find(|host| host.rooms_domain() == room.domain());

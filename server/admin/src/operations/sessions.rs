@@ -121,7 +121,7 @@ impl Operation for Trace {
         let (live, replies) = (context.live()?, &context.replies);
         let (jid, all) = (account.jid(), &live.accounts.sessions);
         let mut reader = live.tracer.follow(&jid);
-        // The database only catches a mistyped address, so a trace also works without it.
+        // Refuse an account that does not exist. Other database errors are ignored, so that a trace also works during an outage.
         if all.of(&jid).is_empty()
             && let Err(failure) = accounts::show(context.storage(), &account).await
             && failure.kind == FailureKind::NotFound

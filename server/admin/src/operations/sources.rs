@@ -105,7 +105,7 @@ pub(super) async fn add(context: &Context, account: &Account) -> Result<(), Fail
     Err(Failure::new(FailureKind::NotFound, what).hint("add or enable the user there first"))
 }
 
-/// Why somebody whom the source knows cannot use the account of this name.
+/// Checks whether a person whom the source knows can use the account `name`. Returns the reason if not.
 fn obstacle(
     source: &HostSource,
     name: &str,
@@ -142,7 +142,7 @@ fn obstacle(
     Ok(None)
 }
 
-/// Whether the test has passed, and why.
+/// Looks the user up, and checks the password if one is given. Returns whether the test has passed, and why.
 async fn conclude(
     source: &HostSource,
     name: &str,
@@ -234,7 +234,7 @@ impl SourceTest {
         } else if let Ok(Err(fault)) = timeout(GROUPS_TIMEOUT, source.list(steps)).await {
             tested.groups_problem = Some(fault.0);
         }
-        // A query cannot list its rows, so the administrators serve as samples of its password hashes.
+        // To detect unusable password hashes in an SQL source, look up the administrators as samples. Its query cannot list users.
         if let Some(host) = config.host(&self.host)
             && source.kind == SourceKind::Sql
             && tested.problem.is_none()

@@ -1,7 +1,7 @@
 //! Imports and exports accounts with their names and groups as CSV.
 //!
-//! Both run other operations with the caller's rights, so each change is authorized, placed and audited as usual. An import makes
-//! only the changes that are still missing, and can therefore be repeated after an interruption.
+//! Both operations run other operations with the caller's rights, so each change is authorized, forwarded and audited as usual. An
+//! import makes only the changes that are still missing, and can therefore be repeated after an interruption.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -131,11 +131,13 @@ async fn send(context: &Context, request: Request) -> Result<Value, Failure> {
         .await
 }
 
+/// Runs the operation `O` with the caller's rights, and returns its result.
 async fn ask<O: Operation>(context: &Context, arguments: Value) -> Result<O::Output, Failure> {
     let request = request::<O>(context, arguments)?;
     parse_output(send(context, request).await)
 }
 
+/// A shared group during an import. `members` includes the accounts in `joining`, which the import adds.
 #[derive(Default)]
 struct Group {
     name: String,
@@ -169,13 +171,14 @@ async fn existing_groups(context: &Context, host: &str) -> Result<Vec<Group>, Fa
 #[derive(Default)]
 struct Plan {
     requests: Vec<Request>,
-    /// By their names in lower case, so that `5A` and `5a` are one class. If several match, the spelling decides.
+    /// The groups by their names in lower case, so that `5A` and `5a` in a file mean the same group. If several existing groups
+    /// differ only in case, the exact spelling is preferred.
     groups: BTreeMap<String, Vec<Group>>,
     result: ImportedUsers,
 }
 
 impl Plan {
-    /// `current_name` is `None` if the account does not exist.
+    /// Plans the requests for one row. `current_name` is the account's display name, or `None` if the account does not exist.
     fn add_person(
         &mut self,
         context: &Context,
@@ -223,7 +226,7 @@ impl Plan {
         Ok(())
     }
 
-    /// Returns the group's name, unless the account is already a member.
+    /// Plans to add an account to a group. Returns the group's name, or `None` if the account is already a member.
     fn join(&mut self, name: &str, account: &str) -> Result<Option<String>, String> {
         if !groups::is_name(name) {
             return Err(format!(
@@ -290,7 +293,8 @@ impl Plan {
     }
 }
 
-/// Without a password in the file, an account gets one that nobody knows, until its owner uses a password link.
+/// The password for a new account, or `None` for an account from a source. If the file has no password, the account gets a random
+/// one that nobody knows, and its owner needs a password reset link.
 fn first_password(context: &Context, person: &Person) -> Result<Option<String>, Failure> {
     let (account, given) = (context.account(&person.account)?, person.password.as_str());
     if let Err(error) = account.check_is_local(&context.config) {

@@ -167,7 +167,7 @@ fn too_many(limit: usize) -> Failure {
         .hint("remove expired or unused tokens; see `eider token list`")
 }
 
-/// Checks a new token against the others of its owner, and returns the name under which to store it.
+/// Checks a new token against the limit for its host and the existing names, and returns the name under which to store it.
 async fn admit(context: &Context, name: &str, hosts: &[String]) -> Result<String, Failure> {
     let all = context.storage().token_list(None, "", u32::MAX).await?;
     if all
@@ -215,8 +215,8 @@ fn expiry(
     Ok(later(now, seconds))
 }
 
-/// Who creates a token, and when their rights end. A session whose link came from a token acts as that token. Otherwise a token
-/// could escape its expiry and its revocation through a link.
+/// The name of a new token's creator, and when the creator's own rights expire. A console session whose login link came from a
+/// token counts as that token. Otherwise a token could escape its expiry and its revocation through a link.
 async fn creator(context: &Context) -> Result<(String, Option<Timestamp>), Failure> {
     let caller = &context.caller;
     let (Identity::Token { id, .. }

@@ -74,7 +74,7 @@ fn parse_month(text: &str) -> Result<i64, Failure> {
     })
 }
 
-/// The records outlive their account and their host, so neither has to exist.
+/// Normalises an account's address or a domain. Neither has to exist, because usage records outlive accounts and hosts.
 fn parse_address(text: &str) -> Result<String, Failure> {
     match BareJid::parse(text) {
         Ok(address) => Ok(address.as_str().to_owned()),

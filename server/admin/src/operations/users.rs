@@ -209,7 +209,7 @@ impl Operation for UserSet {
             .talks_to
             .map(|text| parse_policy(&text, &context.config));
         let policy = policy.transpose()?.map(|policy| match policy {
-            // Older members cannot be sent an exemption, and there are no defaults while they run.
+            // Older members do not understand `Exempt`. While they run there are no default policies, so `Everyone` is equivalent.
             ContactPolicy::Exempt if context.accounts().has_old_members() => {
                 ContactPolicy::Everyone
             }

@@ -24,7 +24,7 @@ use crate::protocol::{Failure, FailureKind, Password};
 
 /// The most added hooks of one host, and of the server itself.
 const PER_HOST_MAX: usize = 8;
-/// The most added hooks of all hosts together. It never refuses the server's own hooks, or a host's first one.
+/// The limit on the added hooks of all hosts together. The server's own hooks and the first hook of each host are exempt.
 const ADDED_MAX: usize = 256;
 
 /// A hook and its state on all members.
@@ -85,6 +85,7 @@ fn visible(context: &Context, host: Option<&str>) -> Result<Vec<Arc<Running>>, F
     Ok(all)
 }
 
+/// The names by which commands address these hooks. Only an added hook, which has `limits`, can belong to a host.
 fn names(all: &[Arc<Running>]) -> Vec<Name<'_>> {
     let definitions = all.iter().map(|one| &one.definition);
     definitions
@@ -106,7 +107,8 @@ pub(crate) fn find(
     Ok(all[at].clone())
 }
 
-/// The states on the other members, which first read the added hooks again if `reload` is set.
+/// Collects the hooks' states from the other members. With `reload`, the members first read the added hooks from the database
+/// again.
 async fn ask_members(context: &Context, reload: bool) -> Result<Vec<HookState>, Failure> {
     let peers = &context.live()?.accounts.sessions.peers;
     let message = messages::HookStates { reload };

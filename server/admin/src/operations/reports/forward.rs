@@ -14,7 +14,7 @@ use crate::acting;
 use crate::operations::{Context, host_of};
 use crate::protocol::{Failure, FailureKind};
 
-/// How long a server has to name its address for reports. After that, the report goes to its domain.
+/// The timeout for querying a remote server for its report address. After a timeout, the report goes to the server's domain.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 /// The most bytes of reported messages that are sent along.
 const MESSAGES_BYTES: usize = 16 * 1024;

@@ -1,4 +1,4 @@
-//! The members of rooms: subscribes and invites those that an operation adds, and lists the rooms of one.
+//! Room membership: subscribes and invites the members that an operation adds, and lists the rooms of a user.
 
 use std::collections::HashMap;
 
