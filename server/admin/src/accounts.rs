@@ -129,6 +129,7 @@ pub async fn list(
     Ok(all)
 }
 
+/// Reads one batch of a host's accounts. With `words`, it uses the search index of user names and display names.
 async fn select(
     storage: &dyn Storage,
     host: &str,

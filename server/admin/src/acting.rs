@@ -62,7 +62,8 @@ pub async fn account(context: &Context, text: &str) -> Result<BareJid, Failure> 
         .await
 }
 
-/// The address of an account that exists, even if it is disabled. A user whom only the account source knows is created.
+/// The address of an account that exists, even if it is disabled. If only the host's account source knows the user, the account is
+/// created first.
 ///
 /// # Errors
 /// If there is no such account, or the query fails.

@@ -230,8 +230,8 @@ impl Command for AdminCommand {
         self.name
     }
 
-    /// An account has either all scopes for a host or none, so checking any one operation is enough here. The command's real
-    /// operations are authorized when they run.
+    /// Whether the sender administers the host. An account has either all scopes for a host or none, so checking any one operation
+    /// is enough here. The command's real operations are authorized when they run.
     fn is_allowed(&self, request: &Request) -> bool {
         if !self.kind.is_basic() && !request.host().extended_admin_commands {
             return false;

@@ -47,7 +47,7 @@ pub fn normal_form(text: &str) -> String {
 /// The same request with its addresses in their normal form.
 pub(crate) fn normalise(request: Request) -> Request {
     let name = request.declaration().name;
-    // Batches are large, and not written by people.
+    // Skip import batches, which are large and not typed by people.
     if name == "import-batch" {
         return request;
     }
@@ -89,8 +89,8 @@ fn normalise_value(value: &mut Value) {
     }
 }
 
-/// The hosts that a read-only request names, whose existence is checked if the result is empty. Returns none after the first
-/// page, because a later page can be empty for any host.
+/// The hosts that a read-only request names. If its result is an empty list, the dispatcher checks that these hosts exist. Returns
+/// none after the first page, because a later page can be empty for any host.
 pub(crate) fn queried_hosts(request: &Request) -> Vec<String> {
     if request.declaration().changes {
         return Vec::new();

@@ -32,7 +32,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 const TEXT_CHARACTERS: usize = 2_000;
 /// Replies on their way from an audited operation to its caller.
 const REPLIES_WAITING: usize = 16;
-/// The refusals of one caller that a member records per window. More could push the other entries out of the log.
+/// The most refusals of one caller that a member records per `REFUSALS_WINDOW`. More could push other entries out of the log.
 const REFUSALS_MAX: u32 = 500;
 const REFUSALS_WINDOW: Duration = Duration::from_hours(24);
 
@@ -53,6 +53,7 @@ impl Backlog {
         }
     }
 
+    /// Writes an entry to the server's log, and queues it until the database is back.
     fn retry(self: &Arc<Self>, storage: &Arc<dyn Storage>, entry: AuditEntry) {
         log(&entry, false);
         let mut waiting = self.0.lock();
@@ -201,7 +202,8 @@ fn entry_for(caller: &Caller, request: &Request, config: &Config) -> AuditEntry 
     let mut hosts = addresses
         .iter()
         .filter_map(|address| host_of(address, config));
-    // A request for another tenant's host must not show that tenant who sent it.
+    // The entry's host decides whose administrators can read it. Never choose a host that the caller does not administer, because
+    // that would show another tenant who sent the request.
     let host = match &caller.hosts {
         Limit::All => hosts.next(),
         Limit::Only(own) => hosts
@@ -214,7 +216,8 @@ fn entry_for(caller: &Caller, request: &Request, config: &Config) -> AuditEntry 
     }
 }
 
-/// Returns the refusal if the request is forbidden and its caller has exceeded `REFUSALS_MAX`. It then gets no audit entry.
+/// Counts a forbidden request against its caller. Beyond `REFUSALS_MAX`, returns the refusal, which is then sent without an audit
+/// entry. Otherwise returns `None`, and the request is audited as usual.
 fn unrecorded_refusal(caller: &Caller, request: &Request, config: &Config) -> Option<Failure> {
     let failure = authorize(
         caller,

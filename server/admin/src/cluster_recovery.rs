@@ -45,7 +45,7 @@ pub struct Recovered {
     pub before: Option<PathBuf>,
 }
 
-/// Refuses if cluster members are using the configured database, because they would not notice changes written directly to it.
+/// Checks that no cluster member is using the configured database. Members would not notice changes written directly to it.
 ///
 /// # Errors
 /// If a member is connected, or the database query fails.
@@ -199,6 +199,7 @@ impl Offline {
         Ok(had_member.then_some(before))
     }
 
+    /// The error for a data directory without a member, with a hint that depends on whether the database belongs to a cluster.
     async fn no_member(&self) -> Failure {
         let failure = failed("this machine's data directory contains no cluster member");
         match self.members.founding().await {

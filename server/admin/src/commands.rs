@@ -46,29 +46,29 @@ use crate::{address, audit, server_admins};
 
 /// The parts of a running server that operations use.
 pub struct Live {
-    /// Its accounts and their sessions.
+    /// Changes accounts, and gives access to their sessions.
     pub accounts: AccountChanges,
-    /// Its messages of the day and welcome messages.
+    /// The messages of the day and the welcome messages.
     pub notices: Arc<Notices>,
-    /// Its alerts and fullest limits.
+    /// The current alerts, and the limits that are closest to being reached.
     pub alerts: Arc<Board>,
-    /// Its cache of avatar hashes.
+    /// The cache of avatar hashes.
     pub avatars: Arc<Avatars>,
     pub groups: Arc<SharedGroups>,
     pub hooks: Hooks,
-    /// Sends stanzas in the name of its accounts and hosts.
+    /// Sends stanzas in the name of accounts and hosts.
     pub actor: Arc<dyn Actor>,
     pub rooms: Rooms,
     pub pubsub: PubsubServices,
-    /// Decodes its stanza-ids.
+    /// Encodes and decodes stanza-ids.
     pub stanza_ids: Arc<StanzaIds>,
-    /// Sends its requests to other servers.
+    /// Sends the server's own IQ requests to remote servers.
     pub remote_domains: Arc<RemoteDomains>,
     /// Tracks login attempts.
     pub attempts: Arc<Attempts>,
-    /// Its audit entries that wait for the database.
+    /// The audit entries that wait for the database.
     pub audit: Arc<Backlog>,
-    /// Its unused login links for the console.
+    /// The unused login links for the console.
     pub console_links: Arc<ConsoleLinks>,
     pub reloader: Arc<Reloader>,
     pub tls: Arc<TlsContext>,
@@ -108,7 +108,7 @@ pub trait ClusterCommands: Send + Sync {
     /// The members that are the homes of these names now.
     fn homes(&self, names: &[String]) -> Result<Vec<NameHome>, Failure>;
 
-    /// The id of the member whose process is `run`, unless it has started another since.
+    /// The id of the member that `run` belongs to, unless it has restarted since. A run is one server process of a member.
     fn member_of(&self, run: u64) -> Option<String>;
 
     /// The names that cause the most traffic between homes, the busiest first. `others` are the rates on the other members.
@@ -213,7 +213,7 @@ impl Commands {
         let request = address::normalise(request);
         let is_audited = request.declaration().is_audited
             && (!request.is::<MessageSend>() || self.config.get().admin.audit_messages);
-        // The member that forwards a request has recorded it.
+        // A request from another member was already recorded by that member.
         if !is_audited || matches!(caller.identity, Identity::Member) {
             return self.dispatch(caller, request, replies).await;
         }
@@ -265,7 +265,8 @@ impl Commands {
         };
         let hosts = address::queried_hosts(&request);
         let result = request.0.invoke(&context).await.and_then(|value| {
-            // An unknown host is an error only if the list is empty, because records such as the audit log outlive their host.
+            // An empty list may be due to a mistyped host, so check that the host exists. A list with items is not checked, because
+            // records such as the audit log outlive their host.
             if value.as_array().is_some_and(Vec::is_empty) {
                 for host in &hosts {
                     context.require_host(host)?;
@@ -277,7 +278,7 @@ impl Commands {
         let _ = replies.send(Reply::end(result)).await;
     }
 
-    /// Changes accounts and rooms, whether or not the server is running.
+    /// The service that changes accounts and rooms. It works whether or not the server is running.
     pub(crate) fn accounts(&self) -> AccountChanges {
         match &self.live {
             Some(live) => live.accounts.clone(),
@@ -311,7 +312,7 @@ pub(crate) fn not_a_member() -> Failure {
         .hint("to form a cluster, set cluster.join_secret on every machine")
 }
 
-/// The failure of `work` that needs a stopped server, for example "restoring a backup".
+/// The error for a command that needs a stopped server. `work` describes the command, for example "restoring a backup".
 pub fn running(work: &str) -> Failure {
     let what = format!("the server is running, and must be stopped before {work}");
     let hint =

@@ -11,7 +11,7 @@ use futures_util::FutureExt as _;
 use crate::commands::Answers;
 use crate::socket::Starting;
 
-/// Returns a courier that waits until the server has started.
+/// Returns the function that sends these messages. It waits until the server has started.
 pub fn courier(answers: Starting) -> Courier {
     Arc::new(move |from, stanza| send(answers.clone(), from, stanza).boxed())
 }

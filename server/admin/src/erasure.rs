@@ -92,7 +92,8 @@ impl Eraser {
             };
             messages = retraction.run(None, true).await?;
         }
-        // Leftovers are also deleted before the account, because its removal purges deleted words from SQLite's search index.
+        // Leftovers are deleted before the account as well as after it, because removing the account is what purges deleted words
+        // from SQLite's search index.
         self.delete_leftovers(account).await?;
         let existed = self.change(config, account, Change::Remove).await?;
         self.delete_leftovers(account).await?;
@@ -155,7 +156,8 @@ impl Eraser {
     }
 }
 
-/// The accounts that the `due` entries have erased and that exist again, each with the widest scope of its erasures.
+/// The accounts that a restore has brought back although the `due` entries erased them. Each comes with the widest room scope of
+/// its erasures. An account that was created after the erasure is a new one, and is left out.
 async fn restored_accounts(
     storage: &dyn Storage,
     config: &Config,

@@ -18,6 +18,7 @@ use crate::protocol::{Failure, FailureKind};
 /// The total length of the hosts' names. A console session carries them in its cookie.
 const HOSTS_BYTES: usize = 1_000;
 
+/// Scopes and hosts, as a token or a console link carries them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Grant {
     /// The scopes, which may include `all` and `all:read`.

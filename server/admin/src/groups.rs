@@ -47,7 +47,7 @@ pub struct SharedGroups {
     pub sourced: Arc<SourcedAccounts>,
     /// Held while an account is updated, so that an update requested by a former keeper cannot undo a newer one.
     applying: Mutex<()>,
-    /// A round updates all due accounts. `requested` counts the requests for one, and `finished` those that have been served.
+    /// A round updates all due accounts. `requested` counts the requests for a round, and `finished` those that have been served.
     requested: watch::Sender<u64>,
     finished: watch::Sender<u64>,
 }
@@ -124,6 +124,7 @@ impl SharedGroups {
         let _ = timeout(COMMAND_TIMEOUT, finished.wait_for(|done| *done >= number)).await;
     }
 
+    /// Runs a round whenever one is requested, an account becomes due, or `POLL_INTERVAL` has passed.
     async fn apply_changes(&self) {
         let mut requested = self.requested.subscribe();
         let mut is_upgraded = false;
@@ -143,6 +144,7 @@ impl SharedGroups {
         }
     }
 
+    /// One round: drops removed accounts from their groups, then has each due account's home apply its groups.
     async fn update_due_accounts(&self) -> Result<(), Failure> {
         let storage = &*self.storage;
         for (host, name) in storage.groups_with_removed(GROUPS_PER_QUERY).await? {
@@ -180,7 +182,7 @@ impl SharedGroups {
             for (_, account) in accounts {
                 let started = Instant::now();
                 self.apply_at_home(account).await;
-                // Other writers get at least a third of the database's time.
+                // Pause for half as long as the update took, so that other writers get about a third of the database's time.
                 sleep((started.elapsed() / 2).min(Duration::from_secs(1))).await;
             }
         }
@@ -235,7 +237,8 @@ impl SharedGroups {
             )
             .await?;
         }
-        // Two occupants cannot have the same nickname.
+        // The nickname for the groups' rooms is the display name. Two occupants cannot have the same nickname, so the user name is
+        // appended if an older account has the same display name.
         let nick = profile
             .name
             .map(|display_name| match self.changes.groups().view(id) {
@@ -257,6 +260,7 @@ impl SharedGroups {
             .is_some_and(|host| host.has(Feature::Pep))
     }
 
+    /// Publishes a profile through PEP, and records what was published. `before` is the record of the previous time.
     async fn publish(
         &self,
         account: &BareJid,

@@ -35,7 +35,7 @@ const SHADOWED: &str = "the configuration file defines this host too, so its sto
 pub async fn load(storage: &dyn Storage, reloader: &Arc<Reloader>) -> Result<(), Error> {
     let _loading = reloader.loading_hosts.lock().await;
     let (list, reloader) = (storage.host_list(HOSTS_MAX).await?, reloader.clone());
-    // This reads and creates certificates.
+    // This reads and creates certificate files, so it needs a blocking thread.
     let installed = tokio::task::spawn_blocking(move || reloader.set_hosts(list)).await;
     installed.map_err(|error| Error::Other(error.to_string()))
 }
@@ -59,7 +59,7 @@ pub async fn poll(storage: Arc<dyn Storage>, reloader: Arc<Reloader>) {
     }
 }
 
-/// Completes a configuration for a command that runs without a server.
+/// Adds the stored components and hosts to a configuration, for a command that runs without a server.
 ///
 /// # Errors
 /// If a query fails.
@@ -124,8 +124,8 @@ impl Snapshot {
     }
 }
 
-/// Normalises a host's name, and checks that the caller administers exactly this host. `authorize` also accepts the domains of a
-/// host's services, and a row that is not served can have such a name.
+/// Normalises a host's name, and checks that the caller administers exactly this host. `authorize` is not enough: it also accepts
+/// the domains of a host's services, and a stored host that is not served can have such a name.
 fn own_name(context: &Context, text: &str) -> Result<String, Failure> {
     let name = prepare_domain(text.trim()).map_or_else(|_| text.to_owned(), String::from);
     if name.contains('\0') || name.len() > 1_023 {

@@ -39,8 +39,8 @@ impl Page {
         })
     }
 
-    /// Restricts it to the keys that begin with `prefix`, which is converted to lower case. The page then starts just before the
-    /// first such key and ends after the last, so that no query reads the rest of the table.
+    /// Restricts the page to the keys that begin with `prefix`, which is converted to lower case. The page then starts just before
+    /// the first such key and ends after the last, so that no query reads the rest of the table.
     ///
     /// # Errors
     /// If the prefix contains a control character.
@@ -52,7 +52,7 @@ impl Page {
         }
         let mut before = self.prefix.clone();
         if let Some(previous) = before.pop().and_then(|last| ('\0'..last).next_back()) {
-            // No name contains the highest character.
+            // Start just before the prefix: for "ab", after "aa" followed by `char::MAX`, which no name contains.
             before.extend([previous, char::MAX]);
             self.after = self.after.max(Some(before));
         }

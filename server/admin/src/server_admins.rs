@@ -1,5 +1,5 @@
-//! Protects the accounts in `admin.accounts`. Each belongs to a host, whose own administrators must not gain the whole server
-//! through it.
+//! Protects the accounts in `admin.accounts`, which administer the whole server. Each belongs to a host, and that host's
+//! administrators must not be able to take over the server through it.
 
 use eider_config::Config;
 use eider_xmpp::jid::{BareJid, Jid};
@@ -37,7 +37,7 @@ fn targets(request: &Request, config: &Config) -> Vec<String> {
     }
     let arguments = request.0.arguments().unwrap_or_default();
     let mut targets = Vec::from_iter(arguments["from"].as_str().map(str::to_owned));
-    // Any account can be sent a message, or be added to a room or a group.
+    // Anybody may send a message to a protected account, or add it to a room or a group, so those addresses do not count.
     if !matches!(declaration.area, "messages" | "rooms" | "groups") {
         targets.extend(request.0.addresses().into_iter().map(str::to_owned));
     }

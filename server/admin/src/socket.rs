@@ -60,7 +60,7 @@ impl Drop for ControlSocket {
 }
 
 impl ControlSocket {
-    /// Serves requests until the hard stop.
+    /// Serves requests until `Lifecycle::hard_stop` is cancelled, at the end of a shutdown.
     pub async fn serve(self, answers: Starting, lifecycle: Lifecycle) {
         let stop = lifecycle.hard_stop();
         let slots = Arc::new(Semaphore::new(COMMANDS_AT_ONCE));

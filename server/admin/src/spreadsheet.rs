@@ -173,7 +173,7 @@ fn rows(text: &str, delimiter: u8, limit: usize) -> Vec<Row> {
     rows
 }
 
-/// The delimiter and the first row with which the most headings are known.
+/// Finds the header: the delimiter and the row that give the most known column headings.
 fn find_header(text: &str) -> Option<(u8, Row)> {
     let (mut best, mut most) = (None, 0);
     for delimiter in DELIMITERS {
@@ -305,7 +305,8 @@ fn person(row: &Row, columns: &[Option<Column>], host: &str) -> Result<Person, S
     Ok(person)
 }
 
-/// The text of a cell with single spaces, and without the apostrophes of [`inert`].
+/// Cleans a cell: collapses whitespace, and removes the apostrophes that [`inert`] adds. Rejects values that a spreadsheet program
+/// has damaged.
 fn value(cell: &str) -> Result<String, String> {
     // Spreadsheet programs write errors such as `#N/A`, and round long numbers to `1.2E+11`.
     let is_error = cell == "#N/A" || (cell.starts_with('#') && cell.ends_with(['!', '?', '#']));
@@ -336,7 +337,8 @@ fn account(user: &str, host: &str) -> Result<String, String> {
     }
 }
 
-/// Puts an apostrophe wherever a formula could start, even if the file is opened with another delimiter.
+/// Prevents formula injection: puts an apostrophe wherever a formula could start, even if the file is opened with another
+/// delimiter.
 fn inert(cell: &str) -> String {
     let (mut text, mut may_start) = (String::new(), true);
     for c in cell.chars() {

@@ -98,7 +98,8 @@ impl Submission<'_> {
                         .await?
                 }
             };
-            // The operation has left the caller's own session open for the answer.
+            // If the caller has disabled or removed its own account, the operation has left its session open. Close that session
+            // after the answer has been sent.
             if enabled != Some(true)
                 && let Some(own) = &self.request.session
                 && own.bare.as_str() == jid.as_str()

@@ -17,7 +17,7 @@ use crate::operations::{Caller, Operation};
 use crate::protocol::{Failure, FailureKind, Reply};
 use crate::socket::Starting;
 
-/// Listeners open a moment before operations become available.
+/// How long a command waits for startup to complete. The listeners open a moment before operations become available.
 const STARTUP_WAIT: Duration = Duration::from_secs(3);
 
 /// Runs operations on behalf of one caller.
@@ -45,7 +45,7 @@ impl From<Failure> for Outcome {
             FailureKind::NotFound => StanzaCondition::ItemNotFound,
             FailureKind::Forbidden => StanzaCondition::Forbidden,
             FailureKind::Database => {
-                // The details describe the server's infrastructure, which is not for the administrator of one host.
+                // Log the details instead of sending them: the administrator of one host must not see the server's infrastructure.
                 tracing::warn!(
                     error = failure.what,
                     "an ad-hoc command failed because of a database error"
@@ -75,6 +75,7 @@ impl Client {
         })
     }
 
+    /// Runs an operation, and remembers the cluster members that did not answer it.
     pub(super) async fn ask<O: Operation>(&self, operation: O) -> Result<O::Output, Failure> {
         let note = |reply| {
             if let Reply::Progress { silent, .. } = reply {

@@ -24,7 +24,7 @@ fn result(var: &str, kind: FieldKind, value: String) -> Form {
 }
 
 impl Submission<'_> {
-    /// XEP-0133 §4.8.
+    /// Shows a user's roster (XEP-0133 §4.8).
     pub(super) async fn roster(&self) -> Result<Outcome, Outcome> {
         let account = self.account(ACCOUNTS)?;
         let form = result(ACCOUNTS, FieldKind::JidMulti, account.clone());
@@ -52,7 +52,7 @@ impl Submission<'_> {
         ))
     }
 
-    /// XEP-0133 §4.9. Logins are not stored, so for an offline user this is when the last session ended.
+    /// Shows a user's last login (XEP-0133 §4.9): when the newest session began or, for an offline user, when the last one ended.
     pub(super) async fn last_login(&self) -> Result<Outcome, Outcome> {
         let account = self.account(ACCOUNTS)?;
         let info = self.client.ask(UserShow { account }).await?;
@@ -73,7 +73,7 @@ impl Submission<'_> {
         ))
     }
 
-    /// XEP-0133 §4.10. Logins are not stored, so `loginsperminute` is missing.
+    /// Shows a user's statistics (XEP-0133 §4.10). The field `loginsperminute` is missing, because logins are not counted.
     pub(super) async fn statistics(&self) -> Result<Outcome, Outcome> {
         let account = self.account(ACCOUNT)?;
         let roster = RosterShow {
@@ -104,7 +104,7 @@ impl Submission<'_> {
         Ok(Outcome::Found(form))
     }
 
-    /// XEP-0133 §4.13 to §4.17.
+    /// Counts the users of a group (XEP-0133 §4.13 to §4.17).
     pub(super) async fn count(&self, group: Group, label: &str) -> Result<Outcome, Outcome> {
         let var = match group {
             Group::Registered => "registeredusersnum",
@@ -119,7 +119,7 @@ impl Submission<'_> {
         Ok(Outcome::Found(form.with(field.value(total.to_string()))))
     }
 
-    /// XEP-0133 §4.18 to §4.22.
+    /// Lists the users of a group (XEP-0133 §4.18 to §4.22).
     pub(super) async fn list(&self, group: Group, label: &str) -> Result<Outcome, Outcome> {
         let var = match group {
             Group::Registered => "registereduserjids",

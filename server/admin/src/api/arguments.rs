@@ -94,7 +94,7 @@ fn from_query(query: &str, schema: &Value) -> Result<Arguments, Problem> {
     Ok(arguments)
 }
 
-/// An empty body has no arguments.
+/// Parses a JSON body. An empty body means no arguments.
 async fn from_body(head: &Parts, body: Body) -> Result<Arguments, Problem> {
     let read = tokio::time::timeout(BODY_TIMEOUT, Limited::new(body, BODY_BYTES).collect());
     let bytes = match read.await {
@@ -121,7 +121,7 @@ async fn from_body(head: &Parts, body: Body) -> Result<Arguments, Problem> {
             detail,
         ));
     }
-    // Serde's error for another type would repeat the value, which can be a secret.
+    // Parse into a `Value`: if the body is not an object, Serde's type error would quote it, and it can be a secret.
     match serde_json::from_slice(&bytes) {
         Ok(Value::Object(arguments)) => Ok(arguments),
         Ok(_) => Err(bad_request("the body must be a JSON object")),

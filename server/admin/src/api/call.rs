@@ -28,7 +28,8 @@ const STREAMS_AT_ONCE: usize = 16;
 /// Replies that wait for the client.
 const REPLIES_WAITING: usize = 64;
 
-/// Limits the work in progress. The listener's limits cannot do that, because an operation continues if its client disconnects.
+/// Limits the operations and streams that run at once. The listener's limits cannot do that, because an operation continues if its
+/// client disconnects.
 pub(super) struct Slots {
     operations: Arc<Semaphore>,
     streams: Arc<Semaphore>,
@@ -96,7 +97,7 @@ pub(super) async fn handle(
     response
 }
 
-/// Runs the request. One that lacks the required scope is passed on too, so that `Commands::run` refuses and audits it, but its
+/// Runs the request. A request without the required scope is passed on too, so that `Commands::run` refuses and audits it, but its
 /// idempotency key is not stored.
 async fn respond(
     call: Call,

@@ -95,7 +95,7 @@ impl Key {
         outcome.map_err(Problem::from).into_response()
     }
 
-    /// The response if another attempt has the key.
+    /// The response to a request whose key has been used before: the stored response, or else an error.
     fn repeat(&self, earlier: &EarlierAttempt) -> Response {
         if earlier.request != self.attempt.request {
             let what = "this Idempotency-Key has been used for a different request";
@@ -120,6 +120,7 @@ impl Key {
     }
 }
 
+/// The outcome as JSON, for the database. An outcome that is too large is replaced by an error that says so.
 fn stored_form(outcome: &Outcome) -> String {
     let text = json!(outcome).to_string();
     if text.len() <= RESPONSE_BYTES {

@@ -124,7 +124,7 @@ fn operation(endpoint: &Endpoint, named: &mut Components) -> Value {
     operation
 }
 
-/// A query cannot express null or an empty array.
+/// Describes an argument as a query parameter. A query cannot express null or an empty array, so the schema excludes both.
 fn parameter((name, field, is_required): (&str, &Value, bool)) -> Value {
     let mut schema = field.clone();
     schema["type"] = type_of(field).into();

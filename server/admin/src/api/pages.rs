@@ -1,4 +1,4 @@
-//! Fetches one page of a list, and builds the address of the next.
+//! Fetches one page of a list, and builds the URL of the next page.
 
 use serde_json::Value;
 
@@ -7,7 +7,7 @@ use super::{Arguments, Success, url};
 use crate::operations::{Paging, host_of};
 use crate::protocol::{Failure, FailureKind};
 
-/// One page. A full page always has a `next`, so the last page can be empty.
+/// Fetches one page. A full page always has a `next`, so the last page can be empty.
 pub(super) async fn fetch(
     call: &Call,
     paging: Paging,

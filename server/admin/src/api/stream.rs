@@ -66,7 +66,7 @@ pub(super) async fn respond(
     let end = Instant::now() + duration;
     tasks::spawn(async move {
         let _slot = slot;
-        // A client that does not read must not keep the slot.
+        // The timeout releases the permit if the client stops reading.
         let _ = timeout_at(
             end + KEEPALIVE_INTERVAL,
             forward(first, replies, sender, end),
@@ -80,7 +80,7 @@ pub(super) async fn respond(
     Ok(([(CONTENT_TYPE, JSON_LINES)], body).into_response())
 }
 
-/// Dropping `replies` stops the operation.
+/// Sends each reply as a line, until `end` or the last reply. Returning drops `replies`, which stops the operation.
 async fn forward(
     mut next: Line,
     mut replies: mpsc::Receiver<Reply>,

@@ -142,6 +142,8 @@ async fn check_reachable(dns: &Dns, config: &Config, one: &CertificateInfo) -> O
     probe(dns, one, &addresses, port).await
 }
 
+/// Connects to a name's challenge port, and checks that this server answers: on port 80 by a known response, and on port 443 by the
+/// expiry time of the certificate.
 async fn probe(
     dns: &Dns,
     one: &CertificateInfo,
@@ -186,8 +188,8 @@ async fn connect(addresses: &[IpAddr], port: u16) -> Option<(IpAddr, Result<TcpS
     last
 }
 
-/// The last response for `url`, whose host `socket` is connected to. Like Let's Encrypt, it follows redirects to ports 80 and 443
-/// only, and accepts any certificate.
+/// Requests `url` over `socket`, follows redirects, and returns the last response. Like Let's Encrypt, it follows redirects to
+/// ports 80 and 443 only, and accepts any certificate.
 async fn follow(dns: &Dns, mut socket: TcpStream, mut url: Uri) -> Option<String> {
     for _ in 0..=REDIRECTS {
         let answer = match url.scheme_str()? {

@@ -15,8 +15,8 @@ use x509_parser::public_key::PublicKey;
 use super::finding::{Finding, Kind, Severity, Symptom};
 use super::permissions;
 
-/// Renewal is overdue when less than a certificate's lifetime divided by this is left. Automatic renewal starts when a third is
-/// left, whether that is a month or two days.
+/// Renewal is overdue when less than a sixth of a certificate's lifetime is left. Automatic renewal starts when a third is left,
+/// whether that is a month or two days.
 const OVERDUE_DIVISOR: i64 = 6;
 
 const MISSING: Kind = Kind {

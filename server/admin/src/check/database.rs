@@ -169,7 +169,7 @@ pub const KINDS: &[&Kind] = &[
 /// The number of accounts of each host that are checked.
 pub const ACCOUNTS_MAX: u32 = 10_000;
 
-/// Notes that a host has more than [`ACCOUNTS_MAX`] accounts, if `listed` says so.
+/// Reports that not all accounts of a host were checked, if more than [`ACCOUNTS_MAX`] were `listed`.
 pub fn check_complete(host: &str, listed: usize) -> Option<Finding> {
     let count = ACCOUNTS_MAX.to_string();
     (listed > ACCOUNTS_MAX as usize)

@@ -136,7 +136,7 @@ pub fn unreachable(config: &Config, reason: &str) -> Option<Finding> {
     Some(UNREACHABLE.found(&[("name", &host.name), ("reason", &reason)]))
 }
 
-/// Checks the records of every host that the resolver can know.
+/// Checks the records of each host, except those that the resolver cannot know, such as `localhost`.
 pub async fn check(dns: &Dns, config: &Config) -> Vec<Finding> {
     let mut findings = Vec::new();
     let hosts = config.hosts.iter().map(|host| &host.name);

@@ -239,7 +239,7 @@ fn missing_listener_kind(config: &Config, listener: Listener) -> Option<&'static
     }
 }
 
-/// An unspecified address is reached over loopback.
+/// The address at which to probe a listener: its own, or loopback if it listens on all addresses.
 pub(super) fn probe_address(address: SocketAddr, ipv6_alone: bool) -> SocketAddr {
     let ip = match address.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
@@ -262,7 +262,7 @@ async fn probe_listener(
     let (Some(address), Some(accepting)) = (address, config.listeners.accepting(listener)) else {
         return findings;
     };
-    // Port 0 is only chosen at startup, and a listener that takes us for a proxy expects a PROXY header.
+    // Skip a listener on port 0, whose real port is unknown, and one that would expect a PROXY header from this address.
     let mut proxies = accepting.proxy_networks.iter();
     if address.port() == 0 || proxies.any(|network| network.contains(&address.ip())) {
         return findings;

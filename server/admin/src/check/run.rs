@@ -176,7 +176,7 @@ async fn file_findings(server: &dyn Server, dns: &Dns, config: &Config, now: i64
             Err(failure) if failure.kind == FailureKind::NotFound => None,
             Err(failure) => Some(uploads::not_served(config, &failure)),
         };
-        // A bucket that refuses does so for all hosts.
+        // All hosts share the bucket, so report each finding only once.
         if let Some(found) = found.filter(|found| !findings.contains(found)) {
             findings.push(found);
         }

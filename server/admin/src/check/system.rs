@@ -99,7 +99,7 @@ fn check_disk_space(directory: &Path) -> Option<Finding> {
     (free < DISK_BYTES).then(finding)
 }
 
-/// A data file with a modification time in the future shows that the clock was set back.
+/// Reports a data file whose modification time is in the future, which shows that the clock was set back.
 fn check_future_mtime(directory: &Path, now: SystemTime) -> Option<Finding> {
     let entries = std::fs::read_dir(directory).ok()?;
     let newest = entries

@@ -158,6 +158,7 @@ pub async fn check(
     exchange.run(slot).await.err()
 }
 
+/// One test upload and download. `page` sends the web client's origin, and `redirected` follows a redirect to the bucket.
 struct Exchange<'a> {
     host: &'a str,
     bucket: Option<&'a str>,

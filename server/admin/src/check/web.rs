@@ -110,11 +110,11 @@ pub async fn check(dns: &Dns, config: &Config, now: i64) -> Vec<Finding> {
         let allowed = config.web.allowed_origins.first();
         let origin = allowed.map_or_else(|| format!("https://{host}"), String::clone);
         let browser = Browser { dns, origin, now };
-        // With a public name, all hosts have the same findings here.
+        // With `public_name`, all hosts share one web address, so report each finding only once.
         let mut found = check_web_address(&browser, config, &host).await;
         found.retain(|one| !findings.contains(one));
         findings.extend(found);
-        // If the two are equal, this server is the domain's website, and was checked above.
+        // If the web address is the host's domain itself, this server is the domain's website, and was checked above.
         if config.web_authority(&host) != host {
             for path in [host_meta::XML, host_meta::JSON] {
                 findings.extend(check_website(&browser, config, &host, path).await);

@@ -119,7 +119,7 @@ async fn bump_version(storage: &dyn Storage) -> Result<(), Failure> {
     Ok(storage.meta_set(VERSION_KEY, &version).await?)
 }
 
-/// Gives the database and the copy in `directory` each other's entries. Returns the number that the database lacked.
+/// Adds the entries that only the copy in `directory` has to the database, and the reverse. Returns how many the database lacked.
 ///
 /// # Errors
 /// If a query fails, or the file is damaged or cannot be written.

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use super::{RoomScope, list};
 use crate::protocol::Failure;
 
-/// An import needs the list for each of its batches, so it is read only when its version changes.
+/// The cached list. An import needs it for each batch, so it is read again only when its version changes.
 static LATEST: Mutex<Option<Arc<ErasedAccounts>>> = Mutex::new(None);
 
 /// One version of the list.

@@ -79,7 +79,8 @@ fn unchanged(why: impl std::fmt::Display) -> Failure {
     Failure::new(FailureKind::Failed, what).hint("eider check")
 }
 
-/// Refuses the answers that a directory also gives when Eider has lost the right to read groups or their members.
+/// Refuses a listing without any groups or members if some are stored. A directory gives that answer, too, if Eider has lost the
+/// right to read them.
 fn check_visible(found: &[SourceGroup], stored: &[SharedGroup]) -> Result<(), Failure> {
     let missing = if found.is_empty() && !stored.is_empty() {
         "no groups at all"
@@ -150,6 +151,8 @@ impl SharedGroups {
         }
     }
 
+    /// Makes a host's stored groups match the directory's: renames, updates and removes them. Returns a warning for each group that
+    /// was left unchanged.
     async fn copy_groups(
         &self,
         source: &HostSource,
@@ -204,8 +207,8 @@ impl SharedGroups {
         Ok(warnings)
     }
 
-    /// Renames an entry's group, which keeps its room and settings. A group that has the new name is moved aside first; it is
-    /// then renamed or removed in its turn, also after a crash.
+    /// Renames a stored group whose directory entry has a new name. The group keeps its room and settings. If another group has the
+    /// new name, that group first gets a temporary name; it is renamed or removed later, even after a crash.
     async fn follow_rename(
         &self,
         host: &str,

@@ -14,7 +14,8 @@ use super::SharedGroups;
 use crate::operations::rooms;
 use crate::protocol::{Failure, FailureKind};
 
-/// Records what a group gave an account in one room. The record is stored first, so that it can be undone even after a crash.
+/// Records what a group gave an account in one room. The record is stored before the room is changed, so that the change can be
+/// undone even after a crash.
 #[derive(Default, Serialize, Deserialize)]
 struct Grant {
     room: String,
@@ -23,9 +24,9 @@ struct Grant {
     affiliation: bool,
     /// Whether the group added the bookmark, because the account had none.
     bookmark: bool,
-    /// Both were given. They are not given again if the user or a room's admin removes them.
+    /// Whether the affiliation and the bookmark have been given. They are not given again if the user or an admin removes them.
     is_done: bool,
-    /// The name and the nickname that the bookmark was last given. They follow changes unless the user has replaced them.
+    /// The name and the nickname that were last written to the bookmark. They are kept up to date unless the user replaces them.
     name: Option<String>,
     nick: Option<String>,
 }
@@ -96,7 +97,7 @@ pub async fn open(
                 Failure::new(FailureKind::Failed, format!("{room} is a temporary room")).hint(hint),
             );
         }
-        // A room needs an owner. Its own address gives nobody any rights.
+        // A room needs an owner. The room's own address is used, because it gives nobody any rights.
         _ => {
             let settings = eider_muc::settings_of_group(&host, group);
             storage
@@ -135,6 +136,7 @@ impl SharedGroups {
         Ok(())
     }
 
+    /// Adds the room changes that one account needs to `updates`, and records its new grants.
     async fn plan_rooms(
         &self,
         account: &BareJid,
@@ -333,7 +335,7 @@ impl SharedGroups {
         Ok(())
     }
 
-    /// Does nothing on a host without PEP, or if the account's bookmarks would exceed a limit.
+    /// Edits an account's bookmarks. Does nothing on a host without PEP, or if the bookmarks would exceed a limit.
     async fn edit_bookmarks(
         &self,
         account: &BareJid,

@@ -1,5 +1,5 @@
-//! Adds, changes and removes stored hosts. A change is validated against one version of the list, and is stored only if that is
-//! still the current one, so any member can make it.
+//! Adds, changes and removes stored hosts. A change is validated against one version of the list of hosts, and is stored only if
+//! that version is still current. Any member can therefore make a change without a lock.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +19,7 @@ use crate::check;
 use crate::operations::{Context, FrontEnd, Limit};
 use crate::protocol::{Failure, FailureKind};
 
-/// The options that not every supported release knows, with the level that introduced each.
+/// The host options that older releases do not know, with the feature level that introduced each.
 const NEWER_OPTIONS: &[(&str, FeatureLevel)] = &[
     ("erase_retracted", FeatureLevel::V0_2),
     ("show_offline_after_seconds", FeatureLevel::V0_2),
@@ -100,9 +100,10 @@ pub(crate) async fn set(
         return Err(Failure::usage("no option is named"));
     }
     let is_open = |key: &String| {
-        // An administrator may appoint others (XEP-0133 §4.29). A token must not: they would get scopes that it lacks.
+        // An administrator may appoint others (XEP-0133 §4.29). A token must not, because the new administrators would get scopes
+        // that the token lacks.
         let appoints = key == "admins" && context.caller.front_end == FrontEnd::AdHoc;
-        // Turning these off could undo the operator's choice.
+        // A host's administrator may turn these protections on but not off, which could undo the operator's choice.
         let protects = matches!(
             key.as_str(),
             "registration_approval" | "registration_captcha"
@@ -165,7 +166,7 @@ pub(crate) async fn remove(
     context.accounts().end_host_grants(&name).await?;
     Mark::HostErased(&name).set(context.storage()).await?;
     together::release(context, &name).await?;
-    // A new keeper may have finished the erasure first.
+    // Finally, delete the host's row. After a failover, the new keeper may have done that already.
     let forget = |snapshot: &Snapshot| match snapshot.row(&name) {
         Some(row) if row.state != StoredHostState::Erasing => {
             let what = format!("the host {name} was added again during its erasure");
@@ -178,8 +179,8 @@ pub(crate) async fn remove(
     Ok(changed)
 }
 
-/// Takes the accounts of an erased host out of the `admins` of other stored hosts, or the domain's next owner would get those
-/// too.
+/// Removes the accounts of an erased host from the `admins` of other stored hosts. Otherwise the domain's next owner could
+/// administer those hosts.
 async fn dismiss_admins(context: &Context, erased: &str) -> Result<(), Failure> {
     let snapshot = Snapshot::read(context).await?;
     for row in &snapshot.rows {
@@ -247,15 +248,18 @@ pub(super) fn edited(
     }
 }
 
+/// The result of [`change`], and how many members have applied it.
 pub(super) struct Applied {
     result: HostChanged,
-    /// Whether every running member has confirmed it.
+    /// Whether every running member has confirmed the change.
     pub is_everywhere: bool,
-    /// Whether `is_everywhere` holds and no member is still starting. Such a member may have read the hosts, but cannot confirm
-    /// yet.
+    /// Like `is_everywhere`, but also false while a member is starting. Such a member may have read the old list of hosts, and
+    /// cannot confirm the change yet.
     pub is_unanimous: bool,
 }
 
+/// Changes one host's row, and has all members load the result. `edit` computes the new row from the current hosts, and is called
+/// again if another command has changed them in the meantime.
 pub(super) async fn change(
     context: &Context,
     name: &str,

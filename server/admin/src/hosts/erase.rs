@@ -14,7 +14,7 @@ use crate::runtime::maintenance::files;
 /// Accounts, rooms or nodes per query, and other rows per transaction.
 const BATCH: u32 = 100;
 
-/// Held during an erasure. Otherwise a second one could go on after the first has finished and the host was added again.
+/// Held during an erasure. Otherwise a second erasure could continue after the first has finished and the host was added again.
 pub(super) static ERASING: Mutex<()> = Mutex::const_new(());
 
 /// Whether the database has accounts, rooms or nodes of a host.
@@ -50,14 +50,15 @@ pub(super) async fn run(context: &Context, host: &str) -> Result<(), Failure> {
         .step(storage.host_erase_step(host, BATCH).await?)
         .await?
     {}
-    // The archives of rooms, and the items of large nodes.
+    // The sweep deletes what the steps above have left behind: the archives of rooms, and the items of large nodes.
     while eraser
         .step(storage.sweep(Timestamp::default()).await?)
         .await?
     {}
     let clear = |texts: &mut Texts| *texts = Texts::default();
     let Some(live) = &context.commands.live else {
-        // The files have expired with their accounts, and the server deletes them when it starts.
+        // Without a running server, only the notices are left to clear. The uploaded files have expired with their accounts, and
+        // the server deletes them when it starts.
         let notices = Notices::load(
             context.commands.storage.clone(),
             context.accounts().sessions,
@@ -115,7 +116,7 @@ impl Eraser<'_> {
         Ok(rows > 0)
     }
 
-    /// Accounts are removed in the usual way, which also clears the members' caches and notifies contacts.
+    /// Removes the host's accounts in the usual way, which also clears the members' caches and notifies contacts.
     async fn accounts(&mut self) -> Result<(), Failure> {
         let (context, mut after) = (self.context, None::<String>);
         let changes = context.accounts();
@@ -142,6 +143,7 @@ impl Eraser<'_> {
         }
     }
 
+    /// Deletes the rooms and pubsub nodes of one service domain.
     async fn service(&mut self, service: &str) -> Result<(), Failure> {
         let storage = self.context.storage();
         loop {

@@ -52,7 +52,7 @@ pub(super) async fn prepare(
 ) -> Result<(), Failure> {
     let snapshot = Snapshot::read(context).await?;
     let row = snapshot.row(name);
-    // The caller reports why such a host cannot be added.
+    // In these cases the host cannot be added, and `add` reports why.
     if snapshot.is_in_file(name) || row.is_some_and(|row| row.state != StoredHostState::Removed) {
         return Ok(());
     }
@@ -80,6 +80,7 @@ pub(super) async fn prepare(
     Ok(())
 }
 
+/// Takes step 1. If a member does not confirm it, the row is deleted again.
 async fn reserve(context: &Context, name: &str) -> Result<(), Failure> {
     let reserved = Some((StoredHostState::Erasing, NO_OPTIONS.to_owned()));
     if replace(context, name, None, reserved).await?.is_unanimous {

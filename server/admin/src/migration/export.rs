@@ -64,7 +64,7 @@ pub enum Reader {
     Server,
     /// Prosody's `xep0227` storage.
     Prosody,
-    /// The account's user, who gets no keys and nothing that administrators have decided.
+    /// The account's own user. The export then omits password keys and administrators' settings.
     User,
 }
 

@@ -35,7 +35,7 @@ use crate::protocol::{Failure, FailureKind};
 /// The limit on the records of one batch.
 const RECORDS_MAX: usize = 10_000;
 
-/// A member that has just started takes a moment to learn the versions of the others.
+/// How often `start` checks the members' versions. A member that has just started takes a moment to learn them.
 const VERSION_ATTEMPTS: u32 = 10;
 const VERSION_INTERVAL: Duration = Duration::from_millis(300);
 
@@ -43,7 +43,7 @@ const VERSION_INTERVAL: Duration = Duration::from_millis(300);
 enum Problem {
     /// It is skipped for this reason.
     Skip(String),
-    /// The batch ends, and can be repeated.
+    /// The database has failed. The batch ends, and can be repeated.
     Storage(Error),
 }
 
@@ -92,7 +92,7 @@ impl ImportOutcome {
         }
     }
 
-    /// Lists each record once. One with several values counts as skipped only if none of them was stored.
+    /// Lists each record once. A record with several values counts as skipped only if none of its values was stored.
     fn deduplicated(mut self) -> ImportOutcome {
         self.stored.sort_unstable();
         self.stored.dedup();
@@ -178,7 +178,8 @@ async fn store(
             record => match convert::values(owner, index, record, &mut outcome.notes) {
                 Ok(converted) => values.extend(converted),
                 Err(reason) => {
-                    // A room whose configuration is unusable has been created, but stays locked.
+                    // `Owner::open` may have counted this record as stored when it created the owner. A room whose configuration is
+                    // unusable then exists, but stays locked.
                     outcome.stored.retain(|stored| *stored != index);
                     outcome.skip(index, reason);
                     removals::protect(owner, batch.pass, record).await?;

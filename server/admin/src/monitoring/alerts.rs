@@ -52,7 +52,7 @@ pub async fn run(answers: Starting, metrics: Arc<Metrics>, lifecycle: Lifecycle)
         let _ = readiness.wait_for(|now| *now != Readiness::Starting).await;
         let mut evaluator = None;
         loop {
-            // The commands are not held during the pause, because the shutdown waits until their parts are dropped.
+            // Drop the commands before sleeping, because a shutdown waits until the parts that they refer to are dropped.
             let Answers::Everything(commands) = answers.borrow().clone() else {
                 return;
             };
@@ -113,7 +113,7 @@ impl Evaluator {
 
         self.own.load(storage).await;
         let mut changes = self.own.update(options, &values, &now());
-        // Only the keeper and a single server serve components.
+        // This tests for the keeper or a single server: only they serve components.
         if live.components.is_some() {
             self.shared.load(storage).await;
             let others = ask_others(live).await.into_iter();

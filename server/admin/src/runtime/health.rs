@@ -23,7 +23,7 @@ const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(15);
 const TRIAL_KEY: &str = "written";
 const TRIAL_BYTES: usize = 32 * 1024;
 
-/// Returns what is wrong with reading or writing, if anything, and shows that in the metrics.
+/// Like [`trouble`], but also sets the metric `database_up`.
 pub async fn check(storage: &dyn Storage, writer: &Pulse, metrics: &Metrics) -> Option<String> {
     let trouble = trouble(storage, writer).await;
     metrics
@@ -33,7 +33,7 @@ pub async fn check(storage: &dyn Storage, writer: &Pulse, metrics: &Metrics) -> 
     trouble
 }
 
-/// What is wrong with reading or writing, if anything.
+/// Describes why the database cannot be read or messages cannot be stored. Returns `None` if both work.
 pub async fn trouble(storage: &dyn Storage, writer: &Pulse) -> Option<String> {
     match storage.ping().await {
         Ok(_) => {}
@@ -50,7 +50,8 @@ pub async fn trouble(storage: &dyn Storage, writer: &Pulse) -> Option<String> {
         ));
     }
     let trouble = writer.trouble(Instant::now())?;
-    // Load balancers send no clients to a server that is not ready, so no other commit would show that it has recovered.
+    // After a failed commit, test with a write of our own. Load balancers send no clients to a server that is not ready, so no
+    // other commit would show that the database has recovered.
     if matches!(trouble, Trouble::Failed(_)) {
         match try_writing(storage).await {
             Ok(()) => {

@@ -31,8 +31,7 @@ struct State {
     changes: u64,
 }
 
-/// Sets the log up for the whole process. A second call in one process changes nothing and returns a
-/// control without effect (tests).
+/// Sets up the log for the whole process. A second call, as in tests, changes nothing and returns a control without effect.
 pub fn start(logging: &Logging) -> LogControl {
     let (filter, handle) = reload::Layer::new(Filter(filter(logging, &BTreeMap::new())));
     let human = (logging.format == LogFormat::Human).then(|| {
@@ -60,7 +59,7 @@ pub fn start(logging: &Logging) -> LogControl {
 }
 
 impl LogControl {
-    /// Takes new levels from the configuration; changes by command stay.
+    /// Applies the levels of a reloaded configuration. Levels that were set by command stay in effect.
     pub fn configure(&self, logging: &Logging) {
         let mut state = self.state.lock();
         state.configured = logging.clone();
@@ -153,7 +152,7 @@ fn filter(logging: &Logging, changed: &BTreeMap<String, (Level, u64)>) -> Target
             "sqlx::postgres::notice",
             library_level(all, LevelFilter::WARN, LevelFilter::INFO),
         )
-        // Anyone can make it warn, by sending a malformed packet.
+        // Anyone could make this library log warnings, by sending malformed packets.
         .with_target("stun_types", LevelFilter::OFF)
         .with_targets(modules)
         // sqlx logs unknown parameters of the database URL, which could be a password under a mistyped name.

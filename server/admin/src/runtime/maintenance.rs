@@ -153,7 +153,7 @@ async fn clean(
         let retained = retention::retain_rooms(storage, &host.rooms_domain(), keep, now).await;
         rows += rows_or_warn("applying retention and quota to room archives", retained);
     }
-    // The sweep deletes the shared stanzas that retention has released.
+    // Sweep last, because the sweep deletes the shared stanzas that no archive refers to after retention.
     rows += rows_or_warn("deleting leftover rows", sweep(storage, now).await);
     let reclaimed = storage.reclaim_space().await.map(|()| 0);
     rows_or_warn("freeing disk space", reclaimed);
@@ -184,8 +184,8 @@ fn rows_or_warn(what: &str, result: Result<u64, Error>) -> u64 {
     })
 }
 
-/// Deletes the delivered messages of accounts without an archive, leftover rows, and expired subscriptions, which would otherwise
-/// take the place of new ones.
+/// The cleanups that run every minute. They delete the delivered messages of accounts without an archive, leftover rows, and
+/// expired pubsub subscriptions, which would otherwise take the place of new ones.
 async fn clean_frequent(
     storage: &dyn Storage,
     now: Option<Timestamp>,

@@ -20,7 +20,7 @@ pub struct Reload {
     pub findings: Vec<String>,
 }
 
-/// Holds the valid configuration and replaces it.
+/// Holds the running configuration, and replaces it on a reload or when stored hosts or components change.
 pub struct Reloader {
     sources: Sources,
     config: watch::Sender<Arc<Config>>,
@@ -77,7 +77,7 @@ impl Reloader {
         Some(config.ok()?.storage.password?.reveal().to_owned())
     }
 
-    /// Like [`Reloader::database_password`], for the option that had this URL at the start.
+    /// Reads a database URL again, like [`Reloader::database_password`]. `original` is the URL that its option had at startup.
     pub fn database_url(&self, original: &str) -> Option<String> {
         let (old, new) = (self.current(), self.sources.load());
         let new = new
@@ -142,8 +142,8 @@ impl Reloader {
         Ok(Reload { changes, findings })
     }
 
-    /// Adds the stored components and hosts to a configuration from the sources. It is refused if a host would go out of service,
-    /// for example because its traffic class is gone, or if it adds a host that is being erased.
+    /// Adds the stored components and hosts to a newly loaded configuration. Fails if a served host would become invalid, for
+    /// example because its traffic class is gone, or if the file adds a host that is being erased.
     fn complete(&self, config: Config) -> Result<Config, Error> {
         let config = with_components(config, &self.added.lock());
         let (config, mut problems) = config.with_stored_hosts(&self.hosts.lock().hosts);

@@ -53,6 +53,7 @@ impl Export {
         Ok(())
     }
 
+    /// Writes the account's creation time, password keys, last activity and archive preferences.
     fn login(&self, out: &mut Output, account: &AccountSummary, record: &LoginRecord) {
         let mut about = Element::new("account", ns::EIDER_EXPORT)
             .with_attr("created", datetime::format(account.created_at.0))
@@ -60,7 +61,8 @@ impl Export {
         for keys in credentials(&record.credentials) {
             match self.reader {
                 Reader::User => {}
-                // A server that ignores the extension must not let a disabled account log in.
+                // A disabled account's keys go inside Eider's own element, so that a server that ignores it does not let the
+                // account log in.
                 _ if record.disabled => about.push(keys),
                 _ => out.element(&keys, ns::PIE),
             }
@@ -133,7 +135,8 @@ fn credentials(credentials: &Credentials) -> Vec<Element> {
         .collect()
 }
 
-/// A password that clients normalise in different ways has several keys. The standard elements take the first.
+/// The `scram-credentials` element for one hash. A password that clients normalise in different ways has several keys: the standard
+/// elements get the first, and `more-keys` gets the others.
 fn scram(hash: ScramHash, keys: &ScramKeys) -> Element {
     let halves = |key: &[u8]| {
         let (first, more) = key.split_at(hash.len_bytes().min(key.len()));
@@ -195,7 +198,7 @@ fn lists(out: &mut Output, jid: &str, record: &LoginRecord) -> Result<(), Error>
     Ok(())
 }
 
-/// XEP-0441.
+/// The archive preferences in the format of XEP-0441.
 fn archive_preferences(stored: &ArchivePreferences) -> Element {
     let preferences = Preferences {
         default: match stored.default {

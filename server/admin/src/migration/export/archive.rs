@@ -63,7 +63,8 @@ impl Export {
         Ok(())
     }
 
-    /// Writes the archive of an account or a room. A room's results after `senders_after` name the real sender.
+    /// Writes the archive of an account or a room. For a room, messages after the position `senders_after` include their real
+    /// sender.
     pub(super) async fn archive(
         &mut self,
         out: &mut Output,

@@ -98,7 +98,7 @@ impl Export {
         Ok(())
     }
 
-    /// Prosody finds an account by its file's name, and expects a complete document there.
+    /// Writes one account to its own file. For Prosody, the file is a complete document, and is named after the account.
     async fn user_file(
         &mut self,
         host: &mut Output,
@@ -140,7 +140,7 @@ impl Export {
                 let jid = format!("{name}@{service}");
                 match serde_json::from_slice::<RoomConfig>(&room.settings.config) {
                     Err(_) => self.skip(format!("{jid} has a damaged configuration")),
-                    // It is still being created.
+                    // Skip a room that is still being created.
                     Ok(config) if !config.is_open => {}
                     Ok(config) => {
                         let mut out = include(host, root, service, &name, room.id).await?;
@@ -158,7 +158,7 @@ impl Export {
         let mut last = None::<String>;
         loop {
             let first = last.as_deref().unwrap_or_default();
-            // A group can have thousands of members, and each page starts with the last of the previous one.
+            // Pages are small, because a group can have thousands of members. Each page repeats the last group of the previous one.
             let mut page = self.storage.group_list(host, first, 10).await?;
             page.retain(|group| Some(&group.name) != last.as_ref());
             let Some(group) = page.last() else {

@@ -49,7 +49,7 @@ impl Export {
             self.skip(format!("a node of {service} has a damaged configuration"));
             return Ok(());
         };
-        // Prosody 0.12 lacks these models, and would show such a node to all contacts.
+        // Prosody 0.12 lacks these access models, and would show such a node to all contacts, so restrict it to a whitelist.
         let is_unknown = matches!(
             config.access_model,
             AccessModel::Roster | AccessModel::Authorize
@@ -111,7 +111,7 @@ impl Export {
     }
 }
 
-/// `kind` names both the element and the attribute with its state.
+/// Converts affiliations or subscriptions to elements. `kind` names both the element and the attribute with its state.
 fn relations(kind: &'static str, all: Vec<PubsubRelation>) -> Vec<Element> {
     let element = |relation: PubsubRelation| {
         Element::new(kind, ns::PUBSUB_OWNER)

@@ -192,7 +192,7 @@ async fn room(
     Ok((room.settings, config, affiliations))
 }
 
-/// XEP-0317: the room's hats, and who wears which.
+/// Stores a room's hats (XEP-0317), and who wears which.
 async fn put_hats(
     storage: &dyn Storage,
     jid: &str,

@@ -98,6 +98,7 @@ impl AccountValues {
         stored.map_or_else(|| Ok(Lists::default()), decode)
     }
 
+    /// The value that Eider has for a key, in the form that `convert.rs` produces.
     pub async fn get(&mut self, storage: &dyn Storage, key: &Key) -> Result<Option<String>, Error> {
         let id = self.record.id;
         Ok(match key {
@@ -132,6 +133,7 @@ impl AccountValues {
         })
     }
 
+    /// Stores a value, or removes it if `text` is `None`. Roster changes are buffered until `flush`.
     pub async fn put(
         &mut self,
         storage: &dyn Storage,

@@ -115,14 +115,15 @@ fn is_as_imported(key: &Key, current: Option<&str>, imported: &[u8]) -> Result<b
     }))
 }
 
-/// Writes the value if it has changed on the old server only, and returns whether it did. `mark` is from its last import.
+/// Writes the value if only the old server has changed it, and returns whether it did. `mark` is the digest from its last import.
 async fn merge(owner: &mut Owner<'_>, value: &Value, mark: &[u8]) -> Result<bool, Problem> {
     let (text, imported) = (
         Some(value.text.as_str()),
         mark.get(..DIGEST_BYTES).unwrap_or_default(),
     );
-    // Removing an account also removed its affiliations and the subscriptions to it. With `--recreate`, these are reported rather
-    // than restored, because restoring could also undo what a user has revoked.
+    // Removing an account also removed its affiliations and the subscriptions to it. So with `--recreate`, these values are
+    // compared even if the old server has not changed them. Missing ones are reported rather than restored, because restoring could
+    // also undo what a user has revoked.
     let may_have_ended =
         owner.is_recreating && matches!(value.key, Key::Contact(_) | Key::Affiliation(_));
     if digest_of(text) == imported && !may_have_ended {
@@ -132,7 +133,8 @@ async fn merge(owner: &mut Owner<'_>, value: &Value, mark: &[u8]) -> Result<bool
     if current.as_deref() == text {
         return Ok(false);
     }
-    // An interrupted import may have stored keys with another salt, and not their mark.
+    // Keys of an account whose import was interrupted may be overwritten: that import may have stored them, with another salt, and
+    // not their mark.
     let is_ours = value.key == Key::Credentials && owner.is_unfinished;
     if !is_as_imported(&value.key, current.as_deref(), imported)? && !is_ours {
         let reason = match value.key {

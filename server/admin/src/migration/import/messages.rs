@@ -214,6 +214,7 @@ pub(super) async fn store(
     Ok(())
 }
 
+/// Stores messages that are known to be new: as imported history if possible, and otherwise after the live rows (`late`).
 async fn store_new(
     owner: &Owner<'_>,
     messages: &[OldMessage<'_>],

@@ -83,6 +83,7 @@ async fn find(
     )
 }
 
+/// Creates an account or a room from the first record of a batch.
 async fn create(
     storage: &dyn Storage,
     host: &Host,

@@ -150,7 +150,7 @@ fn retention(config: &NodeConfig, limits: &Limits) -> PubsubKeep {
     }
 }
 
-/// The node of this name. A missing one is created with `config`.
+/// Reads a node, and first creates it with `config` if it is missing.
 async fn find_or_create_node(
     storage: &dyn Storage,
     limits: &Limits,

@@ -75,7 +75,8 @@ async fn remove(owner: &mut Owner<'_>, key: &Key) -> Result<bool, Error> {
     }
 }
 
-/// Keeps the earlier version of a record that was refused, for example because it has outgrown a limit.
+/// Protects the previously imported version of a refused record from removal, by marking it as found in this pass. A record is
+/// refused, for example, if it has outgrown a limit.
 pub(super) async fn protect(owner: &Owner<'_>, pass: i64, record: &Record) -> Result<(), Error> {
     let Some(key) = convert::key_of_refused(record) else {
         return Ok(());
@@ -109,7 +110,7 @@ pub(super) async fn remove_stale(
         for mark in &mut stale {
             let key: Key = decode(&mark.key)?;
             let value = removable(owner, &key, mark).await?;
-            // The mark stays too, so that a later pass can still update the value.
+            // Keep the value and its mark, so that a later pass can still update the value.
             if keep.contains(&key.kind()) || label(&key).is_none() {
                 outcome.kept += u32::from(value.is_some());
                 continue;

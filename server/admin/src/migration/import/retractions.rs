@@ -48,7 +48,7 @@ impl Retraction {
         let sender = message.peer.as_deref().and_then(|peer| address(peer).ok());
         let sender = sender.map(|sender| sender.bare_str().to_owned());
         let sender = sender.filter(|sender| sender != owner.jid.as_str());
-        // A source may have a moderation as a message of the moderator, and not of the room.
+        // The old server may have archived a moderation as a message from the moderator instead of the room.
         let affiliation = sender.as_deref().map(|sender| room.affiliation(sender));
         let is_moderation = stanza.from()?.as_str() == owner.jid.as_str()
             || matches!(affiliation, Some("owner" | "admin"));

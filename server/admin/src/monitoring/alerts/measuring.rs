@@ -1,4 +1,4 @@
-//! Computes the numbers that the conditions watch from this member's metrics.
+//! Computes, from this member's metrics, the values that alert conditions compare with their thresholds.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
@@ -52,6 +52,7 @@ impl Meter {
         all
     }
 
+    /// The value of a condition for each of its subjects. A condition without subjects has one value, with an empty subject.
     fn subjects(
         &mut self,
         condition: &Condition,

@@ -20,7 +20,7 @@ use crate::commands::Live;
 const WAITING_MAX: usize = 200;
 /// The most changes that one message describes.
 const CHANGES_LISTED: usize = 10;
-/// A commit that takes longer may still succeed. The recipient then gets the text twice, which is better than never.
+/// The timeout for storing a message. The commit may still succeed later, and the recipient then gets the text twice.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Messages that have not been delivered yet, with their recipients.

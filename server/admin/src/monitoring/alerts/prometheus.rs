@@ -9,7 +9,8 @@ use serde_json::Value;
 /// The labels that tell the clusters of one Prometheus apart. `namespace` exists in Kubernetes.
 const CLUSTER_LABELS: [&str; 2] = ["job", "namespace"];
 
-/// The one rule that the server cannot evaluate itself. It needs no job name: a target is Eider's if it once had this metric.
+/// The rule for a member that is down, which the server cannot evaluate itself. It needs no job name, because any target that once
+/// had `eider_sessions` is Eider.
 const DOWN: &str = "up == 0 and on (job, instance) last_over_time(eider_sessions[1d])";
 
 /// The PromQL for the value of each series, and the operator that combines the series of one subject.

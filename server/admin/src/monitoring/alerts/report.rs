@@ -39,7 +39,7 @@ pub struct LimitUse {
     pub percent: f64,
 }
 
-/// The number that a condition watches, for one subject on one member.
+/// The current value of a condition, for one subject on one member.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Measured {
     pub name: String,
@@ -49,7 +49,7 @@ pub struct Measured {
     pub value: f64,
 }
 
-/// What one member knows. Members send it to each other as JSON.
+/// One member's alerts, limits and measurements. Members send it to each other as JSON.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Report {

@@ -11,7 +11,7 @@ use super::tracker::{Change, Moment, Tracker};
 
 /// The database entry with the cluster's alerts, as JSON.
 const KEY: &str = "alerts";
-/// A query must not hold up the alert about the database.
+/// The timeout for loading and saving, so that a slow database does not delay the alert about that database.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A tracker, and the place where its alerts are saved.

@@ -31,6 +31,7 @@ pub struct Change {
     pub alert: Alert,
 }
 
+/// The current time, as a monotonic instant and as text.
 pub struct Moment {
     pub instant: Instant,
     /// As in [`Alert::since`].
@@ -47,7 +48,7 @@ pub struct Tracker {
     firing: BTreeMap<Key, (Alert, Instant)>,
 }
 
-/// One value for each subject, from those of all members: the sum of counts, and otherwise the worst.
+/// Combines the values of all members into one for each subject: the sum of counts, and otherwise the worst value.
 fn combine<'a>(condition: &Condition, values: &'a [Measured]) -> BTreeMap<&'a str, f64> {
     let merge: fn(f64, f64) -> f64 = match condition.measure {
         Measure::Increase { .. } => |a, b| a + b,

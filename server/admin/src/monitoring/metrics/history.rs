@@ -19,7 +19,8 @@ use crate::protocol::{Failure, FailureKind};
 
 /// The most rows read for one request: 30 days of 25 members.
 const ROWS_MAX: u32 = 18_000;
-/// The database timeout for charts of the last hour. It is short, because stored rows only add processes that have stopped.
+/// The database timeout for charts of the last hour. It is short, because running members have that hour in memory, and the stored
+/// rows only add the processes that have stopped.
 const RECENT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The database timeout for longer periods.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
@@ -133,7 +134,7 @@ async fn read(context: &Context, period: Period) -> (Vec<MetricRow>, Option<Stri
     let reading = context.storage().metric_rows(step, since, ROWS_MAX);
     match tokio::time::timeout(time_limit, reading).await {
         Ok(Ok(mut rows)) if rows.len() == ROWS_MAX as usize => {
-            // The oldest step may lack some members.
+            // The query has reached its limit, so the oldest step may lack some members. Drop that step.
             let index = |row: &MetricRow| unix_seconds(row.at) / i64::from(step);
             let oldest = rows.last().map(index);
             rows.retain(|row| Some(index(row)) != oldest);
@@ -174,7 +175,7 @@ fn by_member(
     members
 }
 
-/// Takes one line for each of the chart's series.
+/// Builds a chart from the next lines, one for each of its series.
 fn filled(chart: &Chart, lines: &mut impl Iterator<Item = Vec<Option<f32>>>) -> ChartHistory {
     let series = chart
         .series

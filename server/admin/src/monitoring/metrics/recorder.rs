@@ -32,7 +32,7 @@ pub(crate) const COARSE: Resolution = Resolution {
     kept_seconds: 30 * 86_400,
 };
 
-/// A write must end before the next sample is due.
+/// The timeout for storing rows. A write must end before the next sample is due.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the last write may delay a shutdown.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);

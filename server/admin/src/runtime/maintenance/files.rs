@@ -26,7 +26,7 @@ const LAST_PREFIX: u8 = u8::MAX;
 const ARRIVALS_AT_ONCE: usize = 8;
 /// Files deleted before the database is updated.
 const FILES_PER_STEP: u32 = 100;
-/// A row is kept for a day, because it counts towards the daily upload limit.
+/// How long the row of a deleted file is kept, because it still counts towards the daily upload limit.
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 /// The grace period for a missing file: a file gets its final name only after its row is marked as stored.
 const HOUR_SECONDS: u64 = 60 * 60;

@@ -14,6 +14,7 @@ fn oldest_to_keep(days: u32, now: Option<Timestamp>) -> Option<Timestamp> {
         .map(|now| now.minus_seconds(u64::from(days) * 86_400))
 }
 
+/// The retention and quota for the archives of a host.
 pub(super) fn of_host(config: &Config, host: &Host, now: Option<Timestamp>) -> Keep {
     let days = host
         .archive_retention_days
@@ -25,7 +26,7 @@ pub(super) fn of_host(config: &Config, host: &Host, now: Option<Timestamp>) -> K
     }
 }
 
-/// A room's owners can shorten the retention of its host, but not extend it.
+/// The retention and quota for a room's archive. A room's owners can shorten the retention of its host, but not extend it.
 fn of_room(room: &RoomRecord, host: Keep, now: Option<Timestamp>) -> Keep {
     let config: RoomConfig = serde_json::from_slice(&room.settings.config).unwrap_or_default();
     Keep {
@@ -81,7 +82,8 @@ pub(super) async fn retain_rooms(
     }
 }
 
-/// An archive that is unreadable, or in an archive database that is down, does not stop the others.
+/// Applies retention and quota to several archives. An archive that is unreadable, or in an archive database that is down, does not
+/// stop the others.
 async fn retain_all(
     storage: &dyn Storage,
     host: &str,
