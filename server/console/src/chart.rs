@@ -66,7 +66,7 @@ impl Chart {
         let top = ceiling(all.fold(0.0, f64::max), unit);
         let (mut lines, mut summary) = (Vec::new(), format!("{}.", chart.title));
         for (one, values) in chart.series.iter().zip(series) {
-            // Members' newest values may be one step old.
+            // The newest step may have no value yet, so take the latest of the last three.
             let newest = one.values.iter().rev().take(3).flatten().next();
             let latest = format_value(newest.map(|value| f64::from(*value)), unit);
             let known = || values.iter().flatten().copied();

@@ -90,7 +90,7 @@ impl Field {
             .control("checkboxes")
     }
 
-    /// Shows what was entered, unless that is a password or a file.
+    /// Fills in what was entered, to show the form again. Passwords and files are not filled in.
     pub fn refill(&mut self, entered: &[&str]) {
         if !matches!(self.control, "password" | "file") {
             self.value = entered.join("\n");

@@ -98,6 +98,7 @@ impl OperationForm {
         Page::new(&title, &summary).section(Section::new("", form).class("card narrow"))
     }
 
+    /// The warning that the confirmation shows. It is extended if the operation would lock an administrator out.
     fn warning(&self, visit: &Visit) -> String {
         let warning = wording::warning(self.key);
         let account = visit.address(visit.query.get("account").unwrap_or_default());

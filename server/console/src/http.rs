@@ -53,13 +53,14 @@ pub struct Internal {
     config: ConfigWatch,
     answers: Starting,
     lifecycle: Lifecycle,
-    /// Weak, because the listener outlives the rest of the server.
+    /// The parts that check logins. The reference is weak, because the listener outlives the rest of the server.
     logins: OnceLock<Weak<StreamParts>>,
     sessions: Sessions,
     failures: Failures,
 }
 
-/// The other end of a connection, or the client of a trusted proxy, in the extensions of each request.
+/// The client's address and whether it uses TLS, in the extensions of each request. Behind a trusted proxy, the address is that of
+/// the proxy's client.
 #[derive(Debug, Clone, Copy)]
 struct Peer {
     address: SocketAddr,

@@ -279,7 +279,8 @@ fn strings(array: &Value) -> Vec<String> {
     items.filter_map(Value::as_str).map(str::to_owned).collect()
 }
 
-/// Arguments in which every address is `host`, to find out whether that host's administrator may run the operation.
+/// Sample arguments in which every address is `host`. `Visit::may` authorizes them to find out whether that host's administrator
+/// may run the operation.
 pub fn sample(entry: &Entry, host: &str) -> Value {
     let (mut arguments, group) = (json!({}), format!("group@{host}"));
     for input in of(entry) {

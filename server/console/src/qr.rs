@@ -8,7 +8,7 @@ use qrcode::{Color, QrCode};
 /// The blank margin that scanners need around a QR code, in modules.
 const QUIET_ZONE: usize = 4;
 
-/// The default draws nothing.
+/// A QR code. The default value draws nothing.
 #[derive(Clone, Default, Template)]
 #[template(path = "console/qr.html")]
 pub struct Qr {

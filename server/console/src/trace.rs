@@ -34,7 +34,7 @@ pub async fn page(visit: Visit) -> Result<Page, Failure> {
         .section(Section::new("", Rows { events })))
 }
 
-/// The trace ends when the browser closes the connection, which drops the receiver.
+/// Streams the trace. It ends when the browser closes the connection, which drops the receiver.
 pub async fn events(visit: Visit) -> Response {
     let account = visit.query.get("account").unwrap_or_default().to_owned();
     let replies = form::start(&visit, Request::new(Trace { account }));

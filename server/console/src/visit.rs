@@ -91,13 +91,13 @@ impl<S: Sync> FromRequestParts<S> for Visit {
 }
 
 impl Visit {
-    /// Runs a read-only operation, with `READ_TIMEOUT`.
+    /// Runs a read-only operation as the caller, and fails after `READ_TIMEOUT`.
     pub async fn ask<O: Operation>(&self, arguments: Value) -> Result<O::Output, Failure> {
         let result = self.call(O::DECLARATION.name, arguments, Some(READ_TIMEOUT));
         parse_output(result.await)
     }
 
-    /// Runs a change, or an operation that has its own timeout.
+    /// Runs an operation as the caller without a timeout: a change, or an operation that has its own timeout.
     pub async fn ask_slowly<O: Operation>(&self, arguments: Value) -> Result<O::Output, Failure> {
         let result = self.call(O::DECLARATION.name, arguments, None);
         parse_output(result.await)
@@ -169,7 +169,7 @@ impl Visit {
             .collect()
     }
 
-    /// The current host: that of this page's subject, of the page that a form returns to, or else the caller's first.
+    /// The current host. It comes from this page's query, or else from that of the page in `back`, or is the caller's first host.
     pub fn host(&self) -> String {
         let config = self.commands.config.get();
         let named_in = |query: &Pairs| {
@@ -215,7 +215,7 @@ impl Visit {
         with_domain(name, &self.host())
     }
 
-    /// What an account administers, if anything.
+    /// The label for an account's administrative role, if it has one.
     pub fn role(&self, account: &str) -> Option<&'static str> {
         if self
             .commands
@@ -239,7 +239,7 @@ impl Visit {
             .then_some("Administrator")
     }
 
-    /// The selected host, for a list that can show all.
+    /// The selected host, or `None` for all hosts if the caller administers the whole server and has selected none.
     pub fn host_or_all(&self) -> Option<String> {
         let is_all = self.caller.hosts == Limit::All && self.query.get("host").is_none();
         (!is_all).then(|| self.host())

@@ -63,7 +63,7 @@ async fn authenticate(internal: &Internal, id: &str, peer: Peer) -> Result<Calle
         internal.check_failures(peer)?;
     }
     let token = parts.storage.token_get(id).await.map_err(|error| {
-        // The details are not for someone who has not been authenticated.
+        // Only log the details, because the caller has not been authenticated.
         tracing::warn!(%error, "cannot read an API token from the database");
         Failure::new(
             FailureKind::Database,

@@ -81,7 +81,7 @@ struct Service {
     guarded: Router,
 }
 
-/// Serves the internal listener until the hard stop.
+/// Serves the internal listener until `Lifecycle::hard_stop` is cancelled, at the end of a shutdown.
 pub async fn serve(listener: TcpListener, internal: Arc<Internal>, metrics: Arc<Metrics>) {
     let (stop, counts) = (internal.lifecycle.hard_stop().clone(), Counts::default());
     let service = Arc::new(Service {
@@ -161,7 +161,7 @@ impl Service {
         );
         let (address, in_the_clear) =
             forwarded::client(request.headers(), header, peer.address, proxies);
-        // Metrics name all hosts, and a proxy would publish them together with the console.
+        // Do not serve `/metrics` through a proxy: metrics name all hosts, and the proxy would publish them with the console.
         let is_withheld = address != peer.address && request.uri().path() == "/metrics";
         if probes::PATHS.contains(&request.uri().path()) && !is_withheld {
             let Ok(response) = self.probes.clone().oneshot(request).await;

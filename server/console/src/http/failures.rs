@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 
 use super::{Internal, Peer};
 
-/// The limit of `valid_tokens`. It is higher than the number of API tokens that can exist.
+/// The size at which `valid_tokens` is cleared, to limit its memory.
 const VALID_TOKENS_MAX: usize = 2_000;
 
 /// The state of the limit on this member.

@@ -52,7 +52,7 @@ pub(super) fn check<B>(
             "the name in the Host header is not one of this server's; if it is yours, add it to admin.host_names",
         );
     }
-    // A reverse proxy could otherwise put both listeners behind one origin.
+    // Refuse the web listener's origin. A reverse proxy could otherwise put both listeners behind one origin.
     let mut web_origins = config
         .hosts
         .iter()
@@ -64,14 +64,15 @@ pub(super) fn check<B>(
             "the API and the console cannot share their name and port with the web client and uploads",
         );
     }
-    // A local reverse proxy may have terminated TLS.
+    // An `https://` origin is accepted without TLS too, because a local reverse proxy may have terminated TLS.
     let is_own_origin = |origin: &str| {
         let plain = origin.strip_prefix("http://").filter(|_| !peer.has_tls);
         plain
             .or(origin.strip_prefix("https://"))
             .is_some_and(|rest| rest.eq_ignore_ascii_case(&host))
     };
-    // A login link can be clicked on another site. Its page carries no rights, and cannot be framed.
+    // Allow navigation to the login page from another site, where a login link may be clicked. That page carries no rights, and
+    // cannot be framed.
     let is_link = request.method() == Method::GET
         && request.uri().path() == login::PATH
         && header("sec-fetch-mode") == Some("navigate");

@@ -145,7 +145,7 @@ fn redirect(
     headers: &HeaderMap,
     target: &str,
 ) -> Response {
-    // A local reverse proxy may have terminated TLS.
+    // Check `Origin` too, because a local reverse proxy may have terminated TLS.
     let origin = headers.get(header::ORIGIN);
     let is_secure =
         peer.has_tls || origin.is_some_and(|origin| origin.as_bytes().starts_with(b"https:"));

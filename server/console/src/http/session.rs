@@ -36,7 +36,7 @@ const ENDED_MAX: usize = 10_000;
 /// How long a request waits for the database while the server is degraded.
 const DEGRADED_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// How a session began. All members must be able to read this and [`Ticket`], so new fields need a default.
+/// How a session was authenticated. All members must be able to read this and [`Ticket`], so new fields need a default.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) enum Basis {
     /// With a one-time link. `token` is the id of the API token that created the link, if one did.
@@ -80,7 +80,7 @@ impl Ticket {
 /// Reads and writes the cookie.
 pub(super) struct Sessions {
     seal: Seal,
-    /// It differs between servers, so that tunnels to two of them on one browser's `127.0.0.1` do not log each other out.
+    /// The cookie's name differs between servers, so that two tunnels on one browser's `127.0.0.1` do not log each other out.
     cookie_name: String,
     /// The expiry of each session that is known to have ended.
     ended: Mutex<HashMap<String, i64>>,
@@ -221,7 +221,7 @@ pub(super) async fn grant_of(parts: &StreamParts, account: &BareJid, peer: Peer)
     if let Some(grant) = known_grant(parts, account, peer) {
         return Some(grant);
     }
-    // Its account source may have named it an administrator only just now.
+    // Reload the administrators and try again, because the account source may have just made this account one.
     let config = parts.config.borrow().clone();
     admins::load(&*parts.storage, &config, &parts.policy).await;
     known_grant(parts, account, peer)

@@ -20,7 +20,7 @@ use crate::{LoginPage, login_page};
 const COOKIE: &str = "eider_console_sign_in";
 const VALID_SECONDS: u32 = 15 * 60;
 
-/// The content of the cookie.
+/// A sign-in that a browser has begun. It is stored in the cookie until the provider sends the browser back.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Begun {
     pending: PendingSignIn,
@@ -49,7 +49,7 @@ pub(super) fn hosts(config: &Config) -> Vec<String> {
     all.map(|host| host.name.clone()).collect()
 }
 
-/// The reason is only logged, because it may name internal addresses.
+/// Converts a rejected sign-in to a failure. The reason is only logged, because it may name internal addresses.
 fn failure(rejected: Rejected) -> Failure {
     tracing::info!(reason = %rejected, "sign-in to the console failed");
     match rejected {
@@ -70,7 +70,8 @@ fn no_provider() -> Failure {
     )
 }
 
-/// Sends the browser to the provider. It is not a redirect, which the content security policy forbids after a form.
+/// Begins a sign-in, and sends the browser to the provider. It uses a `Refresh` header, because the content security policy forbids
+/// a redirect to another site after a form.
 pub(super) async fn begin(
     internal: &Internal,
     headers: &HeaderMap,

@@ -373,7 +373,7 @@ async fn files(visit: &Visit, account: &str) -> Option<Section> {
     })
 }
 
-/// Files are stored by account, so this page starts with the accounts.
+/// The uploads page. Files are stored by account, so it lists the accounts until one is chosen.
 pub async fn uploads(visit: Visit) -> Result<Page, Failure> {
     if let Some(account) = visit.query.get("account") {
         let all = Action::link("Other accounts", "/console/uploads".to_owned());

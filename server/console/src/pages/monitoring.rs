@@ -107,7 +107,8 @@ pub async fn alerts(visit: Visit) -> Result<Page, Failure> {
         .live())
 }
 
-/// The check can take a minute, so the page first appears without it, and its script then loads the findings.
+/// The page with the findings of `eider check`. The check can take a minute, so the page appears first, and its script then loads
+/// the findings.
 pub async fn check(visit: Visit) -> Result<Page, Failure> {
     let summary = "The findings of `eider check` on this server, each with its fix.";
     let mut page = Page::new("Check", summary);

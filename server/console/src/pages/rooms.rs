@@ -146,7 +146,7 @@ async fn affiliations(visit: &Visit, room: &str) -> Option<Section> {
     }
     let section = Section::of("Members and bans", found, |mut found| {
         let pages = visit.pages(&mut found, |one| one.jid.clone());
-        // The room of a group is its own owner.
+        // Hide the room's own address, which the room of a shared group has as its placeholder owner.
         let rows = found.iter().filter(|one| one.jid != room).map(|one| {
             [
                 people.remove(&one.jid).unwrap_or_else(|| text(&one.jid)),

@@ -53,7 +53,7 @@ fn host_table(visit: &Visit, hosts: Vec<HostTraffic>) -> Table {
             },
             rate(one.per_second),
             text(format!("{}/s", format::size(one.bytes_per_second))),
-            // A large share is no danger, so the bar keeps its plain colour.
+            // A large share is not a problem, so reset the bar's warning colour.
             cell::meter(share).class("meter"),
         ]
     });

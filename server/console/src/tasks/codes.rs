@@ -55,7 +55,7 @@ pub(super) async fn form(visit: &Visit) -> Result<TaskForm, Failure> {
     Ok(TaskForm::new("Print QR codes", summary, fields).submit("Create codes"))
 }
 
-/// A code gives control of its account, so accounts that are in use and those of administrators get none.
+/// Whether an account gets a code. A code gives control of its account, so used accounts and administrators get none.
 fn needs_code(visit: &Visit, info: &AccountInfo) -> bool {
     let is_unused = info.last_login.is_none() && info.last_seen.is_none();
     is_unused && info.enabled && info.source == "local" && visit.role(&info.account).is_none()

@@ -20,7 +20,7 @@ pub fn describe(policy: &str) -> String {
     )
 }
 
-/// `inherited` is the label of the policy `default`, if there is something to inherit from.
+/// The controls for a policy. `inherited` is the label of the choice `default`, if there is something to inherit from.
 pub(super) fn fields(label: &str, policy: &str, inherited: Option<&str>) -> [Field; 2] {
     let mut choices = Vec::from_iter(inherited.map(|label| ("default", label)));
     choices.extend(POLICIES);

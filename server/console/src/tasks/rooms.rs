@@ -154,7 +154,7 @@ pub(super) async fn set_access(visit: &Visit, entered: &Entered) -> Result<Outco
     let jid = match (visit.query.get("jid"), entered.text("jid")) {
         (Some(jid), _) => jid.to_owned(),
         (None, typed) if typed.contains('@') => typed.trim_start_matches('@').to_owned(),
-        // The account must exist, so that a nickname is not banned in vain.
+        // A bare name must be an existing account, so that entering a nickname by mistake does not ban the wrong address.
         (None, name) => {
             visit
                 .ask::<UserFind>(json!({ "account": visit.address(name) }))
