@@ -214,7 +214,7 @@ mod tests {
             let failures = [
                 named(text, &config).err(),
                 crate::operations::rooms::named(text, &config).err(),
-                crate::operations::invitations::served(Some(text), &config).err(),
+                crate::operations::invitations::served_host(Some(text), &config).err(),
             ];
             let shown = format!("{failures:?}");
             assert!(

@@ -303,7 +303,7 @@ impl Command for AdminCommand {
             if let Kind::Edit(list) = self.kind {
                 return list.prefill(&client, host, form).await;
             }
-            let texts = client.ask(NoticeShow { host }).await.unwrap_or_default();
+            let texts = client.call(NoticeShow { host }).await.unwrap_or_default();
             let text = match self.kind {
                 Kind::EditMotd => texts.motd,
                 _ => texts.welcome,

@@ -207,7 +207,10 @@ async fn restored_accounts(
 }
 
 /// Whether a restore has brought back accounts that have not been erased again yet.
-pub(crate) async fn has_returned(storage: &dyn Storage, config: &Config) -> Result<bool, Failure> {
+pub(crate) async fn has_restored_accounts(
+    storage: &dyn Storage,
+    config: &Config,
+) -> Result<bool, Failure> {
     let due = list::read(storage, true).await?;
     Ok(!restored_accounts(storage, config, &due).await?.is_empty())
 }

@@ -9,7 +9,7 @@ use eider_config::Config;
 use eider_storage::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::operations::invitations::served;
+use crate::operations::invitations::served_host;
 use crate::operations::{
     ALL_READ_SCOPES, ALL_SCOPES, ARCHIVE_SCOPE, Caller, FrontEnd, Identity, Limit, table,
 };
@@ -53,7 +53,7 @@ impl Grant {
             let what = format!("you cannot grant the scope {scope}, because you do not have it");
             return Err(Failure::new(FailureKind::Forbidden, what));
         }
-        let hosts = hosts.iter().map(|host| served(Some(host), config));
+        let hosts = hosts.iter().map(|host| served_host(Some(host), config));
         let hosts = hosts.collect::<Result<BTreeSet<_>, _>>()?;
         if hosts.iter().map(String::len).sum::<usize>() > HOSTS_BYTES {
             let what =

@@ -118,7 +118,7 @@ impl SharedGroups {
     }
 
     /// Starts updating the due accounts, and waits for that for at most `COMMAND_TIMEOUT`. A large group takes longer.
-    pub async fn settle(&self) {
+    pub async fn wait_until_applied(&self) {
         self.requested.send_modify(|number| *number += 1);
         let (number, mut finished) = (*self.requested.borrow(), self.finished.subscribe());
         let _ = timeout(COMMAND_TIMEOUT, finished.wait_for(|done| *done >= number)).await;

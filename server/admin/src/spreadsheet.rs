@@ -305,7 +305,7 @@ fn person(row: &Row, columns: &[Option<Column>], host: &str) -> Result<Person, S
     Ok(person)
 }
 
-/// Cleans a cell: collapses whitespace, and removes the apostrophes that [`inert`] adds. Rejects values that a spreadsheet program
+/// Cleans a cell: collapses whitespace, and removes the apostrophes that [`escape_formulas`] adds. Rejects values that a spreadsheet program
 /// has damaged.
 fn value(cell: &str) -> Result<String, String> {
     // Spreadsheet programs write errors such as `#N/A`, and round long numbers to `1.2E+11`.
@@ -339,7 +339,7 @@ fn account(user: &str, host: &str) -> Result<String, String> {
 
 /// Prevents formula injection: puts an apostrophe wherever a formula could start, even if the file is opened with another
 /// delimiter.
-fn inert(cell: &str) -> String {
+fn escape_formulas(cell: &str) -> String {
     let (mut text, mut may_start) = (String::new(), true);
     for c in cell.chars() {
         if may_start && FORMULA_STARTS.contains(&c) {
@@ -366,8 +366,8 @@ pub(crate) fn write(people: &[Person]) -> Result<String, Failure> {
         .map_err(|e| failed(e.to_string()))?;
     for person in people {
         let user = person.account.split('@').next().unwrap_or_default();
-        let mut cells = vec![inert(user), inert(&person.name)];
-        cells.extend(person.groups.iter().map(|group| inert(group)));
+        let mut cells = vec![escape_formulas(user), escape_formulas(&person.name)];
+        cells.extend(person.groups.iter().map(|group| escape_formulas(group)));
         cells.resize(width, String::new());
         writer
             .write_record(cells)

@@ -22,13 +22,13 @@ fn done(text: &str) -> Outcome {
 impl Submission<'_> {
     pub(super) async fn add_user(&self) -> Result<Outcome, Outcome> {
         let (account, password) = (self.account(ACCOUNT)?, Some(self.password()?));
-        self.client.ask(UserAdd { account, password }).await?;
+        self.client.call(UserAdd { account, password }).await?;
         Ok(done("The account has been created."))
     }
 
     pub(super) async fn change_password(&self) -> Result<Outcome, Outcome> {
         let (account, password) = (self.account(ACCOUNT)?, self.password()?);
-        self.client.ask(UserPasswd { account, password }).await?;
+        self.client.call(UserPasswd { account, password }).await?;
         Ok(done("The password has been changed."))
     }
 
@@ -75,14 +75,14 @@ impl Submission<'_> {
         let users = self.users(false)?;
         for jid in &users {
             let account = jid.as_str().to_owned();
-            self.client.ask(UserFind { account }).await?;
+            self.client.call(UserFind { account }).await?;
         }
         for jid in &users {
             let account = jid.as_str().to_owned();
             match enabled {
                 Some(enabled) => {
                     self.client
-                        .ask(UserEnable {
+                        .call(UserEnable {
                             account,
                             enabled,
                             withdraw_mechanisms: None,
@@ -91,7 +91,7 @@ impl Submission<'_> {
                 }
                 None => {
                     self.client
-                        .ask(UserRemove {
+                        .call(UserRemove {
                             account,
                             withdraw_messages: None,
                         })
@@ -125,7 +125,7 @@ impl Submission<'_> {
             let own = self.request.session.as_ref();
             if own.is_some_and(|own| jid == own.full.as_str() || jid == own.bare.as_str()) {
                 deferred_kicks.push(SessionKick { jid });
-            } else if let Err(failure) = self.client.ask(SessionKick { jid }).await
+            } else if let Err(failure) = self.client.call(SessionKick { jid }).await
                 && failure.kind != FailureKind::NotFound
             {
                 return Err(failure.into());
@@ -136,7 +136,7 @@ impl Submission<'_> {
             self.request.afterwards.set(async move {
                 for kick in deferred_kicks {
                     // The session may have ended already.
-                    let _ = client.ask(kick).await;
+                    let _ = client.call(kick).await;
                 }
             });
         }
@@ -152,7 +152,7 @@ impl Submission<'_> {
             after: None,
             limit: None,
         };
-        let sessions = self.client.ask(list).await?;
+        let sessions = self.client.call(list).await?;
         if sessions
             .iter()
             .any(|session| jid.is_bare() || session.jid == jid.as_str())
@@ -165,25 +165,25 @@ impl Submission<'_> {
                 error.text(format!("{} has no session", jid.as_str())),
             ));
         }
-        self.client.ask(UserFind { account }).await?;
+        self.client.call(UserFind { account }).await?;
         Ok(())
     }
 
     pub(super) async fn announce(&self) -> Result<Outcome, Outcome> {
         let (host, text) = (self.host(), self.text(ANNOUNCEMENT));
-        let count = self.client.ask(Announce { host, text }).await?.count;
+        let count = self.client.call(Announce { host, text }).await?.count;
         Ok(Outcome::Done(format!("Sessions reached: {count}.")))
     }
 
     pub(super) async fn set_motd(&self, text: Option<String>) -> Result<Outcome, Outcome> {
         let host = self.host();
-        self.client.ask(MotdSet { host, text }).await?;
+        self.client.call(MotdSet { host, text }).await?;
         Ok(done("Done."))
     }
 
     pub(super) async fn set_welcome(&self, text: Option<String>) -> Result<Outcome, Outcome> {
         let host = self.host();
-        self.client.ask(WelcomeSet { host, text }).await?;
+        self.client.call(WelcomeSet { host, text }).await?;
         Ok(done("Done."))
     }
 }

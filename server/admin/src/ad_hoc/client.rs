@@ -76,7 +76,7 @@ impl Client {
     }
 
     /// Runs an operation, and remembers the cluster members that did not answer it.
-    pub(super) async fn ask<O: Operation>(&self, operation: O) -> Result<O::Output, Failure> {
+    pub(super) async fn call<O: Operation>(&self, operation: O) -> Result<O::Output, Failure> {
         let note = |reply| {
             if let Reply::Progress { silent, .. } = reply {
                 self.silent.lock().extend(silent);

@@ -105,7 +105,7 @@ impl Command for Custom {
                     .arguments
                     .insert(argument.name.clone(), value.to_owned());
             }
-            match client.ask(operation).await {
+            match client.call(operation).await {
                 Ok(done) if done.truncated => Outcome::Done(format!(
                     "{}\n(The output was too long and has been cut.)",
                     done.output

@@ -45,7 +45,7 @@ impl List {
             check: false,
             no_usage: true,
         };
-        let Ok(mut details) = client.ask(show).await else {
+        let Ok(mut details) = client.call(show).await else {
             return form.instructions(
                 "The current list cannot be read. Submitting this form replaces it.",
             );
@@ -74,7 +74,7 @@ impl List {
         entries.retain(|entry| !entry.trim().is_empty());
         let options = HostOptions::from([(self.option.to_owned(), entries.into())]);
         let host = submission.host();
-        submission.client.ask(HostSet { host, options }).await?;
+        submission.client.call(HostSet { host, options }).await?;
         Ok(Outcome::Done("The list has been changed.".to_owned()))
     }
 }

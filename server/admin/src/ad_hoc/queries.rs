@@ -30,7 +30,7 @@ impl Submission<'_> {
         let form = result(ACCOUNTS, FieldKind::JidMulti, account.clone());
         let contacts = self
             .client
-            .ask(RosterShow {
+            .call(RosterShow {
                 account,
                 after: None,
                 limit: None,
@@ -55,7 +55,7 @@ impl Submission<'_> {
     /// Shows a user's last login (XEP-0133 §4.9): when the newest session began or, for an offline user, when the last one ended.
     pub(super) async fn last_login(&self) -> Result<Outcome, Outcome> {
         let account = self.account(ACCOUNTS)?;
-        let info = self.client.ask(UserShow { account }).await?;
+        let info = self.client.call(UserShow { account }).await?;
         let newest = info
             .sessions
             .iter()
@@ -81,8 +81,8 @@ impl Submission<'_> {
             after: None,
             limit: None,
         };
-        let contacts = self.client.ask(roster).await?.len();
-        let info = self.client.ask(UserShow { account }).await?;
+        let contacts = self.client.call(roster).await?.len();
+        let info = self.client.call(UserShow { account }).await?;
         let (mut addresses, mut resources) = (Vec::new(), Vec::new());
         for session in &info.sessions {
             addresses.extend(session.address.as_deref());
@@ -147,19 +147,19 @@ impl Submission<'_> {
         let (client, host) = (&self.client, self.host());
         let active = match group {
             Group::Registered => {
-                let total = client.ask(UserCount { host: host.clone() }).await?.count;
+                let total = client.call(UserCount { host: host.clone() }).await?.count;
                 let list = UserList::first(Some(host), limit);
-                let accounts = client.ask(list).await?;
+                let accounts = client.call(list).await?;
                 let names = accounts.into_iter().map(|info| info.account).collect();
                 return Ok(Names { total, names });
             }
-            Group::Disabled => return Ok(client.ask(DisabledUsers { host, limit }).await?),
+            Group::Disabled => return Ok(client.call(DisabledUsers { host, limit }).await?),
             Group::Online => None,
             Group::Active => Some(true),
             Group::Idle => Some(false),
         };
         Ok(client
-            .ask(OnlineUsers {
+            .call(OnlineUsers {
                 host,
                 active,
                 limit,

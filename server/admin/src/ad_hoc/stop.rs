@@ -24,7 +24,7 @@ impl Submission<'_> {
         if !text.trim().is_empty() {
             for host in &self.request.config.hosts {
                 let (host, text) = (host.name.clone(), text.clone());
-                self.client.ask(Announce { host, text }).await?;
+                self.client.call(Announce { host, text }).await?;
             }
         }
         let mut failed = Vec::new();
@@ -34,7 +34,7 @@ impl Submission<'_> {
                 restart,
                 delay_seconds,
             };
-            if let Err(failure) = self.client.ask(stop).await {
+            if let Err(failure) = self.client.call(stop).await {
                 let Some(id) = member else {
                     return Err(failure.into());
                 };
@@ -58,7 +58,7 @@ impl Submission<'_> {
         if !peers.is_member() {
             return Ok(vec![None]);
         }
-        let status = self.client.ask(ClusterShow { seen_here: true }).await?;
+        let status = self.client.call(ClusterShow { seen_here: true }).await?;
         let mut members = status.members;
         members.retain(|one| one.up && one.role != "removed");
         // This member comes last, because it forwards the requests to the others.

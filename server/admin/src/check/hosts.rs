@@ -48,14 +48,17 @@ const ERASING: Kind = Kind {
 pub const KINDS: &[&Kind] = &[&INVALID, &SHADOWED, &ERASING];
 
 /// Adds the server's stored hosts to a configuration that was read from the file, so that all checks cover them.
-pub(super) async fn complete(server: &dyn Server, config: &Config) -> (Config, Vec<Finding>) {
+pub(super) async fn with_stored_hosts(
+    server: &dyn Server,
+    config: &Config,
+) -> (Config, Vec<Finding>) {
     let (mut config, mut findings) = (config.clone(), Vec::new());
     let list = HostList {
         after: None,
         limit: None,
     };
     // Other checks report why the server or the database does not answer.
-    for info in server.ask(list).await.unwrap_or_default() {
+    for info in server.call(list).await.unwrap_or_default() {
         let reason = info.problem.as_deref().unwrap_or_default();
         let kind = match (info.source, info.state) {
             (HostSource::File, _) if info.problem.is_some() => &SHADOWED,
@@ -67,7 +70,7 @@ pub(super) async fn complete(server: &dyn Server, config: &Config) -> (Config, V
                     check: false,
                     no_usage: true,
                 };
-                if let Ok(details) = server.ask(show).await {
+                if let Ok(details) = server.call(show).await {
                     config
                         .hosts
                         .extend(Host::from_options(&info.host, &details.options).ok());

@@ -32,7 +32,7 @@ pub trait Server {
 
 impl dyn Server + '_ {
     /// Runs an operation on the server.
-    pub(super) async fn ask<O: Operation>(&self, operation: O) -> Result<O::Output, Failure> {
+    pub(super) async fn call<O: Operation>(&self, operation: O) -> Result<O::Output, Failure> {
         parse_reply(self.send(Request::new(operation)).await?)
     }
 }
@@ -55,11 +55,11 @@ pub fn all<'a>(
 }
 
 async fn all_findings(server: &dyn Server, config: &Config, check: &Options<'_>) -> Vec<Finding> {
-    let (config, mut findings) = super::hosts::complete(server, config).await;
+    let (config, mut findings) = super::hosts::with_stored_hosts(server, config).await;
     let config = &config;
     findings.extend(configuration::check(config, check.file));
     findings.extend(cluster::check_configuration(config));
-    let status = match server.ask(ServerStatus { member: None }).await {
+    let status = match server.call(ServerStatus { member: None }).await {
         Ok(status) => Some(status),
         Err(failure) if failure.kind == FailureKind::NotRunning => None,
         // The server is still starting: it waits for the database or for other members.
@@ -85,7 +85,7 @@ async fn all_findings(server: &dyn Server, config: &Config, check: &Options<'_>)
     let (host, after, limit) = (None, None, None);
     let all = CertificateList { host, after, limit };
     let presented = if running {
-        server.ask(all).await.unwrap_or_default()
+        server.call(all).await.unwrap_or_default()
     } else {
         Vec::new()
     };
@@ -132,7 +132,7 @@ async fn service_findings(
     let mut findings = Vec::new();
     if config.cluster.is_on() {
         // Without an answer, the server has just stopped or uses another configuration. Other checks report both.
-        if let Ok(status) = server.ask(ClusterShow { seen_here: false }).await {
+        if let Ok(status) = server.call(ClusterShow { seen_here: false }).await {
             findings.extend(cluster::check(&status).await);
         }
     }
@@ -142,7 +142,7 @@ async fn service_findings(
     findings.extend(super::spam::check(server, config).await);
     let (host, after, limit) = (None, None, None);
     // Without an answer, the server has just stopped, or is of an older version.
-    let all = server.ask(HookList { host, after, limit }).await;
+    let all = server.call(HookList { host, after, limit }).await;
     let all = all.unwrap_or_default();
     findings.extend(hooks::check(&all));
     findings.extend(hooks::check_alerts(config, &all));
@@ -151,7 +151,7 @@ async fn service_findings(
 
 async fn call_findings(server: &dyn Server, config: &Config, check: &Options<'_>) -> Vec<Finding> {
     // Without an answer, the server has just stopped, or is of an older version.
-    let Ok(info) = server.ask(CallsShow {}).await else {
+    let Ok(info) = server.call(CallsShow {}).await else {
         return Vec::new();
     };
     let mut findings = Vec::from_iter(calls::check_address(config, &info));
@@ -170,7 +170,7 @@ async fn file_findings(server: &dyn Server, dns: &Dns, config: &Config, now: i64
         .filter(|host| config.takes_uploads(host));
     for host in hosts.map(|host| &host.name) {
         let request = UploadSlot { host: host.clone() };
-        let found = match server.ask(request).await {
+        let found = match server.call(request).await {
             Ok(slot) => uploads::check(dns, config, (host, &slot), now).await,
             // Only accounts can upload files.
             Err(failure) if failure.kind == FailureKind::NotFound => None,
@@ -185,7 +185,7 @@ async fn file_findings(server: &dyn Server, dns: &Dns, config: &Config, now: i64
 }
 
 async fn database_findings(server: &dyn Server, config: &Config) -> Vec<Finding> {
-    let info: DatabaseInfo = match server.ask(DatabaseShow {}).await {
+    let info: DatabaseInfo = match server.call(DatabaseShow {}).await {
         Ok(info) => info,
         // The database does not exist yet. The server creates it when it starts.
         Err(failure) if failure.kind == FailureKind::NotFound => return Vec::new(),
@@ -194,7 +194,7 @@ async fn database_findings(server: &dyn Server, config: &Config) -> Vec<Finding>
     let mut findings = database::check(&info, config.storage.standby);
     // Requesting one extra account shows whether the list is complete.
     let request = UserList::first(None, database::ACCOUNTS_MAX + 1);
-    let accounts: Vec<AccountInfo> = match server.ask(request).await {
+    let accounts: Vec<AccountInfo> = match server.call(request).await {
         Ok(accounts) => accounts,
         Err(failure) => return vec![database::unreachable(&failure)],
     };
@@ -218,7 +218,7 @@ async fn database_findings(server: &dyn Server, config: &Config) -> Vec<Finding>
         .collect();
     findings.extend(database::check_accounts(&empty, &disabled));
     // Without an answer, the server has just stopped, or is of an older version.
-    let hosts = server.ask(MechanismList { host: None }).await;
+    let hosts = server.call(MechanismList { host: None }).await;
     findings.extend(hosts.iter().flatten().filter_map(logins::check_keys));
     findings
 }

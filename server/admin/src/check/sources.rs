@@ -56,7 +56,7 @@ async fn of_host(server: &dyn Server, config: &Config, host: &Host) -> Vec<Findi
         host: host.name.clone(),
     };
     // Prefer a running server's test, which uses the server's own system user and sandbox.
-    let tested = match server.ask(test.clone()).await {
+    let tested = match server.call(test.clone()).await {
         Ok(tested) => tested,
         Err(_) => test.run_with(config).await.unwrap_or_default(),
     };

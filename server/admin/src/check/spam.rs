@@ -29,7 +29,7 @@ pub(super) async fn check(server: &dyn Server, config: &Config) -> Vec<Finding> 
             host: host.name.clone(),
         };
         // Without an answer, the server has just stopped, or is of an older version.
-        let counts = server.ask(request).await.unwrap_or_default();
+        let counts = server.call(request).await.unwrap_or_default();
         if counts.iter().map(|one| one.strangers).sum::<u64>() >= limit {
             findings.push(SHARED_LIMIT.found(&[("host", &host.name)]));
         }

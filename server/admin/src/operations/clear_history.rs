@@ -14,7 +14,7 @@ pub(super) const OPERATIONS: &[Entry] = &[
 ];
 
 /// A retention rule that keeps no messages.
-const NOTHING: Keep = Keep {
+const KEEP_NOTHING: Keep = Keep {
     not_before: None,
     rows_max: Some(0),
 };
@@ -49,7 +49,7 @@ impl Operation for UserClearHistory {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let owner = context.account_id(&context.account(&self.account)?).await?;
-        let messages = retain(context.storage(), owner, NOTHING).await?;
+        let messages = retain(context.storage(), owner, KEEP_NOTHING).await?;
         // Clear the cached conversation list too, because it shows whom the account has talked to.
         context.storage().conversation_cache_put(owner, &[]).await?;
         Ok(HistoryCleared { messages })
@@ -74,7 +74,7 @@ impl Operation for RoomClearHistory {
             let failure = Failure::new(FailureKind::NotFound, format!("there is no room {room}"));
             return Err(failure.hint("eider room list"));
         };
-        let messages = retain(storage, record.id, NOTHING).await?;
+        let messages = retain(storage, record.id, KEEP_NOTHING).await?;
         // A loaded room keeps its latest messages in memory for clients that join, so it must be reloaded.
         if let Ok(live) = context.live() {
             live.rooms.reload(&room).await;

@@ -9,14 +9,14 @@ use crate::protocol::Failure;
 pub(super) const OPERATIONS: &[Entry] = &[Entry::of::<UserErase>()];
 
 /// The report's list of the data that is deleted with an account.
-const GONE: [&str; 4] = [
+const DELETED_DATA: [&str; 4] = [
     "the account, its password, devices and push registrations",
     "its roster, vCard, bookmarks, encryption keys and other private data",
     "its own message archive and uploads; a running server deletes the files shortly",
     "its room memberships and pubsub subscriptions, and the rooms and nodes that only it could use",
 ];
 /// The report's list of the data that an erasure never deletes.
-const REMAINS: [&str; 12] = [
+const REMAINING_DATA: [&str; 12] = [
     "its messages in other people's archives, and its address in their rosters, block lists and settings",
     "what other people have written to it or about it, such as quotations and mentions",
     "subjects, settings and ban reasons that it has set in rooms, and its posts and settings in pubsub nodes that others use",
@@ -80,12 +80,12 @@ impl Operation for UserErase {
         let (existed, done) = eraser.erase(&context.config, &account, scope).await?;
         if let Ok(live) = context.live() {
             // Shared groups store the account's name until they have removed it from their members' rosters, so wait for that.
-            live.groups.settle().await;
+            live.groups.wait_until_applied().await;
         }
         tracing::info!(account = account.jid(), "account erased by command");
         let (mut gone, mut remains) = (Vec::new(), Vec::new());
         if existed {
-            gone.extend(GONE.map(str::to_owned));
+            gone.extend(DELETED_DATA.map(str::to_owned));
         }
         match scope {
             None => remains.push("its messages in rooms, with its address".to_owned()),
@@ -104,7 +104,7 @@ impl Operation for UserErase {
                     .to_owned(),
             );
         }
-        remains.extend(REMAINS.map(str::to_owned));
+        remains.extend(REMAINING_DATA.map(str::to_owned));
         Ok(Erased {
             account: account.jid(),
             existed,

@@ -356,9 +356,9 @@ async fn store(
 }
 
 /// Waits a limited time for a change to be applied to the group's accounts. A stopped server applies it when it starts.
-async fn settle(context: &Context) {
+async fn wait_until_applied(context: &Context) {
     if let Some(live) = &context.commands.live {
-        live.groups.settle().await;
+        live.groups.wait_until_applied().await;
     }
 }
 
@@ -463,7 +463,7 @@ impl Operation for GroupAdd {
         };
         store(context, host, None, group, &change).await?;
         drop(editing);
-        settle(context).await;
+        wait_until_applied(context).await;
         show(context, &self.group).await
     }
 }
@@ -487,7 +487,7 @@ impl Operation for GroupSet {
         let (host, group) = existing(context, &self.group).await?;
         store(context, host, Some(&group), group.clone(), &self).await?;
         drop(editing);
-        settle(context).await;
+        wait_until_applied(context).await;
         let name = self.rename.as_ref().unwrap_or(&group.name);
         show(context, &format!("{name}@{host}")).await
     }
@@ -513,7 +513,7 @@ impl Operation for GroupRemove {
         context.storage().group_put(host, &group.name, None).await?;
         drop(editing);
         tracing::info!(group = self.group, "shared group removed by command");
-        settle(context).await;
+        wait_until_applied(context).await;
         Ok(())
     }
 }
@@ -534,7 +534,7 @@ impl Operation for GroupSync {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         context.require_host(&self.host)?;
         let warnings = context.live()?.groups.read_directory(&self.host).await?;
-        settle(context).await;
+        wait_until_applied(context).await;
         warnings.ok_or_else(|| {
             let what = format!("{} has no directory with groups", self.host);
             Failure::new(FailureKind::Failed, what).hint("set group_base in the host's LDAP source")

@@ -89,7 +89,12 @@ inputs! {
 
 impl InvitationCreate {
     /// Checks that no group would exceed its member limit if this invitation and all open ones were used.
-    async fn check_places(&self, context: &Context, host: &str, uses: u32) -> Result<(), Failure> {
+    async fn check_group_sizes(
+        &self,
+        context: &Context,
+        host: &str,
+        uses: u32,
+    ) -> Result<(), Failure> {
         if self.groups.is_empty() {
             return Ok(());
         }
@@ -144,7 +149,7 @@ impl InvitationCreate {
         if uses > 1 || !self.groups.is_empty() {
             require_upgraded(context)?;
         }
-        self.check_places(context, host, uses).await?;
+        self.check_group_sizes(context, host, uses).await?;
         Ok(InvitationTerms {
             groups: self.groups.clone(),
             extra_uses: uses - 1,
@@ -168,7 +173,7 @@ impl Operation for InvitationCreate {
             None => None,
         };
         let own_host = inviter.as_ref().map(BareJid::domain);
-        let host = served(self.host.as_deref().or(own_host), config)?;
+        let host = served_host(self.host.as_deref().or(own_host), config)?;
         if let Some(name) = self.name.as_deref()
             && let Ok(jid) = BareJid::new(Some(name), &host)
             && !context.caller.has_scope("accounts:write")
@@ -236,7 +241,7 @@ impl Operation for InvitationList {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let host = self
             .host
-            .map(|host| served(Some(&host), &context.config))
+            .map(|host| served_host(Some(&host), &context.config))
             .transpose()?;
         let (storage, now) = (context.storage(), clock::timestamp());
         let after = self.after.as_deref().map(parse_cursor).transpose()?;
@@ -379,7 +384,7 @@ impl Commands {
 }
 
 /// Returns the normalised name of a configured host, or of the first host if `host` is `None`.
-pub(crate) fn served(host: Option<&str>, config: &Config) -> Result<String, Failure> {
+pub(crate) fn served_host(host: Option<&str>, config: &Config) -> Result<String, Failure> {
     let found = match host {
         Some(host) => BareJid::new(None, host)
             .ok()

@@ -106,7 +106,7 @@ pub(super) async fn add(context: &Context, account: &Account) -> Result<(), Fail
 }
 
 /// Checks whether a person whom the source knows can use the account `name`. Returns the reason if not.
-fn obstacle(
+fn refusal_reason(
     source: &HostSource,
     name: &str,
     person: &Person,
@@ -143,7 +143,7 @@ fn obstacle(
 }
 
 /// Looks the user up, and checks the password if one is given. Returns whether the test has passed, and why.
-async fn conclude(
+async fn test_user(
     source: &HostSource,
     name: &str,
     password: Option<&str>,
@@ -153,7 +153,7 @@ async fn conclude(
     steps.note(|| format!("look up {name} in the {} source", source.kind));
     let found = source.look_up(name, steps).await?;
     if let Found::Exists(person) = &found
-        && let Some(reason) = obstacle(source, name, person, status, steps)?
+        && let Some(reason) = refusal_reason(source, name, person, status, steps)?
     {
         return Ok((false, reason));
     }
@@ -208,7 +208,7 @@ impl UserTest {
         }
         let (password, steps) = (self.password.map(|password| password.0), Steps::recording());
         let (passed, conclusion) =
-            match conclude(&source, name, password.as_deref(), status, &steps).await {
+            match test_user(&source, name, password.as_deref(), status, &steps).await {
                 Ok((passed, conclusion)) => (passed, conclusion.to_owned()),
                 Err(fault) => (false, format!("the source failed: {fault}")),
             };

@@ -132,7 +132,7 @@ async fn send(context: &Context, request: Request) -> Result<Value, Failure> {
 }
 
 /// Runs the operation `O` with the caller's rights, and returns its result.
-async fn ask<O: Operation>(context: &Context, arguments: Value) -> Result<O::Output, Failure> {
+async fn call<O: Operation>(context: &Context, arguments: Value) -> Result<O::Output, Failure> {
     let request = request::<O>(context, arguments)?;
     parse_output(send(context, request).await)
 }
@@ -410,7 +410,7 @@ impl Operation for UserExport {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let accounts =
-            ask::<UserList>(context, json!({ "host": self.host, "limit": ROWS_MAX + 1 })).await?;
+            call::<UserList>(context, json!({ "host": self.host, "limit": ROWS_MAX + 1 })).await?;
         if accounts.len() > ROWS_MAX {
             let what = format!("{} has more than {ROWS_MAX} accounts", self.host);
             return Err(Failure::usage(what).hint("read them in pages with `eider user list`"));
