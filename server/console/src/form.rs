@@ -142,7 +142,7 @@ impl OperationForm {
             match reply {
                 Reply::Done { result } => return Ok(result),
                 Reply::Failed { failure } => return Err(failure),
-                reply => visit.note(reply),
+                reply => visit.record_silent_members(reply),
             }
         }
         let message = "the operation ended without a result, so it may or may not have been done";

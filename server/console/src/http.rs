@@ -114,7 +114,7 @@ impl Internal {
     }
 
     /// Passes an authenticated request to its handler. A streamed response, such as a trace, ends when `is_valid` returns false.
-    async fn pass_on<F>(
+    async fn run_handler<F>(
         &self,
         caller: Caller,
         (mut request, next): (Request, Next),

@@ -63,7 +63,7 @@ fn menu(visit: &Visit) -> Vec<MenuLink> {
 
 async fn trouble(visit: &Visit) -> String {
     let mut sentences = Vec::new();
-    let status = visit.ask::<ServerStatus>(json!({})).await;
+    let status = visit.call::<ServerStatus>(json!({})).await;
     if let Some(reason) = status.ok().and_then(|status| status.reason) {
         sentences.push(format!("This server is degraded: {reason}."));
     }

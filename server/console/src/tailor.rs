@@ -24,7 +24,7 @@ pub async fn inputs(visit: &Visit, entry: &Entry) -> Result<Vec<Input>, Failure>
     match (name, visit.query.get("only")) {
         ("motd-set" | "welcome-set", _) if visit.query.get("host").is_some() => {
             let host = json!({ "host": visit.host() });
-            let texts = visit.ask::<NoticeShow>(host).await?;
+            let texts = visit.call::<NoticeShow>(host).await?;
             let is_motd = name == "motd-set";
             let text = if is_motd { texts.motd } else { texts.welcome };
             if let Some(input) = all.iter_mut().find(|input| input.path == "text") {
@@ -113,7 +113,7 @@ pub async fn complete(visit: &Visit, operation: &str, argument: &str, entered: &
         // These can also be domains, which look like user names.
         "contact" | "from" | "jid" | "to" if !entered.is_empty() && !entered.contains('@') => {
             let found = visit
-                .ask::<UserFind>(json!({ "account": visit.address(entered) }))
+                .call::<UserFind>(json!({ "account": visit.address(entered) }))
                 .await;
             found.map_or_else(|_| entered.to_owned(), |found| found.account)
         }
@@ -124,7 +124,7 @@ pub async fn complete(visit: &Visit, operation: &str, argument: &str, entered: &
 /// The input for one option of a host, with its present value.
 async fn host_option(visit: &Visit, option: &str) -> Result<Input, Failure> {
     let host = json!({ "host": visit.require("host")?, "no_usage": true });
-    let mut options = visit.ask::<HostShow>(host).await?.options;
+    let mut options = visit.call::<HostShow>(host).await?.options;
     let value = options.remove(option).unwrap_or_default();
     let (kind, initial, help) = match &value {
         Value::Bool(flag) => (Kind::Boolean, flag.to_string(), ""),
@@ -150,7 +150,7 @@ async fn host_option(visit: &Visit, option: &str) -> Result<Input, Failure> {
 async fn command_arguments(visit: &Visit) -> Result<Vec<Input>, Failure> {
     let name = visit.require("name")?;
     let host = json!({ "host": visit.host_or_all() });
-    let commands = visit.ask::<CommandList>(host).await?;
+    let commands = visit.call::<CommandList>(host).await?;
     let named = commands.into_iter().filter(|one| one.name == name);
     let inputs = named.flat_map(|one| one.arguments).map(|one| Input {
         is_required: one.required,

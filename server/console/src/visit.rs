@@ -92,19 +92,19 @@ impl<S: Sync> FromRequestParts<S> for Visit {
 
 impl Visit {
     /// Runs a read-only operation as the caller, and fails after `READ_TIMEOUT`.
-    pub async fn ask<O: Operation>(&self, arguments: Value) -> Result<O::Output, Failure> {
-        let result = self.call(O::DECLARATION.name, arguments, Some(READ_TIMEOUT));
+    pub async fn call<O: Operation>(&self, arguments: Value) -> Result<O::Output, Failure> {
+        let result = self.call_by_name(O::DECLARATION.name, arguments, Some(READ_TIMEOUT));
         parse_output(result.await)
     }
 
     /// Runs an operation as the caller without a timeout: a change, or an operation that has its own timeout.
-    pub async fn ask_slowly<O: Operation>(&self, arguments: Value) -> Result<O::Output, Failure> {
-        let result = self.call(O::DECLARATION.name, arguments, None);
+    pub async fn call_untimed<O: Operation>(&self, arguments: Value) -> Result<O::Output, Failure> {
+        let result = self.call_by_name(O::DECLARATION.name, arguments, None);
         parse_output(result.await)
     }
 
     /// Runs an operation by name, so that this code is compiled only once.
-    fn call(
+    fn call_by_name(
         &self,
         name: &'static str,
         arguments: Value,
@@ -113,7 +113,7 @@ impl Visit {
         Box::pin(async move {
             let entry = entry(name).ok_or_else(|| layout::forbidden(name))?;
             let request = (entry.parse)(arguments).map_err(|e| Failure::usage(e.to_string()))?;
-            let note = Box::new(move |reply: Reply| self.note(reply));
+            let note = Box::new(move |reply: Reply| self.record_silent_members(reply));
             let result = self.commands.call_json(self.caller.clone(), request, note);
             let Some(timeout) = timeout else {
                 return result.await;
@@ -131,7 +131,7 @@ impl Visit {
     }
 
     /// Records the cluster members that a progress report lists as not answering.
-    pub fn note(&self, reply: Reply) {
+    pub fn record_silent_members(&self, reply: Reply) {
         if let Reply::Progress { silent, .. } = reply {
             self.silent.lock().extend(silent);
         }

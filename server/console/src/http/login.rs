@@ -79,7 +79,9 @@ pub(super) async fn require(
         let (internal, ticket) = (checker.clone(), ticket.clone());
         async move { internal.session_caller(&ticket, peer).await.is_ok() }
     };
-    let response = internal.pass_on(caller, (request, next), is_valid).await;
+    let response = internal
+        .run_handler(caller, (request, next), is_valid)
+        .await;
     response.unwrap_or_else(|failure| refusal(&internal, &failure, Form::new()))
 }
 
@@ -192,7 +194,7 @@ async fn log_in(
 async fn begin_session(
     internal: &Internal,
     form: &Form,
-    begun: Option<&sign_in::Begun>,
+    begun: Option<&sign_in::SignInState>,
     peer: Peer,
 ) -> Result<Ticket, Failure> {
     let parts = internal.parts()?;
@@ -293,7 +295,7 @@ fn forbidden(what: &str) -> Failure {
     Failure::new(FailureKind::Forbidden, what)
 }
 
-fn wrong() -> Failure {
+fn wrong_password() -> Failure {
     unauthenticated("wrong address or password")
 }
 
@@ -309,7 +311,7 @@ async fn use_password(
             "logins with an account are disabled, because no host has console_login = true",
         ));
     }
-    let account = account.ok_or_else(wrong)?;
+    let account = account.ok_or_else(wrong_password)?;
     let login = WebLogin {
         parts,
         account,
@@ -326,7 +328,7 @@ async fn account_basis(
     peer: Peer,
 ) -> Result<Basis, Failure> {
     let record = outcome.map_err(|refusal| match refusal {
-        WebRefusal::Wrong => wrong(),
+        WebRefusal::Wrong => wrong_password(),
         WebRefusal::Throttled { seconds } => throttled(seconds),
         WebRefusal::Forbidden(reason) => forbidden(&reason),
         WebRefusal::Unavailable(_) => Failure::new(

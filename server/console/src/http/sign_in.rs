@@ -22,7 +22,7 @@ const VALID_SECONDS: u32 = 15 * 60;
 
 /// A sign-in that a browser has begun. It is stored in the cookie until the provider sends the browser back.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Begun {
+pub(super) struct SignInState {
     pending: PendingSignIn,
     redirect_uri: String,
     /// The page to open after the login.
@@ -99,7 +99,7 @@ pub(super) async fn begin(
         .await
         .map_err(failure)?;
     let expires = later(clock::timestamp(), VALID_SECONDS).0;
-    let value = internal.sessions.encrypt(&Begun {
+    let value = internal.sessions.encrypt(&SignInState {
         pending,
         redirect_uri,
         next,
@@ -125,15 +125,15 @@ pub(super) async fn begin(
 }
 
 /// The sign-in that this browser has begun.
-pub(super) fn begun(internal: &Internal, headers: &HeaderMap) -> Option<Begun> {
-    let begun: Begun = internal.sessions.decrypt(headers, COOKIE)?;
+pub(super) fn begun(internal: &Internal, headers: &HeaderMap) -> Option<SignInState> {
+    let begun: SignInState = internal.sessions.decrypt(headers, COOKIE)?;
     (clock::timestamp().0 < begun.expires).then_some(begun)
 }
 
 /// Checks the query with which the provider has sent the browser back.
 pub(super) async fn finish(
     internal: &Internal,
-    begun: Option<&Begun>,
+    begun: Option<&SignInState>,
     response: &str,
 ) -> Result<Vouched, Failure> {
     let query = parse(response.as_bytes());

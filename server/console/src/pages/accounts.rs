@@ -55,7 +55,7 @@ async fn read(visit: &Visit) -> Result<(Vec<AccountInfo>, Vec<Action>), Failure>
         }
     }
     arguments["disabled_by"] = json!(only.filter(|only| *only == APPROVAL));
-    let mut accounts = visit.ask::<UserList>(arguments).await?;
+    let mut accounts = visit.call::<UserList>(arguments).await?;
     // Checked after the operation has authorized the caller, so that it does not reveal which hosts exist.
     if let Some(host) = visit.query.get("host")
         && visit.commands.config.get().host(host).is_none()
@@ -137,7 +137,7 @@ fn person(account: &AccountInfo) -> Cell {
 
 /// The picture and name behind an address, if it is an account that the caller may see.
 pub async fn look_up(visit: &Visit, address: &str) -> Cell {
-    match visit.ask::<UserFind>(json!({ "account": address })).await {
+    match visit.call::<UserFind>(json!({ "account": address })).await {
         Ok(account) => person(&account).link(visit.account_link(address)),
         Err(_) => text(address),
     }
@@ -153,7 +153,7 @@ fn set_password(visit: &Visit, account: &AccountInfo) -> Option<Action> {
 }
 
 /// The buttons that bring people to the current host.
-pub fn ways_to_add(visit: &Visit) -> Vec<Action> {
+pub fn add_account_buttons(visit: &Visit) -> Vec<Action> {
     let mut actions = vec![visit.task("Import spreadsheet", "import", &[])];
     if visit.has_source() {
         actions.push(visit.action("Test source", "user-test", &[]));
@@ -171,7 +171,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let addresses: Vec<String> = accounts.iter().map(|one| one.account.clone()).collect();
     // The list is useful without this, for example to a caller who may not see sessions.
     let presence = visit
-        .ask::<UserPresence>(json!({ "accounts": addresses }))
+        .call::<UserPresence>(json!({ "accounts": addresses }))
         .await
         .unwrap_or_default();
     let rows = accounts.iter().map(|one| {
@@ -209,13 +209,13 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let mut page = Page::new("Accounts", &format!("The users of {host}."))
         .action(export.map(|href| Action::link("Export CSV", href)))
         .section(Section::new("", table));
-    page.actions.extend(ways_to_add(&visit));
+    page.actions.extend(add_account_buttons(&visit));
     Ok(with_filters(&visit, page))
 }
 
 async fn details(visit: &Visit, account: &AccountInfo) -> Result<Details, Failure> {
     let profile = visit
-        .ask::<ProfileShow>(json!({ "account": account.account }))
+        .call::<ProfileShow>(json!({ "account": account.account }))
         .await?;
     let when = |time: &Option<String>| cell::time(time.as_deref().unwrap_or_default());
     let inherited = if account.talks_to_is_default {
@@ -245,7 +245,7 @@ async fn details(visit: &Visit, account: &AccountInfo) -> Result<Details, Failur
 
 pub async fn show(visit: Visit) -> Result<Page, Failure> {
     let arguments = json!({ "account": visit.address(visit.require("account")?) });
-    let account = visit.ask::<UserFind>(arguments).await?;
+    let account = visit.call::<UserFind>(arguments).await?;
     let name = account.account.as_str();
     let fixed = [("account", name)];
     let host = name.rsplit('@').next().unwrap_or_default();
@@ -287,7 +287,7 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
 async fn sessions_section(visit: &Visit, account: &str) -> Option<Section> {
     let after = visit.query.get("after");
     let arguments = json!({ "account": account, "after": after, "limit": LIMIT });
-    let found = visit.ask::<SessionList>(arguments).await;
+    let found = visit.call::<SessionList>(arguments).await;
     Section::of("Sessions", found, |found| {
         sessions::table(visit, found, "This account is offline.")
     })
@@ -296,7 +296,7 @@ async fn sessions_section(visit: &Visit, account: &str) -> Option<Section> {
 async fn devices(visit: &Visit, account: &str) -> Option<Section> {
     let after = visit.query.get("after");
     let arguments = json!({ "account": account, "after": after, "limit": LIMIT });
-    let found = visit.ask::<ClientList>(arguments).await;
+    let found = visit.call::<ClientList>(arguments).await;
     let section = Section::of("Devices", found, |mut found| {
         let pages = visit.pages(&mut found, |one| one.id.clone());
         let rows = found.into_iter().map(|one| {
@@ -332,7 +332,7 @@ async fn devices(visit: &Visit, account: &str) -> Option<Section> {
 async fn contacts(visit: &Visit, account: &str) -> Option<Section> {
     let after = visit.query.get("after");
     let arguments = json!({ "account": account, "after": after, "limit": LIMIT });
-    let found = visit.ask::<RosterShow>(arguments).await;
+    let found = visit.call::<RosterShow>(arguments).await;
     let section = Section::of("Contacts", found, |mut found| {
         let pages = visit.pages(&mut found, |one| one.jid.clone());
         let rows = found.into_iter().map(|one| {
@@ -355,7 +355,7 @@ async fn contacts(visit: &Visit, account: &str) -> Option<Section> {
 async fn files(visit: &Visit, account: &str) -> Option<Section> {
     let after = visit.query.get("after");
     let arguments = json!({ "account": account, "after": after, "limit": LIMIT });
-    let found = visit.ask::<UploadList>(arguments).await;
+    let found = visit.call::<UploadList>(arguments).await;
     Section::of("Uploads", found, |mut found| {
         let pages = visit.pages(&mut found, |one| one.id.clone());
         let rows = found.iter().map(|one| {

@@ -44,7 +44,7 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
 async fn conversations(visit: &Visit, account: &str, reason: &str) -> Result<Section, Failure> {
     let after = visit.query.get("after");
     let arguments = json!({ "account": account, "reason": reason, "after": after, "limit": LIMIT });
-    let mut found = visit.ask::<ArchiveConversations>(arguments).await?;
+    let mut found = visit.call::<ArchiveConversations>(arguments).await?;
     let pages = visit.pages(&mut found, |one| one.with.clone());
     let rows = found.iter().map(|one| {
         let query = [
@@ -68,7 +68,7 @@ async fn messages(visit: &Visit, account: &str, reason: &str) -> Result<Section,
     for (name, _) in FILTERS {
         arguments[name] = json!(visit.query.get(name));
     }
-    let found = visit.ask::<ArchiveMessages>(arguments).await?;
+    let found = visit.call::<ArchiveMessages>(arguments).await?;
     let next = found
         .next
         .map(|next| visit.url_with("after", &next.to_string()));

@@ -9,7 +9,7 @@ use crate::visit::Visit;
 use crate::{cell, format};
 
 pub async fn section(visit: &Visit) -> Option<Section> {
-    let all = visit.ask::<ArchiveDbList>(json!({})).await.ok()?.databases;
+    let all = visit.call::<ArchiveDbList>(json!({})).await.ok()?.databases;
     if all.is_empty() {
         return None;
     }

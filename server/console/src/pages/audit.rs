@@ -14,7 +14,7 @@ const RECENT: usize = 8;
 pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let after = visit.query.get("after");
     let arguments = json!({ "host": visit.host_or_all(), "after": after, "limit": LIMIT });
-    let mut entries = visit.ask::<AuditList>(arguments).await?;
+    let mut entries = visit.call::<AuditList>(arguments).await?;
     let pages = visit.pages(&mut entries, |one| one.id.clone());
     let summary = "Who changed what, from where, and with what result. Secrets and message texts are not recorded.";
     Ok(Page::new("Audit log", summary)
@@ -24,7 +24,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
 
 pub async fn recent(visit: &Visit) -> Option<Section> {
     let arguments = json!({ "host": visit.host_or_all(), "limit": RECENT });
-    let entries = visit.ask::<AuditList>(arguments).await;
+    let entries = visit.call::<AuditList>(arguments).await;
     Section::of("Recent changes", entries, table)
 }
 

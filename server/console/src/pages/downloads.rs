@@ -12,7 +12,7 @@ use crate::visit::Visit;
 
 pub async fn avatar(visit: Visit) -> Response {
     let url = match visit
-        .ask::<ProfileShow>(json!({ "account": visit.query.get("account") }))
+        .call::<ProfileShow>(json!({ "account": visit.query.get("account") }))
         .await
     {
         Ok(profile) => profile.avatar.unwrap_or_default(),
@@ -42,7 +42,7 @@ pub async fn accounts(visit: Visit) -> Response {
         ),
     ];
     match visit
-        .ask_slowly::<UserExport>(json!({ "host": visit.host() }))
+        .call_untimed::<UserExport>(json!({ "host": visit.host() }))
         .await
     {
         Ok(list) => (headers, list.text).into_response(),

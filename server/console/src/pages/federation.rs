@@ -22,7 +22,7 @@ pub async fn domains(visit: Visit) -> Result<Page, Failure> {
         return Ok(Page::new("Federation", "").section(notice));
     }
     let arguments = json!({ "after": visit.query.get("after"), "limit": LIMIT });
-    let mut pairs = visit.ask::<FederationList>(arguments).await?;
+    let mut pairs = visit.call::<FederationList>(arguments).await?;
     let pages = visit.pages(&mut pairs, |one| one.cursor.clone().unwrap_or_default());
     let rows = pairs.into_iter().map(|one| {
         let is_open = one.proof.is_some() || one.their_proof.is_some();
@@ -62,7 +62,7 @@ pub async fn domains(visit: Visit) -> Result<Page, Failure> {
 
 pub async fn components(visit: Visit) -> Result<Page, Failure> {
     let arguments = json!({ "after": visit.query.get("after"), "limit": LIMIT });
-    let mut found = visit.ask::<ComponentList>(arguments).await?;
+    let mut found = visit.call::<ComponentList>(arguments).await?;
     let pages = visit.pages(&mut found, |one| one.component.clone());
     let rows = found.iter().map(|one| {
         let name = one.component.as_str();

@@ -47,7 +47,7 @@ fn room(visit: &Visit, group: &GroupInfo) -> Cell {
 pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let host = visit.host();
     let arguments = json!({ "host": host, "after": visit.query.get("after"), "limit": LIMIT });
-    let mut groups = visit.ask::<GroupList>(arguments).await?;
+    let mut groups = visit.call::<GroupList>(arguments).await?;
     let pages = visit.pages(&mut groups, |one| localpart(&one.group));
     let rows = groups.iter().map(|one| {
         let link = url("/console/groups/show", &[("group", one.group.as_str())]);
@@ -85,7 +85,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
 
 pub async fn show(visit: Visit) -> Result<Page, Failure> {
     let arguments = json!({ "group": visit.require("group")? });
-    let info = visit.ask::<GroupShow>(arguments).await?;
+    let info = visit.call::<GroupShow>(arguments).await?;
     let group = ("group", info.group.as_str());
     let mut details = vec![
         ("Members", cell::number(info.size)),

@@ -13,7 +13,7 @@ use crate::visit::{LIMIT, Visit};
 pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let host = visit.host_or_all();
     let arguments = json!({ "host": host, "after": visit.query.get("after"), "limit": LIMIT });
-    let mut hooks = visit.ask::<HookList>(arguments).await?;
+    let mut hooks = visit.call::<HookList>(arguments).await?;
     let pages = visit.pages(&mut hooks, |one| one.name.clone());
     let rows = hooks.into_iter().map(|one| {
         let state = if one.failing {

@@ -37,7 +37,7 @@ struct Tile {
 pub async fn page(visit: &Visit) -> Page {
     let mut page = Page::new("Overview", &format!("You administer {}.", visit.host()))
         .filter(visit.host_filter(false));
-    page.actions = accounts::ways_to_add(visit);
+    page.actions = accounts::add_account_buttons(visit);
     page.sections = sections(visit).await;
     page.section(audit::recent(visit).await)
 }
@@ -46,10 +46,10 @@ pub async fn sections(visit: &Visit) -> Vec<Section> {
     let host = visit.host();
     let list = json!({ "host": host, "limit": COUNT_MAX });
     let (details, online, rooms, open) = tokio::join!(
-        visit.ask::<HostShow>(json!({ "host": host })),
-        visit.ask::<OnlineUsers>(json!({ "host": host, "limit": 1 })),
-        visit.ask::<RoomList>(list.clone()),
-        visit.ask::<ReportList>(list),
+        visit.call::<HostShow>(json!({ "host": host })),
+        visit.call::<OnlineUsers>(json!({ "host": host, "limit": 1 })),
+        visit.call::<RoomList>(list.clone()),
+        visit.call::<ReportList>(list),
     );
     let exact = |count: u64| format::number(count as f64);
     let capped = |count: usize| exact(count as u64) + if count < COUNT_MAX { "" } else { "+" };
@@ -106,7 +106,7 @@ pub async fn sections(visit: &Visit) -> Vec<Section> {
 
 async fn settings(visit: &Visit, host: &HostDetails) -> Section {
     let policy = visit
-        .ask::<ContactPolicyShow>(json!({ "host": host.info.host }))
+        .call::<ContactPolicyShow>(json!({ "host": host.info.host }))
         .await
         .ok();
     let mut rows = Vec::from_iter(policy.map(|policy| {

@@ -56,7 +56,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
         return Ok(page.section(Section::new("", Table::new(&["Host"], rows, ""))));
     }
     let arguments = json!({ "after": visit.query.get("after"), "limit": LIMIT });
-    let mut hosts = visit.ask::<HostList>(arguments).await?;
+    let mut hosts = visit.call::<HostList>(arguments).await?;
     let pages = visit.pages(&mut hosts, |one| one.host.clone());
     let rows = hosts.iter().map(|one| {
         let buttons = cell::buttons(&one.host, actions(&visit, one));
@@ -71,9 +71,9 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
     let check = tab == Some("check");
     let arguments = json!({ "host": host, "check": check, "no_usage": true });
     let found = if check {
-        visit.ask_slowly::<HostShow>(arguments).await?
+        visit.call_untimed::<HostShow>(arguments).await?
     } else {
-        visit.ask::<HostShow>(arguments).await?
+        visit.call::<HostShow>(arguments).await?
     };
     let sections = if check {
         let items: Vec<Value> = found.findings.iter().map(|one| json!(one)).collect();
@@ -125,7 +125,7 @@ fn options(visit: &Visit, host: &HostDetails) -> Table {
 pub async fn certificates(visit: Visit) -> Result<Page, Failure> {
     let after = visit.query.get("after");
     let arguments = json!({ "host": visit.host_or_all(), "after": after, "limit": LIMIT });
-    let mut found = visit.ask::<CertificateList>(arguments).await?;
+    let mut found = visit.call::<CertificateList>(arguments).await?;
     let pages = visit.pages(&mut found, |one| one.name.clone());
     let rows = found.into_iter().map(|one| {
         let ends = one.ends.unwrap_or_default();

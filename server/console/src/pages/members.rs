@@ -48,11 +48,11 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
 }
 
 async fn members(visit: &Visit) -> Result<Page, Failure> {
-    let status = visit.ask::<ServerStatus>(json!({})).await?;
+    let status = visit.call::<ServerStatus>(json!({})).await?;
     let mut summary = "This server runs alone, without a cluster.".to_owned();
     let mut members = None;
     if visit.in_cluster() {
-        let cluster = visit.ask::<ClusterShow>(json!({})).await;
+        let cluster = visit.call::<ClusterShow>(json!({})).await;
         let mut statuses = Vec::new();
         summary.clear();
         if let Ok(cluster) = &cluster {
@@ -92,7 +92,7 @@ async fn status_of(visit: &Visit, member: &ClusterMember) -> Option<Status> {
         return None;
     }
     let arguments = json!({ "member": member.member });
-    let status = visit.ask::<ServerStatus>(arguments).await.ok();
+    let status = visit.call::<ServerStatus>(arguments).await.ok();
     if status.is_none() {
         visit.silent.lock().insert(member.member.clone());
     }

@@ -30,12 +30,14 @@ pub async fn charts(visit: Visit) -> Result<Page, Failure> {
         .and_then(|text| text.parse().ok());
     let seconds: u32 = seconds.unwrap_or(3_600);
     let arguments = json!({ "seconds": seconds, "member": visit.query.get("member") });
-    let history = visit.ask::<MetricHistory>(arguments).await?;
+    let history = visit.call::<MetricHistory>(arguments).await?;
     let mut page = Page::new("Charts", "A gap means that nothing was measured.");
     page.tabs = visit.tabs("seconds", &PERIODS);
     page.is_live = seconds <= 3_600;
     if visit.in_cluster()
-        && let Ok(cluster) = visit.ask::<ClusterShow>(json!({ "seen_here": true })).await
+        && let Ok(cluster) = visit
+            .call::<ClusterShow>(json!({ "seen_here": true }))
+            .await
     {
         let mut choices = vec![(String::new(), "All members".to_owned())];
         for one in cluster.members {
@@ -97,8 +99,8 @@ pub fn limit_table(limits: Vec<LimitUse>) -> Table {
 
 pub async fn alerts(visit: Visit) -> Result<Page, Failure> {
     let (alerts, limits) = tokio::join!(
-        visit.ask::<AlertList>(json!({})),
-        visit.ask::<LimitList>(json!({ "limit": ROWS })),
+        visit.call::<AlertList>(json!({})),
+        visit.call::<LimitList>(json!({ "limit": ROWS })),
     );
     let summary = "What needs attention now, and how much of each limit is in use.";
     Ok(Page::new("Alerts and limits", summary)
@@ -125,7 +127,9 @@ pub async fn check(visit: Visit) -> Result<Page, Failure> {
         let notice = Notice::new("", "The check can take up to a minute.");
         return Ok(page.section(Section::new("Findings", notice).action(Some(run))));
     }
-    let found = visit.ask_slowly::<Check>(json!({ "no_dns": no_dns })).await;
+    let found = visit
+        .call_untimed::<Check>(json!({ "no_dns": no_dns }))
+        .await;
     Ok(page.section(Section::of("Findings", found, |found| {
         let items: Vec<Value> = found.iter().map(|one| json!(one)).collect();
         result::findings(&items, "The check found no problems.")

@@ -13,7 +13,7 @@ use crate::visit::{LIMIT, Visit};
 pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let host = visit.host_or_all();
     let arguments = json!({ "host": host, "after": visit.query.get("after"), "limit": LIMIT });
-    let commands = visit.ask::<CommandList>(arguments).await;
+    let commands = visit.call::<CommandList>(arguments).await;
     let commands = Section::of("Custom commands", commands, |mut commands| {
         let pages = visit.pages(&mut commands, |one| one.name.clone());
         let rows = commands.iter().map(|one| {

@@ -36,10 +36,10 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
     }
     let charts = ["sessions", "stanzas", "traffic", "latency", "cpu", "memory"];
     let (status, history, alerts, limits) = tokio::join!(
-        visit.ask::<ServerStatus>(json!({})),
-        visit.ask::<MetricHistory>(json!({ "charts": charts })),
-        visit.ask::<AlertList>(json!({})),
-        visit.ask::<LimitList>(json!({ "limit": 100 })),
+        visit.call::<ServerStatus>(json!({})),
+        visit.call::<MetricHistory>(json!({ "charts": charts })),
+        visit.call::<AlertList>(json!({})),
+        visit.call::<LimitList>(json!({ "limit": 100 })),
     );
     let status = status?;
     let has_no_alerts = alerts.as_ref().is_ok_and(Vec::is_empty);
@@ -120,7 +120,9 @@ async fn server(visit: &Visit, status: &Status) -> Option<Section> {
         ]);
         return Some(Section::new("Server", details).action(details_link));
     }
-    let cluster = visit.ask::<ClusterShow>(json!({ "seen_here": true })).await;
+    let cluster = visit
+        .call::<ClusterShow>(json!({ "seen_here": true }))
+        .await;
     let section = Section::of("Members", cluster, |cluster| {
         let present = cluster.members.iter().filter(|one| one.role != "removed");
         let rows = present.map(|one| {

@@ -51,7 +51,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     );
     let arguments =
         json!({ "host": visit.host_or_all(), "all": all, "after": after, "limit": LIMIT });
-    let mut found = visit.ask::<ReportList>(arguments).await?;
+    let mut found = visit.call::<ReportList>(arguments).await?;
     let pages = visit.pages(&mut found, |one| one.cursor.clone());
     let empty = if all {
         "Nobody has been reported."
@@ -69,7 +69,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
 
 pub async fn show(visit: Visit) -> Result<Page, Failure> {
     let arguments = json!({ "id": visit.require("id")?, "host": visit.query.get("host") });
-    let found = visit.ask::<ReportShow>(arguments).await?;
+    let found = visit.call::<ReportShow>(arguments).await?;
     let report = &found.report;
     let reporter = look_up(&visit, &report.reporter).await;
     let messages = messages(&visit, &found).await;

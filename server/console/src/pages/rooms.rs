@@ -29,7 +29,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let (host, after) = (visit.host(), visit.query.get("after"));
     let prefix = visit.query.get("prefix").map(str::to_lowercase);
     let arguments = json!({ "host": host, "prefix": prefix, "after": after, "limit": LIMIT });
-    let mut rooms = visit.ask::<RoomList>(arguments).await?;
+    let mut rooms = visit.call::<RoomList>(arguments).await?;
     let pages = visit.pages(&mut rooms, |one| super::localpart(&one.room));
     let rows = rooms.iter().map(|one| {
         let room = one.room.as_str();
@@ -64,7 +64,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
 
 pub async fn show(visit: Visit) -> Result<Page, Failure> {
     let arguments = json!({ "room": visit.require("room")? });
-    let info = visit.ask::<RoomShow>(arguments).await?;
+    let info = visit.call::<RoomShow>(arguments).await?;
     let room = ("room", info.room.as_str());
     let list = url("/console/rooms", &[("host", &visit.host())]);
     let title = if info.name.is_empty() {
@@ -116,7 +116,7 @@ fn change_access(visit: &Visit, room: &str, jid: &str, affiliation: &str) -> Cel
 
 async fn occupants(visit: &Visit, room: &str) -> Option<Section> {
     let arguments = json!({ "room": room, "after": visit.query.get("after"), "limit": LIMIT });
-    let found = visit.ask::<RoomOccupants>(arguments).await;
+    let found = visit.call::<RoomOccupants>(arguments).await;
     Section::of("Occupants", found, |mut found| {
         let pages = visit.pages(&mut found, |one| one.nick.clone());
         let rows = found.iter().map(|one| {
@@ -139,7 +139,7 @@ async fn occupants(visit: &Visit, room: &str) -> Option<Section> {
 
 async fn affiliations(visit: &Visit, room: &str) -> Option<Section> {
     let arguments = json!({ "room": room, "after": visit.query.get("after"), "limit": LIMIT });
-    let found = visit.ask::<RoomAffiliations>(arguments).await;
+    let found = visit.call::<RoomAffiliations>(arguments).await;
     let mut people = HashMap::new();
     for one in found.iter().flatten() {
         people.insert(one.jid.clone(), look_up(visit, &one.jid).await);
@@ -164,7 +164,7 @@ async fn affiliations(visit: &Visit, room: &str) -> Option<Section> {
 pub async fn nodes(visit: Visit) -> Result<Page, Failure> {
     let host = visit.host();
     let arguments = json!({ "host": host, "after": visit.query.get("after"), "limit": LIMIT });
-    let mut nodes = visit.ask::<PubsubList>(arguments).await?;
+    let mut nodes = visit.call::<PubsubList>(arguments).await?;
     let pages = visit.pages(&mut nodes, |one| one.node.clone());
     let rows = nodes.iter().map(|one| {
         let node = [("service", one.service.as_str()), ("node", &one.node)];
@@ -191,7 +191,7 @@ pub async fn nodes(visit: Visit) -> Result<Page, Failure> {
 pub async fn node(visit: Visit) -> Result<Page, Failure> {
     let (service, node) = (visit.require("service")?, visit.require("node")?);
     let arguments = json!({ "service": service, "node": node });
-    let info = visit.ask::<PubsubShow>(arguments).await?;
+    let info = visit.call::<PubsubShow>(arguments).await?;
     let details = Details::new([
         ("Service", text(service)),
         ("Title", text(info.title)),

@@ -15,7 +15,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let account = account.map(|name| visit.address(name));
     let host = visit.host_or_all().filter(|_| account.is_none());
     let arguments = json!({ "account": account, "host": host, "after": after, "limit": LIMIT });
-    let sessions = visit.ask::<SessionList>(arguments).await?;
+    let sessions = visit.call::<SessionList>(arguments).await?;
     let summary = "Clients that are connected, or that can still resume their session.";
     let table = table(&visit, sessions, "Nobody is connected.");
     Ok(Page::new("Sessions", summary)

@@ -12,7 +12,7 @@ use crate::visit::{LIMIT, Visit};
 pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let host = visit.host_or_all();
     let arguments = json!({ "host": host, "after": visit.query.get("after"), "limit": LIMIT });
-    let mut tokens = visit.ask::<TokenList>(arguments).await?;
+    let mut tokens = visit.call::<TokenList>(arguments).await?;
     let pages = visit.pages(&mut tokens, |one| one.name.clone());
     let rows = tokens.iter().map(|one| {
         let host = host.as_deref().unwrap_or_default();

@@ -17,9 +17,9 @@ const EMPTY: &str = "No stanza has crossed between members recently.";
 
 pub async fn show(visit: &Visit) -> Result<Page, Failure> {
     let (history, hosts, names) = tokio::join!(
-        visit.ask::<MetricHistory>(json!({ "charts": ["cluster-traffic"] })),
-        visit.ask::<ClusterTraffic>(json!({})),
-        visit.ask::<ClusterBusiest>(json!({})),
+        visit.call::<MetricHistory>(json!({ "charts": ["cluster-traffic"] })),
+        visit.call::<ClusterTraffic>(json!({})),
+        visit.call::<ClusterBusiest>(json!({})),
     );
     let hosts = host_table(visit, hosts?);
     let chart = history.ok().and_then(|history| {

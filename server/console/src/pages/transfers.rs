@@ -16,7 +16,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
         "after": visit.query.get("after"),
         "limit": LIMIT,
     });
-    let mut found = visit.ask::<TransferList>(arguments).await?;
+    let mut found = visit.call::<TransferList>(arguments).await?;
     let pages = visit.pages(&mut found, |one| one.cursor.clone());
     let rows = found.iter().map(|one| {
         [

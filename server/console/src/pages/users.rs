@@ -13,7 +13,7 @@ use crate::{cell, format};
 pub async fn invitations(visit: Visit) -> Result<Page, Failure> {
     let after = visit.query.get("after");
     let arguments = json!({ "host": visit.host_or_all(), "after": after, "limit": LIMIT });
-    let mut found = visit.ask::<InvitationList>(arguments).await?;
+    let mut found = visit.call::<InvitationList>(arguments).await?;
     let pages = visit.pages(&mut found, |one| one.cursor.clone().unwrap_or_default());
     let rows = found.iter().map(|one| {
         let invitee = match &one.name {
@@ -58,7 +58,7 @@ pub async fn invitations(visit: Visit) -> Result<Page, Failure> {
 
 pub async fn announcements(visit: Visit) -> Result<Page, Failure> {
     let host = visit.host();
-    let texts = visit.ask::<NoticeShow>(json!({ "host": host })).await?;
+    let texts = visit.call::<NoticeShow>(json!({ "host": host })).await?;
     let fixed = [("host", host.as_str())];
     let section = |title: &str, when: &str, message: Option<String>, operation: &str| {
         let message = message.map_or_else(|| text("None").class("none"), text);

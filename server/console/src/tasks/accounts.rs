@@ -56,7 +56,7 @@ async fn save_profile(
     let [name, email, phone] = ["name", "email", "phone"].map(|field| entered.if_changed(field));
     if name.or(email).or(phone).is_some() {
         let profile = json!({ "account": account, "name": name, "email": email, "phone": phone });
-        visit.ask_slowly::<ProfileSet>(profile).await?;
+        visit.call_untimed::<ProfileSet>(profile).await?;
     }
     let selected = entered.values.all("groups");
     for group in groups::editable(visit).await? {
@@ -64,7 +64,7 @@ async fn save_profile(
         if is_selected != current.contains(&group) {
             let change = if is_selected { "add" } else { "remove" };
             visit
-                .ask_slowly::<GroupSet>(
+                .call_untimed::<GroupSet>(
                     json!({ "group": visit.address(&group), change: [account] }),
                 )
                 .await?;
@@ -91,7 +91,7 @@ pub(super) async fn add_form(visit: &Visit) -> Result<TaskForm, Failure> {
 
 pub(super) async fn add(visit: &Visit, entered: &Entered) -> Result<Outcome, Failure> {
     let arguments = json!({ "account": visit.address(entered.text("account")), "password": password(visit, entered)? });
-    let added = visit.ask_slowly::<UserAdd>(arguments).await?;
+    let added = visit.call_untimed::<UserAdd>(arguments).await?;
     let saved = save_profile(visit, entered, &added.account, &[]).await;
     saved.map_err(|failure| {
         failure.hint("the account was created; open it to set its name and groups")
@@ -101,8 +101,8 @@ pub(super) async fn add(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
 
 pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
     let account = json!({ "account": visit.require("account")? });
-    let info = visit.ask::<UserFind>(account.clone()).await?;
-    let profile = visit.ask::<ProfileShow>(account).await?;
+    let info = visit.call::<UserFind>(account.clone()).await?;
+    let profile = visit.call::<ProfileShow>(account).await?;
     let mut fields = vec![
         Field::new("name", "Full name", &profile.name.unwrap_or_default()).optional(),
         Field::new("email", "Email", &profile.email.unwrap_or_default()).optional(),
@@ -132,13 +132,13 @@ pub(super) async fn edit(visit: &Visit, entered: &Entered) -> Result<Outcome, Fa
     );
     if talks_to.is_some() || trust.is_some() {
         visit
-            .ask_slowly::<UserSet>(
+            .call_untimed::<UserSet>(
                 json!({ "account": account, "talks_to": talks_to, "trust": trust }),
             )
             .await?;
     }
     let profile = visit
-        .ask::<ProfileShow>(json!({ "account": account }))
+        .call::<ProfileShow>(json!({ "account": account }))
         .await?;
     save_profile(visit, entered, account, &profile.groups).await?;
     Ok(Outcome::Done("user-set"))
@@ -159,6 +159,6 @@ pub(super) async fn password_form(visit: &Visit) -> Result<TaskForm, Failure> {
 pub(super) async fn set_password(visit: &Visit, entered: &Entered) -> Result<Outcome, Failure> {
     let arguments =
         json!({ "account": visit.require("account")?, "password": password(visit, entered)? });
-    visit.ask_slowly::<UserPasswd>(arguments).await?;
+    visit.call_untimed::<UserPasswd>(arguments).await?;
     Ok(Outcome::Done("user-passwd"))
 }

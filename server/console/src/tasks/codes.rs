@@ -75,12 +75,12 @@ async fn sheets(
         }
         let mut people = Vec::new();
         for member in visit
-            .ask::<GroupShow>(json!({ "group": visit.address(&name) }))
+            .call::<GroupShow>(json!({ "group": visit.address(&name) }))
             .await?
             .members
         {
             if is_selected && printed.insert(member.clone()) {
-                people.push(visit.ask::<UserFind>(json!({ "account": member })).await?);
+                people.push(visit.call::<UserFind>(json!({ "account": member })).await?);
             }
             grouped.insert(member);
         }
@@ -88,7 +88,7 @@ async fn sheets(
     }
     if entered.is_on("ungrouped") {
         let mut people = visit
-            .ask::<UserList>(json!({ "host": visit.host(), "limit": CODES_MAX + 1 }))
+            .call::<UserList>(json!({ "host": visit.host(), "limit": CODES_MAX + 1 }))
             .await?;
         if people.len() > CODES_MAX {
             return Err(Failure::usage(format!(
@@ -132,7 +132,7 @@ pub(super) async fn run(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
         let mut cards = Vec::new();
         for person in people {
             let arguments = json!({ "account": person.account, "valid_seconds": valid_seconds });
-            let created = visit.ask_slowly::<InvitationReset>(arguments).await?;
+            let created = visit.call_untimed::<InvitationReset>(arguments).await?;
             let link = created.link.unwrap_or(created.uri);
             cards.push(Card {
                 name: Text::new(person.name.unwrap_or_default()),

@@ -17,7 +17,7 @@ const HAS_ROOM: &str = "The group has its own chat room";
 /// The names of the current host's groups.
 pub(super) async fn names(visit: &Visit, with_directory: bool) -> Result<Vec<String>, Failure> {
     let mut groups = visit
-        .ask::<GroupList>(json!({ "host": visit.host() }))
+        .call::<GroupList>(json!({ "host": visit.host() }))
         .await?;
     groups.retain(|group| with_directory || !group.from_directory);
     Ok(groups.iter().map(|group| localpart(&group.group)).collect())
@@ -69,13 +69,13 @@ pub(super) async fn add(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
     let room = new_room_address(name, &visit.host_options()?).filter(|_| entered.is_on("room"));
     let (members, everybody) = (members(visit, entered), entered.is_on("everybody"));
     let arguments = json!({ "group": visit.address(name), "members": members, "room": room, "everybody": everybody });
-    let added = visit.ask_slowly::<GroupAdd>(arguments).await?;
+    let added = visit.call_untimed::<GroupAdd>(arguments).await?;
     Ok(Outcome::Open(page_of(&added.group), "group-add"))
 }
 
 pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
     let info = visit
-        .ask::<GroupShow>(json!({ "group": visit.require("group")? }))
+        .call::<GroupShow>(json!({ "group": visit.require("group")? }))
         .await?;
     let (name, mut others) = (localpart(&info.group), names(visit, true).await?);
     others.retain(|other| *other != name);
@@ -110,7 +110,7 @@ pub(super) async fn edit(visit: &Visit, entered: &Entered) -> Result<Outcome, Fa
     let name = localpart(group);
     if let Some(policy) = contact_policy::change(entered)? {
         visit
-            .ask_slowly::<ContactPolicySet>(
+            .call_untimed::<ContactPolicySet>(
                 json!({ "host": host.name, "group": name, "talks_to": policy }),
             )
             .await?;
@@ -124,7 +124,7 @@ pub(super) async fn edit(visit: &Visit, entered: &Entered) -> Result<Outcome, Fa
         "everybody": entered.if_changed("everybody").map(|_| entered.is_on("everybody")),
         "shown_to": entered.if_changed("shown_to").map(|_| entered.values.all("shown_to")),
     });
-    let changed = visit.ask_slowly::<GroupSet>(arguments).await?;
+    let changed = visit.call_untimed::<GroupSet>(arguments).await?;
     Ok(Outcome::Open(page_of(&changed.group), "group-set"))
 }
 
@@ -142,7 +142,7 @@ pub(super) async fn add_members_form(visit: &Visit) -> Result<TaskForm, Failure>
 
 pub(super) async fn add_members(visit: &Visit, entered: &Entered) -> Result<Outcome, Failure> {
     let arguments = json!({ "group": visit.require("group")?, "add": members(visit, entered) });
-    visit.ask_slowly::<GroupSet>(arguments).await?;
+    visit.call_untimed::<GroupSet>(arguments).await?;
     Ok(Outcome::Done("group-set"))
 }
 
@@ -158,6 +158,6 @@ pub(super) async fn remove_member_form(visit: &Visit) -> Result<TaskForm, Failur
 pub(super) async fn remove_member(visit: &Visit, _: &Entered) -> Result<Outcome, Failure> {
     let arguments =
         json!({ "group": visit.require("group")?, "remove": [visit.require("account")?] });
-    visit.ask_slowly::<GroupSet>(arguments).await?;
+    visit.call_untimed::<GroupSet>(arguments).await?;
     Ok(Outcome::Done("group-set"))
 }

@@ -98,7 +98,7 @@ pub(super) async fn add(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
         }
     }
     let arguments = json!({ "host": host, "options": options, "no_dns": !entered.is_on("dns") });
-    let added = visit.ask_slowly::<HostAdd>(arguments).await?;
+    let added = visit.call_untimed::<HostAdd>(arguments).await?;
     Ok(Outcome::result(
         visit,
         Page::new(host, "The host was added."),
@@ -110,7 +110,7 @@ pub(super) async fn add(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
 pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
     let host = visit.host_options()?;
     let policy = visit
-        .ask::<ContactPolicyShow>(json!({ "host": host.name }))
+        .call::<ContactPolicyShow>(json!({ "host": host.name }))
         .await?;
     let mut fields = Vec::from(contact_policy::fields(
         "Users may talk to",
@@ -125,7 +125,7 @@ pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
         summary.push_str(" The other settings are in the server's configuration file.");
     } else if visit.may("host-set") {
         let mut options = visit
-            .ask::<HostShow>(json!({ "host": host.name, "no_usage": true }))
+            .call::<HostShow>(json!({ "host": host.name, "no_usage": true }))
             .await?
             .options;
         for (key, label, choices) in SETTINGS {
@@ -143,7 +143,7 @@ pub(super) async fn edit(visit: &Visit, entered: &Entered) -> Result<Outcome, Fa
     let (host, mut options) = (visit.host(), Map::new());
     if let Some(policy) = contact_policy::change(entered)? {
         visit
-            .ask_slowly::<ContactPolicySet>(json!({ "host": host, "talks_to": policy }))
+            .call_untimed::<ContactPolicySet>(json!({ "host": host, "talks_to": policy }))
             .await?;
     }
     for (key, _, choices) in SETTINGS {
@@ -158,7 +158,7 @@ pub(super) async fn edit(visit: &Visit, entered: &Entered) -> Result<Outcome, Fa
     }
     if !options.is_empty() {
         visit
-            .ask_slowly::<HostSet>(json!({ "host": host, "options": options }))
+            .call_untimed::<HostSet>(json!({ "host": host, "options": options }))
             .await?;
     }
     Ok(Outcome::Done("host-set"))

@@ -34,7 +34,7 @@ pub(super) async fn run(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
     let (host, file) = (visit.host(), entered.values.get("text").unwrap_or_default());
     let dry_run = !entered.is_on("confirmed");
     let arguments = json!({ "host": host, "text": file, "dry_run": dry_run, "no_rooms": !entered.is_on("rooms") });
-    let found = visit.ask_slowly::<UserImport>(arguments).await?;
+    let found = visit.call_untimed::<UserImport>(arguments).await?;
     let list = url("/console/accounts", &[("host", &host)]);
     let page = if found.changes.is_empty() {
         Page::new("Nothing to import", &found.summary())

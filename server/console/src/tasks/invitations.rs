@@ -24,7 +24,7 @@ async fn is_nameless(visit: &Visit) -> bool {
         return false;
     };
     let arguments = json!({ "account": account });
-    let profile = visit.ask::<ProfileShow>(arguments).await;
+    let profile = visit.call::<ProfileShow>(arguments).await;
     profile.is_ok_and(|profile| profile.name.is_none())
 }
 
@@ -93,7 +93,7 @@ async fn ensure_group(visit: &Visit, name: &str, joins: bool) -> Result<String, 
     let room = new_room_address(name, &visit.host_options()?);
     let members = Vec::from_iter(own_account(visit).filter(|_| joins));
     let added = visit
-        .ask_slowly::<GroupAdd>(
+        .call_untimed::<GroupAdd>(
             json!({ "group": visit.address(name), "members": members, "room": room }),
         )
         .await?;
@@ -117,7 +117,7 @@ pub(super) async fn run(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
         .collect();
     if let Some((account, name)) = own_account(visit).zip(entered.optional("own_name")) {
         let profile = json!({ "account": account, "name": name });
-        visit.ask_slowly::<ProfileSet>(profile).await?;
+        visit.call_untimed::<ProfileSet>(profile).await?;
     }
     if let Some(name) = entered.optional("new_group") {
         let name = ensure_group(visit, name, entered.is_on("join")).await?;
@@ -125,7 +125,7 @@ pub(super) async fn run(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
         groups.push(name);
     }
     arguments["groups"] = json!(groups);
-    let created = visit.ask_slowly::<InvitationCreate>(arguments).await?;
+    let created = visit.call_untimed::<InvitationCreate>(arguments).await?;
     let (link, info) = (created.link.unwrap_or(created.uri), created.info);
     let shown = json!({ "link": link, "number_of_people": info.uses, "groups": groups, "expires": info.expires });
     let page = Page::new(

@@ -15,7 +15,7 @@ use crate::visit::Visit;
 async fn messages(visit: &Visit) -> Result<Vec<RoomMessageOrigin>, Failure> {
     let (writer, room) = (visit.require("writer")?, visit.require("room")?);
     let report = visit
-        .ask::<ReportShow>(json!({ "id": visit.require("id")?, "host": visit.host() }))
+        .call::<ReportShow>(json!({ "id": visit.require("id")?, "host": visit.host() }))
         .await?;
     let origins = report.messages.into_iter().filter_map(|one| one.in_room);
     Ok(origins
@@ -49,10 +49,10 @@ pub(super) async fn form(visit: &Visit) -> Result<TaskForm, Failure> {
             .optional()
             .help("Everybody in the room sees it."),
     );
-    let account = visit.ask::<UserFind>(json!({ "account": writer })).await;
+    let account = visit.call::<UserFind>(json!({ "account": writer })).await;
     let name = account.ok().and_then(|account| account.name);
     let writer = name.map_or_else(|| writer.to_owned(), |name| format!("{name} ({writer})"));
-    let shown = visit.ask::<RoomShow>(json!({ "room": room })).await;
+    let shown = visit.call::<RoomShow>(json!({ "room": room })).await;
     let title = shown.ok().map(|room| room.name);
     let room = title
         .as_deref()
@@ -72,22 +72,24 @@ pub(super) async fn run(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
         for message in messages(visit).await? {
             let arguments =
                 json!({ "room": room, "id": message.id, "reason": entered.optional("reason") });
-            visit.ask_slowly::<RoomModerate>(arguments).await?;
+            visit.call_untimed::<RoomModerate>(arguments).await?;
         }
     }
     if entered.is_on("ban") {
         visit
-            .ask_slowly::<RoomSet>(json!({ "room": room, "affiliations": [[writer, "outcast"]] }))
+            .call_untimed::<RoomSet>(json!({ "room": room, "affiliations": [[writer, "outcast"]] }))
             .await?;
     }
     if entered.is_on("disable") {
         visit
-            .ask_slowly::<UserEnable>(json!({ "account": writer, "enabled": false }))
+            .call_untimed::<UserEnable>(json!({ "account": writer, "enabled": false }))
             .await?;
     }
     if entered.is_on("close") {
         visit
-            .ask_slowly::<ReportClose>(json!({ "id": visit.require("id")?, "host": visit.host() }))
+            .call_untimed::<ReportClose>(
+                json!({ "id": visit.require("id")?, "host": visit.host() }),
+            )
             .await?;
     }
     Ok(Outcome::Done("report-resolve"))

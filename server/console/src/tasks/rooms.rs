@@ -66,7 +66,7 @@ pub(super) async fn add(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
     fields.extend(["membersonly", "publicroom"].map(|field| (field, switch(entered, field))));
     let arguments =
         json!({ "room": room, "owner": visit.address(entered.text("owner")), "fields": fields });
-    let created = visit.ask_slowly::<RoomCreate>(arguments).await?;
+    let created = visit.call_untimed::<RoomCreate>(arguments).await?;
     Ok(Outcome::Open(
         url("/console/rooms/show", &[("room", &created.room)]),
         "room-create",
@@ -103,7 +103,7 @@ fn field(setting: &RoomSetting) -> Field {
 
 pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
     let info = visit
-        .ask::<RoomShow>(json!({ "room": visit.require("room")? }))
+        .call::<RoomShow>(json!({ "room": visit.require("room")? }))
         .await?;
     let fields = info.settings.iter().map(field).collect();
     Ok(TaskForm::new("Room settings", info.room, fields).submit("Save"))
@@ -111,7 +111,7 @@ pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
 
 pub(super) async fn edit(visit: &Visit, entered: &Entered) -> Result<Outcome, Failure> {
     let info = visit
-        .ask::<RoomShow>(json!({ "room": visit.require("room")? }))
+        .call::<RoomShow>(json!({ "room": visit.require("room")? }))
         .await?;
     let mut fields = Vec::new();
     for setting in info.settings {
@@ -128,7 +128,7 @@ pub(super) async fn edit(visit: &Visit, entered: &Entered) -> Result<Outcome, Fa
         );
     }
     visit
-        .ask_slowly::<RoomSet>(json!({ "room": info.room, "fields": fields }))
+        .call_untimed::<RoomSet>(json!({ "room": info.room, "fields": fields }))
         .await?;
     Ok(Outcome::Done("room-set"))
 }
@@ -157,12 +157,12 @@ pub(super) async fn set_access(visit: &Visit, entered: &Entered) -> Result<Outco
         // A bare name must be an existing account, so that entering a nickname by mistake does not ban the wrong address.
         (None, name) => {
             visit
-                .ask::<UserFind>(json!({ "account": visit.address(name) }))
+                .call::<UserFind>(json!({ "account": visit.address(name) }))
                 .await?
                 .account
         }
     };
     let arguments = json!({ "room": visit.require("room")?, "affiliations": [[jid, entered.text("affiliation")]] });
-    visit.ask_slowly::<RoomSet>(arguments).await?;
+    visit.call_untimed::<RoomSet>(arguments).await?;
     Ok(Outcome::Done("room-set"))
 }

@@ -60,7 +60,7 @@ pub(super) async fn run(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
     let scopes = [entered.words("preset"), entered.values.all("scopes")].concat();
     let (name, hosts) = (entered.text("name"), entered.values.all("hosts"));
     let arguments = json!({ "name": name, "scopes": scopes, "hosts": hosts, "valid_seconds": entered.number("valid_seconds")? });
-    let token = visit.ask_slowly::<TokenAdd>(arguments).await?;
+    let token = visit.call_untimed::<TokenAdd>(arguments).await?;
     let page = Page::new(
         "API token",
         "Programs send it in the header `Authorization: Bearer`.",
