@@ -9,6 +9,7 @@ from machine import Machine
 
 # Machines that it can know at once.
 PLACES = 40
+ADMIN_PORT = 5280
 
 SETTINGS = """
 global
@@ -42,7 +43,9 @@ class Balancer:
         settings = SETTINGS.format(socket=self.socket)
         for listener in listeners:
             group = by_arn[listener["default_action"][0]["target_group_arn"]]
-            assert not (group["proxy_protocol_v2"] and group["preserve_client_ip"] == "true" or group["connection_termination"])
+            # Only the admin listener, which accepts no PROXY header, gets the client's own address. haproxy does not imitate that.
+            is_admin = group["port"] == ADMIN_PORT and not group["proxy_protocol_v2"]
+            assert group["preserve_client_ip"] == ("true" if is_admin else "false") and not group["connection_termination"], group
             check = group["health_check"][0]
             settings += SERVICE.format(
                 address=address,
