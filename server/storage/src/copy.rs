@@ -156,11 +156,13 @@ fn name(config: &Config) -> String {
     match config {
         Config::Sqlite(sqlite) => format!("sqlite {}", sqlite.path.display()),
         Config::Postgres(postgres) => {
-            let tail = postgres
-                .url
-                .rsplit_once('@')
-                .map_or(postgres.url.as_str(), |(_, tail)| tail);
-            format!("postgres {tail}")
+            let url = postgres.url.as_str();
+            let (location, query) = url.split_once('?').unwrap_or((url, ""));
+            let location = location.rsplit('@').next().unwrap_or_default();
+            let is_public = |pair: &&str| !pair.starts_with("password=");
+            let query = Vec::from_iter(query.split('&').filter(is_public)).join("&");
+            let separator = if query.is_empty() { "" } else { "?" };
+            format!("postgres {location}{separator}{query}")
         }
     }
 }
@@ -514,4 +516,20 @@ async fn copy_table(
         meter.report(table.name, count.rows);
     }
     Ok(count)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::PostgresConfig;
+
+    #[test]
+    fn a_source_is_recorded_without_its_password() {
+        let named = |url| name(&Config::Postgres(PostgresConfig::new(url)));
+        assert_eq!(named("postgres://eider:pencil@db/chat"), "postgres db/chat");
+        assert_eq!(
+            named("postgres://eider@db/chat?password=pen@cil&sslmode=require"),
+            "postgres db/chat?sslmode=require"
+        );
+    }
 }
