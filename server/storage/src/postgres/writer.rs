@@ -133,10 +133,12 @@ impl Writer {
         let sender = sender
             .as_ref()
             .ok_or_else(|| Error::Unavailable("database is closed".into()))?;
-        sender
-            .try_send(request)
+        let permit = sender
+            .try_reserve()
             .map_err(|_| Error::Unavailable("too many commits are queued".into()))?;
+        // Counted first, because the task subtracts it on receipt.
         self.waiting.fetch_add(1, Ordering::Relaxed);
+        permit.send(request);
         Ok(())
     }
 
