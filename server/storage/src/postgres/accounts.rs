@@ -384,10 +384,13 @@ pub(super) async fn delete_rows(
     ranges: &[PosRange],
     limit: i64,
 ) -> Result<(u64, i64), Error> {
+    // Without the lower bounds, each step would read all rows that earlier steps deleted, until the next vacuum.
     let sql = format!(
-        "WITH d AS (DELETE FROM archive WHERE owner = $1 AND {condition} AND pos <= (SELECT max(pos) FROM
-         (SELECT pos FROM archive WHERE owner = $1 AND $2::bigint IS NOT NULL AND $3::bigint[] IS NOT NULL
-          AND $4::bigint[] IS NOT NULL AND {condition} ORDER BY pos LIMIT $5) oldest)
+        "WITH o AS MATERIALIZED (SELECT min(pos) AS low, max(pos) AS high, min(month) AS since, max(month) AS until FROM
+         (SELECT pos, month FROM archive WHERE owner = $1 AND $2::bigint IS NOT NULL AND $3::bigint[] IS NOT NULL
+          AND $4::bigint[] IS NOT NULL AND {condition} ORDER BY pos LIMIT $5) oldest),
+         d AS (DELETE FROM archive WHERE owner = $1 AND {condition} AND pos BETWEEN (SELECT low FROM o) AND (SELECT high FROM o)
+         AND month BETWEEN (SELECT since FROM o) AND (SELECT until FROM o)
          RETURNING pos, month, message, peer),
          r AS (UPDATE message m SET owners = m.owners - g.gone
          FROM (SELECT month, message, count(*)::smallint AS gone FROM d WHERE message IS NOT NULL GROUP BY 1, 2) g
