@@ -12,7 +12,9 @@ use crate::codec::{corrupt, owner_word};
 use crate::words::{MARKED, SearchTerms};
 use crate::{AccountId, Direction, Error};
 
-/// The maximum number of blocks that one statement returns.
+/// The number of blocks that the first statement returns. For a common word, they fill the page.
+const FIRST_STEP_BLOCKS: i64 = 2;
+/// The same for later statements.
 const STEP_BLOCKS: i64 = 32;
 
 impl Scan<'_> {
@@ -87,18 +89,20 @@ impl Scan<'_> {
             .map(|word| word_index::hash(word))
             .collect();
         let (mut found, mut ranges) = (Vec::new(), Vec::new());
-        let unindexed = (indexed + 1, i64::MAX);
+        let unindexed = [(indexed + 1, i64::MAX)];
         if self.direction == Direction::Backward {
-            ranges.push(unindexed);
+            self.in_ranges(lease, terms, &unindexed, &mut found).await?;
         }
         // Blocks that are written from now on are above `indexed`.
         let mut rest = Some((i64::MIN, indexed.min(self.high)));
+        let mut blocks = FIRST_STEP_BLOCKS;
         while let Some(between) = rest.filter(|_| found.len() < self.limit as usize) {
             rest = self
-                .read_blocks(lease, &hashes, between, &mut ranges)
+                .read_blocks(lease, &hashes, between, blocks, &mut ranges)
                 .await?;
+            blocks = STEP_BLOCKS;
             if rest.is_none() && self.direction == Direction::Forward {
-                ranges.push(unindexed);
+                ranges.extend(unindexed);
             }
             self.in_ranges(lease, terms, &ranges, &mut found).await?;
             ranges.clear();
@@ -106,20 +110,21 @@ impl Scan<'_> {
         Ok(found)
     }
 
-    /// Reads the next blocks whose `after_pos` is between the exclusive bounds, and adds the ranges of positions that may match.
-    /// Returns the bounds of the remaining blocks.
+    /// Reads the next `limit` blocks whose `after_pos` is between the exclusive bounds, and adds the ranges of positions that may
+    /// match. Returns the bounds of the remaining blocks.
     async fn read_blocks(
         &self,
         lease: &mut Lease,
         hashes: &[Hash],
         (above, below): (i64, i64),
+        limit: i64,
         ranges: &mut Vec<(i64, i64)>,
     ) -> Result<Option<(i64, i64)>, Error> {
         let sql = format!(
             "SELECT after_pos, last_pos, hashes FROM archive_words
              WHERE owner = $1 AND after_pos > $2 AND after_pos < $3 AND last_pos > $4
              AND (hashes IS NULL OR (hashes <> '' AND position($5 IN hashes) > 0 AND position($6 IN hashes) > 0))
-             ORDER BY after_pos {} LIMIT {STEP_BLOCKS}",
+             ORDER BY after_pos {} LIMIT {limit}",
             order(self.direction)
         );
         let bytes = |hash: Option<&Hash>| hash.map(|hash| hash.to_vec()).unwrap_or_default();
@@ -151,7 +156,7 @@ impl Scan<'_> {
                 }
             });
         }
-        Ok(rest.filter(|_| blocks.len() as i64 == STEP_BLOCKS))
+        Ok(rest.filter(|_| blocks.len() as i64 == limit))
     }
 
     /// Adds matching compact rows to `found` until it is full. The ranges are inclusive, and in the search's direction.
