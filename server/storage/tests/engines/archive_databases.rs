@@ -306,3 +306,26 @@ async fn two_movers_can_be_interrupted_anywhere() {
     }
     twins.agree().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_paused_mover_leaves_no_rows_of_a_removed_account() {
+    let twins = Twins::start().await;
+    twins.configure(&[("a", "a")]);
+    // No row is this old, so it only creates the tables.
+    twins.run_mover(1_000, GRACE, 1).await;
+    let (storage, owner) = (&twins.real.storage, twins.real.owners[0]);
+    let conflict = format!("INSERT INTO archive_copy VALUES ({}, 0, 0, 0)", owner.0);
+    let mut other = Other::holding(&twins.server, "a", &conflict).await;
+    let remove = async {
+        other.blocks(1).await;
+        storage.account_remove(owner, &[]).await.unwrap();
+        while storage.sweep(NOW).await.unwrap() > 0 {}
+        twins.settle().await;
+        assert_eq!(twins.count("main", "archive_discard WHERE is_done"), 1);
+        other.run("ROLLBACK").await;
+    };
+    tokio::join!(twins.settle(), remove);
+    twins.settle().await;
+    let rows = format!("archive WHERE owner = {}", owner.0);
+    assert_eq!(twins.count("a", &rows), 0);
+}

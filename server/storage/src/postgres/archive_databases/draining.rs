@@ -75,7 +75,8 @@ impl ArchiveMover<'_> {
             self.done.rows += batch.len() as u64;
             let progress =
                 placement.update(&format!("next_copied_up_to = $3, copied_at = {NOW_US}"));
-            return self.change(progress.bind(copied.unwrap_or(0))).await;
+            let progress = progress.bind(copied.unwrap_or(0));
+            return self.record_copy(placement.owner, progress).await;
         }
         if self.waits_for_grace(placement).await? {
             return Ok(());

@@ -127,12 +127,9 @@ impl ArchiveMover<'_> {
             return self.change(placement.update(COPY_AGAIN)).await;
         };
         self.done.rows += batch.len() as u64;
-        self.change(
-            placement
-                .update(&format!("copied_up_to = $3, copied_at = {NOW_US}"))
-                .bind(copied),
-        )
-        .await
+        let progress = placement.update(&format!("copied_up_to = $3, copied_at = {NOW_US}"));
+        self.record_copy(placement.owner, progress.bind(copied))
+            .await
     }
 
     /// Deletes a batch of rows from the main database, after finding each of them in the archive database.

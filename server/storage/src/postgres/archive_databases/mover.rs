@@ -156,6 +156,21 @@ impl<'a> ArchiveMover<'a> {
         self.databases.on_main(statement).await.map(drop)
     }
 
+    /// Records a copied batch with the statement `progress`. If the placement has changed, another mover may already have
+    /// discarded the copy that the batch was added to, so the owner's discards are queued again.
+    pub(super) async fn record_copy(
+        &self,
+        owner: AccountId,
+        progress: Statement<'_>,
+    ) -> Result<(), Error> {
+        let mut main = self.databases.main().await?;
+        if main.execute(progress).await? == 0 {
+            let sql = "UPDATE archive_discard SET is_done = false WHERE owner = $1";
+            main.execute(sqlx::query(sql).bind(owner.0)).await?;
+        }
+        Ok(())
+    }
+
     async fn count_owners(&mut self) -> Result<(), Error> {
         let sql = "SELECT coalesce(next_database, database), count(*) FROM archive_placement WHERE database IS NOT NULL GROUP BY 1";
         self.owners.clear();
