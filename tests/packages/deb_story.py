@@ -5,10 +5,9 @@ release in released/.
 """
 
 import sys
-import tomllib
 from pathlib import Path
 
-from deployment import LeftOut, Refused, Settings, toml
+from deployment import LeftOut, Refused, Settings, toml, toml_file
 from postgres import Postgres
 from systemd_deployment import SystemdDeployment
 from vps import CONFIG, PEBBLE, RELAY, SERVER_AT, SERVICES_AT, block, records
@@ -39,12 +38,8 @@ class Deb(SystemdDeployment):
     def configure(self, settings: Settings) -> None:
         for name, text in settings.files.items():
             self.write(name, text)
-        config = tomllib.loads(self.first_config)
         options = settings.with_secrets(lambda name: self.write(name, settings.secrets[name]), "_file")
-        config["hosts"][0] |= options.pop("hosts")[0]
-        for key, value in options.items():
-            config[key] = config[key] | value if key in config else value
-        self.vps.path(CONFIG).write_text("".join(f"{key} = {toml(value)}\n" for key, value in config.items()))
+        self.vps.path(CONFIG).write_text(toml_file(Settings(options).added_to(self.first_config)))
         try:
             self.eider("reload")
         except AssertionError as error:

@@ -2,6 +2,7 @@
 
 import copy
 import json
+import tomllib
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from contextlib import AbstractContextManager
@@ -11,6 +12,9 @@ from typing import Any
 
 Options = dict[str, Any]
 
+# The commit that the story upgrades from. Shell scripts read the same file.
+LAST_RELEASE = Path(__file__).with_name("last-release").read_text().strip()
+
 
 def toml(value: object) -> str:
     if isinstance(value, dict):
@@ -18,6 +22,10 @@ def toml(value: object) -> str:
     if isinstance(value, list):
         return "[" + ", ".join(map(toml, value)) + "]"
     return json.dumps(value)
+
+
+def toml_file(options: Options) -> str:
+    return "".join(f"{key} = {toml(value)}\n" for key, value in options.items())
 
 
 class LeftOut(Exception):
@@ -53,6 +61,16 @@ class Settings:
                     section = section.setdefault(key, {})
             section[rest + suffix] = reference(credential)
         return options
+
+    def added_to(self, config_file: str) -> Options:
+        """The options of a configuration file, extended by these."""
+        config = tomllib.loads(config_file)
+        for key, value in self.options.items():
+            if key == "hosts":
+                config[key][0] |= value[0]
+            else:
+                config[key] = config[key] | value if key in config else value
+        return config
 
 
 class Deployment(ABC):
