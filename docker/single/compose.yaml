@@ -1,4 +1,5 @@
 # One server with certificates from Let's Encrypt. Edit config/eider.toml first; see docs/deploy/containers.md.
+# compose.override.yaml replaces `ports` and `sysctls` with the host's network.
 name: eider
 
 services:

@@ -3,15 +3,13 @@
 import os
 import shutil
 import subprocess
-import tomllib
-from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 
 import local_images
 import surroundings
 from commands import PASSWORD, WORK, blocks, enter, follow, run
-from deployment import Deployment, LeftOut, Options, Refused, Settings, toml
+from deployment import Deployment, LeftOut, Refused, Settings, toml_file
 from postgres import Postgres
 
 PROJECT = Path("/srv/eider")
@@ -22,6 +20,13 @@ RELEASED_IMAGE = "eider:0.1.0"
 def edit(file: Path, old: str, new: str) -> None:
     assert old in file.read_text(), f"{file} does not contain {old}"
     file.write_text(file.read_text().replace(old, new))
+
+
+def add_shell(image: str) -> None:
+    """Makes the copy use an image in which hook programs can run."""
+    programs = {Path("/bin", name): f"/usr/bin/{name}" for name in ("sh", "setsid", "sleep")}
+    local_images.build("docker", "eider-with-shell", [f"FROM {image}", "COPY root /"], programs)
+    edit(COMPOSE_FILE, image, "eider-with-shell")
 
 
 def start_single() -> None:
@@ -50,46 +55,26 @@ class Compose(Deployment):
 
     def install(self) -> None:
         follow(blocks("One server with Compose")[0])
-        local_images.build("docker", "eider-with-shell", [f"FROM {self.image}", "COPY root /"], {Path("/bin/sh"): "/usr/bin/sh"})
-        edit(COMPOSE_FILE, self.image, "eider-with-shell")
-        edit(COMPOSE_FILE, "    ports:\n", '    ports:\n      - "127.0.0.1:5280:5280"\n')
-        edit(CONFIG, "[acme]", blocks("The web console", "toml")[0] + "[acme]")
+        add_shell(self.image)
         start_single()
         self.first_config = CONFIG.read_text()
 
     def eider(self, *arguments: str, said: str = "") -> str:
         return run("docker", "compose", "exec", "-T", "eider", "eider", *arguments, input=said)
 
-    @contextmanager
-    def admin_url(self) -> Iterator[str]:
-        """The port is published on 127.0.0.1. The domain points there meanwhile, so that the certificate can be verified."""
-        hosts = Path("/etc/hosts")
-        before = hosts.read_text()
-        hosts.write_text(f"{before}127.0.0.1 {self.domain}\n")
-        try:
-            yield f"https://{self.domain}:5280"
-        finally:
-            hosts.write_text(before)
+    def admin_url(self) -> AbstractContextManager[str]:
+        return nullcontext("http://127.0.0.1:5280")
 
     def put_secret(self, name: str, value: str) -> None:
         enter("install -d -m 700 -o 65532 config/secrets")
         (SECRETS / name).write_text(value)
-
-    def write_config(self, config: Options) -> None:
-        CONFIG.write_text("".join(f"{key} = {toml(value)}\n" for key, value in config.items()))
 
     def configure(self, settings: Settings) -> None:
         for name, text in settings.files.items():
             CONFIG.with_name(name).write_text(text)
         for name, value in settings.secrets.items():
             self.put_secret(name, value)
-        config = tomllib.loads(self.first_config)
-        for key, value in settings.options.items():
-            if key == "hosts":
-                config["hosts"][0] |= value[0]
-            else:
-                config[key] = config[key] | value if key in config else value
-        self.write_config(config)
+        CONFIG.write_text(toml_file(settings.added_to(self.first_config)))
         try:
             self.eider("reload")
         except AssertionError as error:
@@ -115,7 +100,8 @@ class Compose(Deployment):
         database = Postgres(Path("/srv/postgres"), surroundings.ADDRESS)
         self.back_up()
         self.put_secret("storage.password", database.password)
-        self.write_config(tomllib.loads(CONFIG.read_text()) | {"storage": {"engine": "postgres", "dsn": database.dsn}})
+        storage = Settings({"storage": {"engine": "postgres", "dsn": database.dsn}})
+        CONFIG.write_text(toml_file(storage.added_to(CONFIG.read_text())))
         self.restore()
         database.rotate(lambda password: self.put_secret("storage.password", password))
 

@@ -4,22 +4,34 @@ import json
 import os
 import platform
 import re
+import signal
+import ssl
+import subprocess
 import sys
 import tarfile
 import tomllib
+import urllib.request
 from functools import cache
 from pathlib import Path
 
 import local_images
 import surroundings
+import user
+from calls import check_relay
 from chat import Chat
-from commands import CHECKOUT, WORK, blocks, commands, enter, follow, run, succeeds, until
-from compose_story import Compose, remove_single, start_single
+from commands import CHECKOUT, PASSWORD, WORK, blocks, commands, enter, follow, run, succeeds, until
+from compose_story import COMPOSE_FILE, CONFIG, Compose, add_shell, edit, remove_single, start_single
 from story import tell
 
 IMAGE = "eider:" + tomllib.loads((CHECKOUT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
 NATIVE = {"x86_64": "amd64", "aarch64": "arm64"}[platform.machine()]
 FILES = ["etc/ssl/certs/ca-bundle.crt", "usr/bin/eider", "usr/share/eider/LICENSES.txt", "usr/share/eider/crates.cdx.json"]
+# The server kills a finished command's process group, so the orphan needs another.
+ORPHAN_COMMAND = """[[commands]]
+name = "orphan"
+description = "Leaves a process behind"
+command = ["setsid", "--fork", "--wait", "sh", "-c", "sleep 600 >/dev/null 2>&1 &"]
+"""
 
 pebble_root = cache(surroundings.start_pebble)
 
@@ -72,8 +84,8 @@ def check_both_architectures(engine: str, chooses: bool = True) -> None:
 def check_first_run(engine: str) -> None:
     """The section "Try it", as the image's user and as one that it does not know."""
     start, *rest = commands(blocks("Try it")[0].replace("docker", engine))
-    for user in ("", "--user 1234:1234"):
-        enter(start.replace("--detach", f"--detach {user}"))
+    for option in ("", "--user 1234:1234"):
+        enter(start.replace("--detach", f"--detach {option}"))
         wait_for_server(engine)
         enter(*rest)
         Chat("anna@localhost", "bert@localhost", Path("ca.pem").resolve()).check()
@@ -82,7 +94,7 @@ def check_first_run(engine: str) -> None:
         else:
             run(engine, "healthcheck", "run", "eider")
         stop_and_remove(engine)
-        ok(f"{engine} run {user}: a chat, a passing health check and a clean stop")
+        ok(f"{engine} run {option}: a chat, a passing health check and a clean stop")
     check = json.loads((CHECKOUT / "nix/image.json").read_text())["Healthcheck"]["Test"][1:]
     assert not succeeds(engine, "run", "--rm", f"--entrypoint={check[0]}", IMAGE, *check[1:]), "healthy without a server"
 
@@ -134,15 +146,59 @@ def docker() -> None:
         check_first_run("docker")
 
 
+def processes(name: str, *conditions: str) -> list[int]:
+    found = subprocess.run(["pgrep", "--exact", name, *conditions], capture_output=True, text=True, check=False)
+    return [int(process) for process in found.stdout.split()]
+
+
+def check_orphan_is_reaped(by: str) -> None:
+    first = inspect("docker", run("docker", "compose", "ps", "--quiet"), "container")["State"]["Pid"]
+    assert first in processes(by), f"process 1 is not {by}"
+    run("docker", "compose", "exec", "eider", "eider", "run", "orphan")
+    until("process 1 has adopted the orphan", lambda: processes("sleep", f"--parent={first}"))
+    [orphan] = processes("sleep", f"--parent={first}")
+    os.kill(orphan, signal.SIGKILL)
+    until("the orphan is reaped", lambda: not Path(f"/proc/{orphan}").exists())
+    ok(f"{by} reaps an orphan as process 1")
+
+
+def check_published_console() -> None:
+    edit(CONFIG, "[acme]", blocks("The web console", "toml")[0] + "[acme]")
+    edit(COMPOSE_FILE, "    ports:\n", '    ports:\n      - "127.0.0.1:5280:5280"\n')
+    follow(blocks("The web console")[0])
+    context = ssl.create_default_context(cafile=pebble_root())
+    context.check_hostname = False
+    with urllib.request.urlopen("https://127.0.0.1:5280/console/login", context=context, timeout=60):
+        ok("the console answers on a published port")
+
+
 def single() -> None:
     chat = Chat("you@example.org", "friend@example.org", pebble_root())
+
+    def check_service(network: str) -> int:
+        """Returns the number of Docker's proxy processes."""
+        wait_for_certificates("docker", "compose", "exec", "eider")
+        assert chat.check().startswith("https://example.org/")
+        with user.Chat("example.org", 5223, chat.sender, PASSWORD, chat.ca) as caller:
+            check_relay(caller)
+        proxies = len(processes("docker-proxy"))
+        ok(f"Compose with {network}: a chat with a certificate from Pebble, relayed packets, {proxies} proxy processes")
+        return proxies
+
     with surroundings.docker():
         load("docker")
         follow(blocks("One server with Compose")[0])
+        add_shell(IMAGE)
+        edit(CONFIG, "[acme]", ORPHAN_COMMAND + "[acme]")
         start_single()
-        wait_for_certificates("docker", "compose", "exec", "eider")
-        assert chat.check().startswith("https://example.org/")
-        ok("one server with Compose: a chat with a certificate from Pebble")
+        assert check_service("the host's network") == 0
+        check_orphan_is_reaped(by="docker-init")
+
+        edit(COMPOSE_FILE, "init: true", "init: false")
+        follow(blocks("Published ports")[0])
+        assert check_service("published ports") >= 100
+        check_orphan_is_reaped(by="eider")
+        check_published_console()
         remove_single()
 
 

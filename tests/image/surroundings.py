@@ -13,8 +13,11 @@ from pathlib import Path
 
 from commands import WORK, run, start, succeeds, until
 
-# The machine's public address. It exists only in the machine's network namespace.
-ADDRESS = "192.0.2.1"
+# The addresses of the machine and of its neighbour. They exist only in their network namespaces. The relay would refuse the ranges
+# that are reserved for documentation.
+ADDRESS, OUTSIDE_ADDRESS = "11.0.0.1", "11.0.0.2"
+# Runs a command on the neighbour.
+OUTSIDE = ("nsenter", "--net=/run/netns/outside")
 PEBBLE = f"https://{ADDRESS}:14000"
 PEBBLE_CERTIFICATE = WORK / "pebble.pem"
 
@@ -22,8 +25,10 @@ PEBBLE_CERTIFICATE = WORK / "pebble.pem"
 def start_network() -> None:
     """The machine is example.org and example.net, with all their subdomains."""
     run("ip", "link", "set", "lo", "up")
-    run("ip", "link", "add", "public", "up", "type", "veth", "peer", "unconnected")
-    run("ip", "link", "set", "unconnected", "up")
+    run("ip", "netns", "add", "outside")
+    run("ip", "link", "add", "public", "up", "type", "veth", "peer", "eth0", "netns", "outside")
+    run(*OUTSIDE, "ip", "link", "set", "eth0", "up")
+    run(*OUTSIDE, "ip", "address", "add", f"{OUTSIDE_ADDRESS}/24", "dev", "eth0")
     run("ip", "address", "add", f"{ADDRESS}/24", "dev", "public")
     Path("/etc/hosts").write_text("127.0.0.1 localhost s3.localhost\n")
     Path("/etc/resolv.conf").write_text(f"nameserver {ADDRESS}\n")
