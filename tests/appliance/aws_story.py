@@ -144,9 +144,6 @@ class Cluster(Aws):
         self.play.settle(900)
 
     def back_up(self) -> None:
-        # The database learns of a file some seconds after a client has put it into the bucket.
-        bucket = self.stage.bucket
-        until("all uploads are finalised", lambda: not any((bucket.directory / bucket.name).glob("uploads/arrivals/*")))
         self.stage.take_snapshot("story")
 
     def restore(self) -> None:
