@@ -19,13 +19,12 @@ from typing import Any
 import play
 import story
 from database import USER
-from deployment import Deployment, LeftOut, Options, Refused, Settings
+from deployment import LAST_RELEASE, Deployment, LeftOut, Options, Refused, Settings
 from machine import Machine
 from one_machine import OneMachine
 from stage import DOMAIN, SECOND_DOMAIN, Stage
 from steps import run, until
 
-LAST_RELEASE = "deedcc91"
 ADMINISTRATION = {"admin_networks": ["10.0.0.0/8"], "options": {"hosts.console_login": True}}
 
 
