@@ -15,7 +15,7 @@ import nameserver
 import recovery
 from authority import Authority
 from chart import CHART, LEAST
-from deployment import Deployment, LeftOut, Refused, Settings
+from deployment import LAST_RELEASE, Deployment, LeftOut, Refused, Settings
 from images import load_eider, load_shell
 from installed import Release, released_chart
 from kubelet import POD_NETWORK
@@ -23,7 +23,6 @@ from kubernetes import GATEWAY, Kubernetes
 from postgres import Postgres
 from steps import answers, run, until
 
-LAST_RELEASE = "deedcc91"
 LOAD_BALANCER, INGRESS, CA, NAME_SERVER, DATABASE = (f"192.0.2.{number}" for number in range(1, 6))
 
 
