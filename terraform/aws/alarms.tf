@@ -1,6 +1,10 @@
 # RDS adds storage when a tenth is left, which is at least 2 GiB. Less than 1 GiB means that it cannot, or not fast enough.
 resource "aws_cloudwatch_metric_alarm" "database_disk" {
-  for_each            = merge({ database = aws_db_instance.main.identifier }, { for one in aws_db_instance.reader : "reader" => one.identifier })
+  for_each = merge(
+    { database = aws_db_instance.main.identifier },
+    { for one in aws_db_instance.reader : "reader" => one.identifier },
+    { for name, one in aws_db_instance.archive : "archive-${name}" => one.identifier },
+  )
   alarm_name          = "${local.name}-${each.key}-disk"
   alarm_description   = "The ${each.key} of ${var.domain} has less than 1 GiB of free storage."
   namespace           = "AWS/RDS"

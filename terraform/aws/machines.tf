@@ -75,6 +75,7 @@ locals {
     "hosts.upload_address"     = "https://${local.names.files}"
     }, var.reader ? { "storage.reader_dsn" = local.reader_address } : {},
     local.name_options, local.calls_options, local.file_proxy_options, local.overrides, local.source_options,
+    local.archive_options,
   )
 
   user_data = templatefile("${path.module}/user-data.yaml.tftpl", {

@@ -9,10 +9,13 @@ resource "aws_iam_role_policy" "machine" {
     Version = "2012-10-17"
     Statement = concat(module.operations.statements, [
       {
-        Sid      = "Secrets"
-        Effect   = "Allow"
-        Action   = "secretsmanager:GetSecretValue"
-        Resource = concat([for name in ["join", "password"] : aws_secretsmanager_secret.all[name].arn], [local.database_secret], var.secret_arns)
+        Sid    = "Secrets"
+        Effect = "Allow"
+        Action = "secretsmanager:GetSecretValue"
+        Resource = concat(
+          [for name in ["join", "password"] : aws_secretsmanager_secret.all[name].arn],
+          [local.database_secret], values(local.archive_secrets), var.secret_arns,
+        )
       },
       {
         Sid      = "Uploads"

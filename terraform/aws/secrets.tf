@@ -8,6 +8,7 @@ locals {
       password = "the first password of ${var.administrator}@${var.domain}"
     },
     var.reader ? { database = "the password of the database of ${local.name}" } : {},
+    { for name in keys(var.archive_databases) : "archive-${name}" => "the password of archive database ${name} of ${local.name}" },
   )
 }
 

@@ -157,7 +157,7 @@ variable "alarm_actions" {
 }
 
 variable "deletion_protection" {
-  description = "Whether RDS refuses to delete the database. Apply with false before you destroy the deployment."
+  description = "Whether RDS refuses to delete the databases. Apply with false before you destroy the deployment."
   type        = bool
   default     = true
 }
@@ -258,6 +258,26 @@ variable "database_max_gib" {
   validation {
     condition     = var.database_max_gib * 10 >= var.database_gib * 11 && var.database_max_gib <= 65536
     error_message = "The maximum must be at least 10% above database_gib, and at most 65536."
+  }
+}
+
+variable "archive_databases" {
+  description = <<-EOT
+    Additional RDS instances for older messages, by name, for example { one = {} }. `type` defaults to database_type. `gib` and
+    `max_gib` work like database_gib and database_max_gib. Drain a database before you remove or rename it: see docs/deploy/aws.md.
+  EOT
+  type        = map(object({ type = optional(string), gib = optional(number, 20), max_gib = optional(number, 1000) }))
+  default     = {}
+  nullable    = false
+  validation {
+    condition     = alltrue([for name in keys(var.archive_databases) : can(regex("^[a-z0-9-]{1,63}$", name))])
+    error_message = "Each name must have 1 to 63 lower-case letters, digits or hyphens."
+  }
+  validation {
+    condition = alltrue([
+      for one in values(var.archive_databases) : one.gib >= 20 && one.max_gib * 10 >= one.gib * 11 && one.max_gib <= 65536
+    ])
+    error_message = "RDS needs a gib of at least 20, and a max_gib that is at least 10% higher and at most 65536."
   }
 }
 

@@ -85,6 +85,13 @@ def publish_newer_images() -> set[str]:
     return {image["ami_id"] for image in images}
 
 
+def database_password(identifier: str) -> str:
+    """The password that an RDS instance was given. No API returns it."""
+    from moto.rds.models import rds_backends
+
+    return rds_backends[ACCOUNT][REGION].databases[identifier]._master_user_password
+
+
 def create_vpc() -> dict[str, Any]:
     """A VPC that the module has not created, in the form of its input `vpc`."""
     ec2 = client("ec2")

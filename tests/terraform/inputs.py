@@ -77,6 +77,8 @@ class Inputs(unittest.TestCase):
             ({"database_ca_file": "no-such-file"}, "no such file"),
             ({"postgres_version": "14"}, "15 or newer"),
             ({"database_gib": 950}, "10% above"),
+            ({"archive_databases": {"one_more": {}}}, "1 to 63 lower-case"),
+            ({"archive_databases": {"one": {"gib": 950}}}, "a max_gib that is"),
             ({"options": {"archive.retention_days": "long"}}, 'cannot be "long"'),
             ({"options": {"calls.port": 70000}}, "cannot be 70000"),
             ({"options": {"calls.enabled": 1}}, "cannot be 1."),
