@@ -322,10 +322,16 @@ async fn a_paused_mover_leaves_no_rows_of_a_removed_account() {
         while storage.sweep(NOW).await.unwrap() > 0 {}
         twins.settle().await;
         assert_eq!(twins.count("main", "archive_discard WHERE is_done"), 1);
+        let drained = format!(
+            "INSERT INTO archive_discard VALUES ({}, 0, 'old', true)",
+            owner.0
+        );
+        twins.server.sql("main", &drained).unwrap();
         other.run("ROLLBACK").await;
     };
     tokio::join!(twins.settle(), remove);
     twins.settle().await;
+    assert_eq!(twins.count("main", "archive_discard WHERE NOT is_done"), 0);
     let rows = format!("archive WHERE owner = {}", owner.0);
     assert_eq!(twins.count("a", &rows), 0);
 }

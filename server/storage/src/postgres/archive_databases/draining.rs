@@ -76,7 +76,7 @@ impl ArchiveMover<'_> {
             let progress =
                 placement.update(&format!("next_copied_up_to = $3, copied_at = {NOW_US}"));
             let progress = progress.bind(copied.unwrap_or(0));
-            return self.record_copy(placement.owner, progress).await;
+            return self.record_copy(placement.owner, next, progress).await;
         }
         if self.waits_for_grace(placement).await? {
             return Ok(());

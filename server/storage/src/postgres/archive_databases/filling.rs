@@ -128,7 +128,7 @@ impl ArchiveMover<'_> {
         };
         self.done.rows += batch.len() as u64;
         let progress = placement.update(&format!("copied_up_to = $3, copied_at = {NOW_US}"));
-        self.record_copy(placement.owner, progress.bind(copied))
+        self.record_copy(placement.owner, target, progress.bind(copied))
             .await
     }
 

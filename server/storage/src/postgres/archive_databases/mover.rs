@@ -157,16 +157,19 @@ impl<'a> ArchiveMover<'a> {
     }
 
     /// Records a copied batch with the statement `progress`. If the placement has changed, another mover may already have
-    /// discarded the copy that the batch was added to, so the owner's discards are queued again.
+    /// discarded the copy that the batch was added to, so that discard is queued again.
     pub(super) async fn record_copy(
         &self,
         owner: AccountId,
+        copy: &Assignment,
         progress: Statement<'_>,
     ) -> Result<(), Error> {
         let mut main = self.databases.main().await?;
         if main.execute(progress).await? == 0 {
-            let sql = "UPDATE archive_discard SET is_done = false WHERE owner = $1";
-            main.execute(sqlx::query(sql).bind(owner.0)).await?;
+            let sql =
+                "UPDATE archive_discard SET is_done = false WHERE owner = $1 AND database = $2";
+            main.execute(sqlx::query(sql).bind(owner.0).bind(&copy.name))
+                .await?;
         }
         Ok(())
     }
