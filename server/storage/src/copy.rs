@@ -159,7 +159,10 @@ fn name(config: &Config) -> String {
             let url = postgres.url.as_str();
             let (location, query) = url.split_once('?').unwrap_or((url, ""));
             let location = location.rsplit('@').next().unwrap_or_default();
-            let is_public = |pair: &&str| !pair.starts_with("password=");
+            let is_public = |pair: &&str| {
+                let key = pair.split('=').next().unwrap_or_default();
+                !key.ends_with("password") && !key.contains('%')
+            };
             let query = Vec::from_iter(query.split('&').filter(is_public)).join("&");
             let separator = if query.is_empty() { "" } else { "?" };
             format!("postgres {location}{separator}{query}")
@@ -528,7 +531,9 @@ mod tests {
         let named = |url| name(&Config::Postgres(PostgresConfig::new(url)));
         assert_eq!(named("postgres://eider:pencil@db/chat"), "postgres db/chat");
         assert_eq!(
-            named("postgres://eider@db/chat?password=pen@cil&sslmode=require"),
+            named(
+                "postgres://eider@db/chat?password=pen@cil&sslmode=require&sslpassword=ink&%70assword=ink"
+            ),
             "postgres db/chat?sslmode=require"
         );
     }
