@@ -5,30 +5,29 @@
 //! connection that obtains the lock knows that the old backend has exited and can no longer commit. Looking up one row then
 //! shows whether the whole batch was stored. The next batch is sent only after that.
 
+mod handle;
+
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use sqlx::postgres::PgConnection;
 use sqlx::{Connection, Row};
 use tokio::sync::{mpsc, oneshot};
-use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout_at};
 
+pub(crate) use self::handle::Writer;
 use super::connection::{Setup, commit_error, error};
 use super::hosts::PrimaryWatch;
-use super::lock;
 use super::outbox::ClearedCache;
 use super::statement::{self, Allocation};
 use super::stored::{Probe, is_stored, load_heads, note_compact, record_clock_step};
 use super::writer_lock::{Locked, Locker, Locking, TakenBy};
 use crate::heads::Heads;
 use crate::ledger::CommitLedger;
-use crate::{AccountId, Commit, CommitError, Error, PoolState, Position, Unknown};
+use crate::{AccountId, Commit, CommitError, Error, Position, Unknown};
 
-/// The maximum number of queued batches.
-const QUEUE_COMMITS_MAX: usize = 1024;
 /// Message ids are reserved from the sequence in blocks of this size.
 pub(super) const BLOCK_MESSAGES: i64 = 65_536;
 /// The delay between attempts to reach the database.
@@ -67,158 +66,6 @@ enum Request {
     Release {
         answer: oneshot::Sender<Result<(), Error>>,
     },
-}
-
-/// The handle through which the engine sends requests to the writer task.
-pub(crate) struct Writer {
-    setup: Setup,
-    sender: Mutex<Option<mpsc::Sender<Request>>>,
-    ledger: Arc<Mutex<CommitLedger>>,
-    connected: Arc<AtomicU32>,
-    taken_by: TakenBy,
-    problem: Problem,
-    waiting: Arc<AtomicU32>,
-    next_ticket: AtomicU64,
-    deadline: Duration,
-    task: Mutex<Option<JoinHandle<()>>>,
-}
-
-impl Writer {
-    /// Starts the task; it connects when there is something to write.
-    pub(crate) fn start(setup: Setup, deadline: Duration) -> Writer {
-        let (sender, receiver) = mpsc::channel(QUEUE_COMMITS_MAX);
-        let ledger = Arc::<Mutex<CommitLedger>>::default();
-        let (connected, waiting) = (Arc::<AtomicU32>::default(), Arc::<AtomicU32>::default());
-        let (taken_by, problem) = (TakenBy::default(), Problem::default());
-        let task = Task {
-            lock: if setup.is_member() {
-                setup.run().map_or(lock::ARCHIVES, lock::writer)
-            } else {
-                lock::DATABASE
-            },
-            setup: setup.clone(),
-            ledger: ledger.clone(),
-            connected: connected.clone(),
-            connection: None,
-            server: PrimaryWatch::default(),
-            claimed: false,
-            taken_by: taken_by.clone(),
-            problem: problem.clone(),
-            locking: None,
-            backend: 0,
-            heads: Heads::default(),
-            cleared: ClearedCache::default(),
-            next_message: 0,
-            block_end: 0,
-            unresolved: None,
-        };
-        let task = Mutex::new(Some(tokio::spawn(task.run(receiver, waiting.clone()))));
-        let sender = Mutex::new(Some(sender));
-        Writer {
-            setup,
-            sender,
-            ledger,
-            connected,
-            taken_by,
-            problem,
-            waiting,
-            next_ticket: AtomicU64::new(1),
-            deadline,
-            task,
-        }
-    }
-
-    fn send(&self, request: Request) -> Result<(), Error> {
-        let sender = self.sender.lock();
-        let sender = sender
-            .as_ref()
-            .ok_or_else(|| Error::Unavailable("database is closed".into()))?;
-        let permit = sender
-            .try_reserve()
-            .map_err(|_| Error::Unavailable("too many commits are queued".into()))?;
-        // Counted first, because the task subtracts it on receipt.
-        self.waiting.fetch_add(1, Ordering::Relaxed);
-        permit.send(request);
-        Ok(())
-    }
-
-    pub(crate) async fn commit(&self, batch: Commit) -> Result<Vec<Position>, CommitError> {
-        let (answer, answered) = oneshot::channel();
-        let ticket = self.next_ticket.fetch_add(1, Ordering::Relaxed);
-        let deadline = Instant::now() + self.deadline;
-        self.send(Request::Commit {
-            batch: Box::new(batch),
-            ticket,
-            deadline,
-            answer,
-        })?;
-        // The task always responds within the deadline.
-        answered
-            .await
-            .map_err(|_| Error::Unavailable("database is closed".into()))?
-    }
-
-    pub(crate) fn resolve(&self, unknown: &Unknown) -> Result<Option<Vec<Position>>, Error> {
-        let outcome = self.ledger.lock().take_outcome(unknown.ticket);
-        // A fenced member never learns the outcome; only its successor does.
-        match &outcome {
-            Err(Error::Unavailable(_)) => self.setup.check_fence().and(outcome),
-            _ => outcome,
-        }
-    }
-
-    /// Drops an owner's cached position, so that the next commit reads it again. A removed owner then gets no more rows.
-    pub(crate) async fn forget(&self, owner: AccountId) -> Result<(), Error> {
-        let (done, answered) = oneshot::channel();
-        self.send(Request::Forget { owner, done })?;
-        answered
-            .await
-            .map_err(|_| Error::Unavailable("database is closed".into()))
-    }
-
-    /// Takes the writer's lock.
-    pub(crate) async fn claim(&self) -> Result<(), Error> {
-        let (answer, answered) = oneshot::channel();
-        self.send(Request::Claim { answer })?;
-        answered
-            .await
-            .map_err(|_| Error::Unavailable("database is closed".into()))?
-    }
-
-    /// Releases the writer's lock and clears all cached state.
-    pub(crate) async fn release(&self) -> Result<(), Error> {
-        let (answer, answered) = oneshot::channel();
-        self.send(Request::Release { answer })?;
-        answered
-            .await
-            .map_err(|_| Error::Unavailable("database is closed".into()))?
-    }
-
-    /// Describes the server that has taken the database lock from this one, if any.
-    pub(crate) fn taken_by(&self) -> Option<String> {
-        self.taken_by.lock().clone()
-    }
-
-    pub(crate) fn state(&self) -> PoolState {
-        let waiting = self.waiting.load(Ordering::Relaxed);
-        PoolState {
-            name: "writer",
-            connections_max: 1,
-            connections_open: self.connected.load(Ordering::Relaxed),
-            in_use: u32::from(waiting > 0).min(self.connected.load(Ordering::Relaxed)),
-            waiting,
-            problem: self.problem.lock().clone(),
-        }
-    }
-
-    /// Stops the task after the queued batches are written.
-    pub(crate) async fn close(&self) {
-        drop(self.sender.lock().take());
-        let task = self.task.lock().take();
-        if let Some(task) = task {
-            drop(tokio::time::timeout(self.deadline + RETRY_DELAY, task).await);
-        }
-    }
 }
 
 /// A commit whose outcome is unknown.
