@@ -55,9 +55,8 @@ impl CertificateSet {
             ignored_files,
             ..CertificateSet::default()
         };
-        // An unreadable file may contain a host's certificate. The loop below then reports an error, and does not substitute a
-        // certificate from the local CA. There are two exceptions: ACME is enabled and will soon replace the local certificate, or
-        // the name already had a certificate before this load.
+        // An unreadable file may contain a host's certificate, so the loop below reports an error instead of using the local CA.
+        // It does use it if ACME will soon replace that certificate, or if the name had a certificate before this load.
         let unreadable = broken_files.iter().find(|file| file.is_unreadable);
         let unreadable = unreadable.filter(|_| !config.acme.agree_terms).cloned();
         let mut problems = Vec::new();

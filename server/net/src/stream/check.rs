@@ -77,8 +77,7 @@ impl LoginCheck<'_> {
             .as_mut()
             .and_then(|a| a.again(mark, Instant::now()));
         match repeat_delay {
-            // This password has failed before. Pause before deriving keys: the failed SCRAM proofs still count against the limit
-            // meanwhile, which limits the work that a client can cause.
+            // This password has failed before. Pause before deriving keys, while the failed SCRAM proofs still count for the limit.
             Some(pause) => self.pause(pause).await?,
             None => self.wait_for_turn().await?,
         }
