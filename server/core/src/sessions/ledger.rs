@@ -57,6 +57,8 @@ pub struct Ledger {
     outstanding: BTreeMap<i64, Holders>,
     /// The sessions that had no room for a debt and must still read it from storage, even if others have received it.
     left: BTreeMap<i64, Holders>,
+    /// For each session that has read debts from storage, the highest position that it claimed.
+    claimed_to: BTreeMap<u64, i64>,
     /// Debts that were paid before the archive was read to its end. Empty once the ledger is complete.
     paid_early: BTreeSet<i64>,
     /// Highest position seen, paid or not.
@@ -81,6 +83,7 @@ impl Ledger {
             base: stored,
             outstanding: BTreeMap::new(),
             left: BTreeMap::new(),
+            claimed_to: BTreeMap::new(),
             paid_early: BTreeSet::new(),
             known_to,
             complete: false,
@@ -157,13 +160,14 @@ impl Ledger {
         self.drops
     }
 
-    /// Whether live delivery can skip this session, because a catch-up read the message between its commit and its live delivery.
-    /// The session then already holds the debt, or the debt is paid.
+    /// Whether live delivery can skip this session, because its catch-up read the message between the commit and the live delivery.
+    /// The session then holds the debt, or has read past it. Other sessions still get the message, even if it is paid.
     pub fn spares(&self, position: i64, session: u64) -> bool {
+        let has_read = || self.claimed_to.get(&session) >= Some(&position);
         position <= self.known_to
             && match self.outstanding.get(&position) {
                 Some(holders) => holders.contains(&session),
-                None => self.is_paid(position),
+                None => has_read() && self.is_paid(position),
             }
     }
 
@@ -196,6 +200,8 @@ impl Ledger {
             return false;
         }
         self.add(position, SmallVec::from([session]));
+        let claimed_to = self.claimed_to.entry(session).or_default();
+        *claimed_to = position.max(*claimed_to);
         self.had_backlog = true;
         true
     }
@@ -219,6 +225,7 @@ impl Ledger {
 
     /// Releases the debts of a session that has ended. They are owed again, unless another client has them.
     pub fn release(&mut self, session: u64) {
+        self.claimed_to.remove(&session);
         self.left.retain(|_, readers| {
             readers.retain(|reader| *reader != session);
             !readers.is_empty()

@@ -66,6 +66,21 @@ fn a_message_read_from_storage_before_its_delivery_arrives_once() {
 }
 
 #[test]
+fn a_message_acknowledged_before_its_delivery_still_reaches_the_other_sessions() {
+    let (sessions, delivery) = setup();
+    let reading = online(&sessions, "a@h/reading");
+    let other = online(&sessions, "a@h/other");
+    sessions.with("a@h", |entry| {
+        let entry = entry.expect("it has sessions");
+        assert!(entry.claim(1, reading.key));
+        entry.ledger.pay(1);
+    });
+    assert!(deliver(&delivery, 1));
+    let queued = |handle: &SessionHandle| handle.mailbox.take_stanzas().len();
+    assert_eq!((queued(&reading), queued(&other)), (0, 1));
+}
+
+#[test]
 fn a_message_refused_by_a_closing_session_goes_to_the_next_session() {
     let (sessions, delivery) = setup();
     let ending = online(&sessions, "a@h/ending");

@@ -148,7 +148,8 @@ fn live_delivery_skips_a_debt_that_a_catch_up_claimed() {
     assert!(!ledger.spares(2, 1));
     assert!(ledger.caught_up(1, 0));
     ledger.pay(1);
-    assert!(ledger.spares(1, 2));
+    assert!(ledger.spares(1, 1));
+    assert!(!ledger.spares(1, 2));
     ledger.add(1, Holders::new());
     assert!(ledger.is_settled());
 }
