@@ -22,6 +22,9 @@ const browser = await puppeteer.launch({
     "--disable-gpu",
     "--disable-software-rasterizer",
     "--disable-features=InitialWebUI,WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,PreloadTopChromeWebUI",
+    // A response whose headers a scenario has changed has no IP address, so its page needs a permission to reach loopback,
+    // even for its icon. Chromium 150 crashes on that permission request if the page is sandboxed.
+    "--disable-features=LocalNetworkAccessChecks",
   ],
 });
 
