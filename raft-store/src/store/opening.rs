@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use futures_util::future::BoxFuture;
+
 use super::{FatalWatch, Inner, Store, trust};
 use crate::config::{Parts, Settings};
 use crate::discovery::Search;
@@ -27,7 +29,15 @@ use crate::waiters::Waiters;
 /// Opens the store in `settings.dir`. It recovers existing data, or else founds or joins a cluster according to the founding
 /// record. Blocks the thread while it reads files. The store is usable once [`Store::ready`] returns; until then
 /// [`Store::belonging`] reports what it is waiting for. Its tasks run on the calling runtime, which should be dedicated to it.
-pub async fn open(mut settings: Settings, parts: Parts) -> Result<(Store, FatalWatch), Error> {
+pub fn open(
+    settings: Settings,
+    parts: Parts,
+) -> BoxFuture<'static, Result<(Store, FatalWatch), Error>> {
+    // Boxed, so that the caller's crate does not compile openraft again.
+    Box::pin(start(settings, parts))
+}
+
+async fn start(mut settings: Settings, parts: Parts) -> Result<(Store, FatalWatch), Error> {
     let disk = parts.disk.clone();
     let mut identity = Identity::open(&*disk, &settings.dir, &*parts.random)?;
     let member = identity.member;

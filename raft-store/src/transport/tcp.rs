@@ -139,52 +139,54 @@ struct Shared {
 
 impl TcpTransport {
     /// Opens the port, and generates the member's id and key if its directory has none. Blocks the thread on file I/O.
-    pub async fn bind(settings: TcpSettings, parts: TcpParts) -> Result<Self, Error> {
-        let (disk, dir) = (&*parts.disk, &settings.dir);
-        let member = Identity::open(disk, dir, &*parts.random)?.member;
-        let credentials = Credentials::open(disk, dir, member)?;
-        let stats = Arc::new(Stats::default());
-        let checker = Arc::new(CertificateChecker {
-            wall: parts.wall.clone(),
-            clock: parts.clock.clone(),
-            stats: stats.clone(),
-        });
-        let setup = Setup::new(&credentials, &checker, &*parts.random)?;
-        let socket = match settings.listen {
-            SocketAddr::V4(_) => TcpSocket::new_v4()?,
-            SocketAddr::V6(_) => TcpSocket::new_v6()?,
-        };
-        // A restarted member gets its port back at once.
-        socket.set_reuseaddr(true)?;
-        socket.bind(settings.listen)?;
-        let listener = socket.listen(BACKLOG)?;
-        let address = listener.local_addr()?;
-        let (sender, accepted) = mpsc::channel(ACCEPTED);
-        let tasks = parts.tasks.clone();
-        let shared = Arc::new(Shared {
-            parts,
-            dir: settings.dir,
-            member,
-            checker,
-            stats,
-            secrets: RwLock::new(settings.secrets),
-            credentials: Mutex::new(credentials),
-            setup: RwLock::new(Arc::new(setup)),
-            registry: OnceLock::new(),
-            listener: parking_lot::Mutex::new(Some(listener)),
-            unauthenticated: Unauthenticated::default(),
-            joiners: Semaphore::new(JOINERS),
-            accepted: sender,
-            wake_upkeep: tokio::sync::Notify::new(),
-            new_secrets: std::sync::atomic::AtomicBool::new(true),
-        });
-        let listening = tasks.spawn(listen::run(shared.clone()));
-        Ok(Self {
-            shared,
-            accepted: Mutex::new(accepted),
-            address,
-            listening: listening.abort_handle(),
-            upkeep: OnceLock::new(),
+    pub fn bind(settings: TcpSettings, parts: TcpParts) -> BoxFuture<'static, Result<Self, Error>> {
+        Box::pin(async move {
+            let (disk, dir) = (&*parts.disk, &settings.dir);
+            let member = Identity::open(disk, dir, &*parts.random)?.member;
+            let credentials = Credentials::open(disk, dir, member)?;
+            let stats = Arc::new(Stats::default());
+            let checker = Arc::new(CertificateChecker {
+                wall: parts.wall.clone(),
+                clock: parts.clock.clone(),
+                stats: stats.clone(),
+            });
+            let setup = Setup::new(&credentials, &checker, &*parts.random)?;
+            let socket = match settings.listen {
+                SocketAddr::V4(_) => TcpSocket::new_v4()?,
+                SocketAddr::V6(_) => TcpSocket::new_v6()?,
+            };
+            // A restarted member gets its port back at once.
+            socket.set_reuseaddr(true)?;
+            socket.bind(settings.listen)?;
+            let listener = socket.listen(BACKLOG)?;
+            let address = listener.local_addr()?;
+            let (sender, accepted) = mpsc::channel(ACCEPTED);
+            let tasks = parts.tasks.clone();
+            let shared = Arc::new(Shared {
+                parts,
+                dir: settings.dir,
+                member,
+                checker,
+                stats,
+                secrets: RwLock::new(settings.secrets),
+                credentials: Mutex::new(credentials),
+                setup: RwLock::new(Arc::new(setup)),
+                registry: OnceLock::new(),
+                listener: parking_lot::Mutex::new(Some(listener)),
+                unauthenticated: Unauthenticated::default(),
+                joiners: Semaphore::new(JOINERS),
+                accepted: sender,
+                wake_upkeep: tokio::sync::Notify::new(),
+                new_secrets: std::sync::atomic::AtomicBool::new(true),
+            });
+            let listening = tasks.spawn(listen::run(shared.clone()));
+            Ok(Self {
+                shared,
+                accepted: Mutex::new(accepted),
+                address,
+                listening: listening.abort_handle(),
+                upkeep: OnceLock::new(),
+            })
         })
     }
 

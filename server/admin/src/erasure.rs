@@ -15,6 +15,7 @@ use eider_core::account::changes::{Account, AccountChanges, Change};
 use eider_muc::Rooms;
 use eider_storage::{AccountId, Storage, Timestamp};
 use eider_xmpp::jid::BareJid;
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 use crate::operations::retraction::{Retracted, Retraction};
@@ -126,18 +127,20 @@ impl Eraser {
     }
 
     /// Applies the entries that are due, whenever the list changes. In a cluster, the keeper runs this.
-    pub async fn run(self, config: ConfigWatch) {
-        let mut changes = ListWatcher::default();
-        loop {
-            changes.next(&*self.storage).await;
-            let current = config.borrow().clone();
-            if let Err(failure) = self.apply_due(&current).await {
-                tracing::warn!(
-                    "cannot yet erase the accounts that a restore has brought back: {failure}"
-                );
-                changes.retry().await;
+    pub fn run(self, config: ConfigWatch) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let mut changes = ListWatcher::default();
+            loop {
+                changes.next(&*self.storage).await;
+                let current = config.borrow().clone();
+                if let Err(failure) = self.apply_due(&current).await {
+                    tracing::warn!(
+                        "cannot yet erase the accounts that a restore has brought back: {failure}"
+                    );
+                    changes.retry().await;
+                }
             }
-        }
+        })
     }
 
     async fn apply_due(&self, config: &Arc<Config>) -> Result<(), Failure> {

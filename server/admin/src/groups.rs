@@ -21,6 +21,7 @@ use eider_storage::{AccountId, Profile, SharedGroup, Storage};
 use eider_xep::avatar::Avatars;
 use eider_xep::bookmarks::Bookmarks;
 use eider_xmpp::jid::BareJid;
+use futures_util::future::BoxFuture;
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -113,8 +114,10 @@ impl SharedGroups {
     }
 
     /// Applies changes and reads the directories, until it is dropped. Only the keeper runs this.
-    pub async fn run(self: Arc<Self>) {
-        tokio::join!(self.apply_changes(), self.follow_directories());
+    pub fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            tokio::join!(self.apply_changes(), self.follow_directories());
+        })
     }
 
     /// Starts updating the due accounts, and waits for that for at most `COMMAND_TIMEOUT`. A large group takes longer.
@@ -200,11 +203,13 @@ impl SharedGroups {
     }
 
     /// Applies an account's current groups to it, on the account's home. If that fails, the account stays due.
-    pub async fn apply(&self, account: &BareJid) {
-        let _guard = self.applying.lock().await;
-        if let Err(error) = self.try_apply(account).await {
-            tracing::warn!(%account, %error, "cannot apply shared groups to an account yet; will retry");
-        }
+    pub fn apply<'a>(&'a self, account: &'a BareJid) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let _guard = self.applying.lock().await;
+            if let Err(error) = self.try_apply(account).await {
+                tracing::warn!(%account, %error, "cannot apply shared groups to an account yet; will retry");
+            }
+        })
     }
 
     async fn try_apply(&self, account: &BareJid) -> Result<(), Failure> {

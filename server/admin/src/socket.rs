@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use eider_base::lifecycle::Lifecycle;
 use eider_base::tasks;
+use futures_util::future::BoxFuture;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{Semaphore, mpsc, watch};
@@ -61,34 +62,36 @@ impl Drop for ControlSocket {
 
 impl ControlSocket {
     /// Serves requests until `Lifecycle::hard_stop` is cancelled, at the end of a shutdown.
-    pub async fn serve(self, answers: Starting, lifecycle: Lifecycle) {
-        let stop = lifecycle.hard_stop();
-        let slots = Arc::new(Semaphore::new(COMMANDS_AT_ONCE));
-        loop {
-            let accepted = tokio::select! {
-                accepted = self.listener.accept() => accepted,
-                () = stop.cancelled() => return,
-            };
-            let stream = match accepted {
-                Ok((stream, _)) => stream,
-                Err(e) => {
-                    tracing::warn!("cannot accept a connection on the control socket: {e}");
-                    tokio::time::sleep(std::time::Duration::from_millis(100)).await;
-                    continue;
-                }
-            };
-            let Ok(slot) = slots.clone().acquire_owned().await else {
-                return;
-            };
-            let (answers, lifecycle) = (answers.clone(), lifecycle.clone());
-            tasks::spawn(async move {
-                tokio::select! {
-                    () = connection(stream, Caller::CONTROL_SOCKET, answers, &lifecycle) => {}
-                    () = lifecycle.hard_stop().cancelled() => {}
-                }
-                drop(slot);
-            });
-        }
+    pub fn serve(self, answers: Starting, lifecycle: Lifecycle) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let stop = lifecycle.hard_stop();
+            let slots = Arc::new(Semaphore::new(COMMANDS_AT_ONCE));
+            loop {
+                let accepted = tokio::select! {
+                    accepted = self.listener.accept() => accepted,
+                    () = stop.cancelled() => return,
+                };
+                let stream = match accepted {
+                    Ok((stream, _)) => stream,
+                    Err(e) => {
+                        tracing::warn!("cannot accept a connection on the control socket: {e}");
+                        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+                        continue;
+                    }
+                };
+                let Ok(slot) = slots.clone().acquire_owned().await else {
+                    return;
+                };
+                let (answers, lifecycle) = (answers.clone(), lifecycle.clone());
+                tasks::spawn(async move {
+                    tokio::select! {
+                        () = connection(stream, Caller::CONTROL_SOCKET, answers, &lifecycle) => {}
+                        () = lifecycle.hard_stop().cancelled() => {}
+                    }
+                    drop(slot);
+                });
+            }
+        })
     }
 }
 

@@ -6,6 +6,7 @@ use aws_config::imds::Client;
 use axum::http::Request;
 use eider_base::errors::causes;
 use form_urlencoded::Serializer;
+use futures_util::future::BoxFuture;
 
 use crate::Service;
 
@@ -33,16 +34,18 @@ impl Group {
     ///
     /// # Errors
     /// If the metadata cannot be read.
-    pub async fn of_this_machine(name: &str) -> Result<Group, String> {
-        let metadata_client = Client::builder()
-            .connect_timeout(METADATA_TIMEOUT)
-            .read_timeout(METADATA_TIMEOUT)
-            .build();
-        Ok(Group {
-            name: name.to_owned(),
-            instance_id: read(&metadata_client, "instance-id").await?,
-            region: read(&metadata_client, "placement/region").await?,
-            metadata_client,
+    pub fn of_this_machine(name: &str) -> BoxFuture<'_, Result<Group, String>> {
+        Box::pin(async move {
+            let metadata_client = Client::builder()
+                .connect_timeout(METADATA_TIMEOUT)
+                .read_timeout(METADATA_TIMEOUT)
+                .build();
+            Ok(Group {
+                name: name.to_owned(),
+                instance_id: read(&metadata_client, "instance-id").await?,
+                region: read(&metadata_client, "placement/region").await?,
+                metadata_client,
+            })
         })
     }
 
@@ -50,10 +53,12 @@ impl Group {
     ///
     /// # Errors
     /// If the metadata cannot be read.
-    pub async fn ends(&self) -> Result<bool, String> {
-        let target_state =
-            read(&self.metadata_client, "autoscaling/target-lifecycle-state").await?;
-        Ok(target_state == "Terminated")
+    pub fn ends(&self) -> BoxFuture<'_, Result<bool, String>> {
+        Box::pin(async move {
+            let target_state =
+                read(&self.metadata_client, "autoscaling/target-lifecycle-state").await?;
+            Ok(target_state == "Terminated")
+        })
     }
 
     /// Completes a lifecycle action. Returns false if the hook was not open.

@@ -20,6 +20,7 @@ use bytes::Bytes;
 use eider_base::errors::causes;
 use eider_base::https::Https;
 use eider_base::{clock, https};
+use futures_util::future::BoxFuture;
 use http_body_util::Full;
 
 /// The timeout for loading credentials, and for one request.
@@ -55,29 +56,31 @@ impl Service {
     }
 
     /// Signs and sends a request whose URI is only a path, and returns the response body.
-    async fn call(self, region: &str, request: Request<String>) -> Result<Bytes, String> {
-        let base_url = self.endpoint(region);
-        let signing =
-            tokio::time::timeout(REQUEST_TIMEOUT, self.signed(&base_url, region, request));
-        let timed_out = |_| Err("timeout while loading AWS credentials".to_owned());
-        let signed = signing.await.unwrap_or_else(timed_out);
-        let signed = signed.map_err(|reason| format!("{base_url}: {reason}"))?;
-        let https = Https::new(https::public_authorities(), REQUEST_TIMEOUT, true);
-        let https = https.map_err(|error| error.to_string())?;
-        let answer = https.ask(signed.map(Full::new)).await?;
-        if answer.status().is_success() {
-            return Ok(answer.into_body());
-        }
-        let error_body = String::from_utf8_lossy(answer.body());
-        let error_body: String = error_body
-            .trim()
-            .chars()
-            .take(ERROR_BODY_CHARACTERS)
-            .collect();
-        Err(format!(
-            "{base_url} responded with {}: {error_body}",
-            answer.status()
-        ))
+    fn call(self, region: &str, request: Request<String>) -> BoxFuture<'_, Result<Bytes, String>> {
+        Box::pin(async move {
+            let base_url = self.endpoint(region);
+            let signing =
+                tokio::time::timeout(REQUEST_TIMEOUT, self.signed(&base_url, region, request));
+            let timed_out = |_| Err("timeout while loading AWS credentials".to_owned());
+            let signed = signing.await.unwrap_or_else(timed_out);
+            let signed = signed.map_err(|reason| format!("{base_url}: {reason}"))?;
+            let https = Https::new(https::public_authorities(), REQUEST_TIMEOUT, true);
+            let https = https.map_err(|error| error.to_string())?;
+            let answer = https.ask(signed.map(Full::new)).await?;
+            if answer.status().is_success() {
+                return Ok(answer.into_body());
+            }
+            let error_body = String::from_utf8_lossy(answer.body());
+            let error_body: String = error_body
+                .trim()
+                .chars()
+                .take(ERROR_BODY_CHARACTERS)
+                .collect();
+            Err(format!(
+                "{base_url} responded with {}: {error_body}",
+                answer.status()
+            ))
+        })
     }
 
     async fn signed(

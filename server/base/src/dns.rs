@@ -3,6 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use hickory_resolver::TokioResolver;
 use hickory_resolver::config::{ConnectionConfig, NameServerConfig, ResolveHosts, ResolverConfig};
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
@@ -81,17 +82,23 @@ impl Dns {
         Err(format!("more than {MAX_ALIASES} CNAME records in a row"))
     }
 
-    async fn query(&self, name: &str, kind: RecordType) -> Result<Vec<RData>, String> {
-        match tokio::time::timeout(QUERY_TIMEOUT, self.resolver.lookup(name, kind)).await {
-            Ok(Ok(found)) => Ok(found
-                .answers()
-                .iter()
-                .map(|record| record.data.clone())
-                .collect()),
-            Ok(Err(e)) if e.is_no_records_found() || e.is_nx_domain() => Ok(Vec::new()),
-            Ok(Err(e)) => Err(e.to_string()),
-            Err(_) => Err("timeout".to_owned()),
-        }
+    fn query<'a>(
+        &'a self,
+        name: &'a str,
+        kind: RecordType,
+    ) -> BoxFuture<'a, Result<Vec<RData>, String>> {
+        Box::pin(async move {
+            match tokio::time::timeout(QUERY_TIMEOUT, self.resolver.lookup(name, kind)).await {
+                Ok(Ok(found)) => Ok(found
+                    .answers()
+                    .iter()
+                    .map(|record| record.data.clone())
+                    .collect()),
+                Ok(Err(e)) if e.is_no_records_found() || e.is_nx_domain() => Ok(Vec::new()),
+                Ok(Err(e)) => Err(e.to_string()),
+                Err(_) => Err("timeout".to_owned()),
+            }
+        })
     }
 
     /// All addresses of a name.

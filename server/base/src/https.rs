@@ -1,17 +1,17 @@
 //! An HTTP client for external services such as CAs and AWS. It verifies certificates, and limits the duration and size of
 //! each response.
 
-use std::error::Error;
+use std::error::Error as _;
 use std::path::Path;
 use std::time::Duration;
 
 use axum::http::{Request, Response};
 use bytes::Bytes;
-use http_body_util::{BodyExt as _, Limited};
-use hyper::body::{Body, Incoming};
+use http_body_util::{BodyExt as _, Full, Limited};
+use hyper::body::Incoming;
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::{Connect, HttpConnector};
+use hyper_util::client::legacy::{Client, ResponseFuture};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -53,17 +53,13 @@ fn tls_config(trusted: RootCertStore) -> Result<ClientConfig, rustls::Error> {
 }
 
 /// An HTTP client with a fixed set of trusted CAs and a timeout for each request.
-pub struct Https<B, C = HttpConnector> {
-    client: Client<HttpsConnector<C>, B>,
+pub struct Https {
+    /// Hides the connector's type, so that hyper's client is compiled only in the crate that chooses the connector.
+    send: Box<dyn Fn(Request<Full<Bytes>>) -> ResponseFuture + Send + Sync>,
     time_limit: Duration,
 }
 
-impl<B> Https<B>
-where
-    B: Body + Send + Unpin + 'static,
-    B::Data: Send,
-    B::Error: Into<Box<dyn Error + Send + Sync>>,
-{
+impl Https {
     /// Creates a client. `time_limit` is the timeout for a whole response, and `allow_http` allows `http:` URLs.
     ///
     /// # Errors
@@ -72,30 +68,25 @@ where
         trusted: RootCertStore,
         time_limit: Duration,
         allow_http: bool,
-    ) -> Result<Https<B>, rustls::Error> {
+    ) -> Result<Https, rustls::Error> {
         let mut tcp = HttpConnector::new();
         tcp.enforce_http(false);
         Https::over(tcp, trusted, time_limit, allow_http)
     }
-}
 
-impl<B, C> Https<B, C>
-where
-    B: Body + Send + Unpin + 'static,
-    B::Data: Send,
-    B::Error: Into<Box<dyn Error + Send + Sync>>,
-    HttpsConnector<C>: Connect + Clone + Send + Sync + 'static,
-{
     /// Like [`Https::new`], but `tcp` opens the connections.
     ///
     /// # Errors
     /// If TLS cannot be configured.
-    pub fn over(
+    pub fn over<C>(
         tcp: C,
         trusted: RootCertStore,
         time_limit: Duration,
         allow_http: bool,
-    ) -> Result<Self, rustls::Error> {
+    ) -> Result<Self, rustls::Error>
+    where
+        HttpsConnector<C>: Connect + Clone + Send + Sync + 'static,
+    {
         let connector = HttpsConnectorBuilder::new().with_tls_config(tls_config(trusted)?);
         let connector = if allow_http {
             connector.https_or_http()
@@ -107,18 +98,22 @@ where
         let client = Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
             .build(connector);
-        Ok(Https { client, time_limit })
+        let send = Box::new(move |request| client.request(request));
+        Ok(Https { send, time_limit })
     }
 
     /// Like [`Https::over`], but with HTTP/2 instead of HTTP/1.1. It keeps one connection to each host open with pings.
     ///
     /// # Errors
     /// If TLS cannot be configured.
-    pub fn http2(
+    pub fn http2<C>(
         tcp: C,
         trusted: RootCertStore,
         time_limit: Duration,
-    ) -> Result<Self, rustls::Error> {
+    ) -> Result<Self, rustls::Error>
+    where
+        HttpsConnector<C>: Connect + Clone + Send + Sync + 'static,
+    {
         let connector = HttpsConnectorBuilder::new().with_tls_config(tls_config(trusted)?);
         let client = Client::builder(TokioExecutor::new())
             .http2_only(true)
@@ -127,16 +122,17 @@ where
             .http2_keep_alive_interval(PING_INTERVAL)
             .http2_keep_alive_while_idle(true)
             .build(connector.https_only().enable_http2().wrap_connector(tcp));
-        Ok(Https { client, time_limit })
+        let send = Box::new(move |request| client.request(request));
+        Ok(Https { send, time_limit })
     }
 
     /// Sends a request and returns the head of the response. The caller must limit the time for this, and the body.
     ///
     /// # Errors
     /// Why there is no response.
-    pub async fn start(&self, request: Request<B>) -> Result<Response<Incoming>, String> {
+    pub async fn start(&self, request: Request<Full<Bytes>>) -> Result<Response<Incoming>, String> {
         let host = request.uri().host().unwrap_or_default().to_owned();
-        self.client.request(request).await.map_err(|error| {
+        (self.send)(request).await.map_err(|error| {
             let cause = error.source().map(causes).unwrap_or_default();
             format!("{host} cannot be reached: {cause}")
         })
@@ -146,7 +142,7 @@ where
     ///
     /// # Errors
     /// If no complete response arrives.
-    pub async fn ask(&self, request: Request<B>) -> Result<Response<Bytes>, String> {
+    pub async fn ask(&self, request: Request<Full<Bytes>>) -> Result<Response<Bytes>, String> {
         let host = request.uri().host().unwrap_or_default().to_owned();
         let answer = async {
             let (parts, body) = self.start(request).await?.into_parts();

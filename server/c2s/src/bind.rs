@@ -21,6 +21,7 @@ use eider_xmpp::jid::{BareJid, FullJid, prepare_resource};
 use eider_xmpp::ns;
 use eider_xmpp::stanza::{IqType, Kind, Received, Stanza, error_reply, iq_result};
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use rustls::ProtocolVersion;
 use tokio::time::Instant;
 
@@ -44,7 +45,7 @@ pub fn serve(
     // session counts.
     let deadline = Instant::from_std(authenticated.deadline);
     let binding = Box::new(Binding::new(parts.clone(), authenticated));
-    let binding = Box::pin(bound(parts.clone(), binding, deadline));
+    let binding = bound(parts.clone(), binding, deadline);
     async move {
         if let Some(session) = binding.await {
             run(parts, session).await;
@@ -53,62 +54,64 @@ pub fn serve(
 }
 
 /// Runs resource binding and returns the new session. Returns `None` if the stream ended or resumed another session.
-async fn bound(
+fn bound(
     parts: Arc<SessionParts>,
     mut binding: Box<Binding>,
     deadline: Instant,
-) -> Option<Box<Session>> {
-    let negotiated = tokio::select! {
-        negotiated = tokio::time::timeout_at(deadline, binding.negotiate()) => negotiated,
-        () = parts.draining.cancelled() => Ok(Outcome::Unfinished),
-    };
-    match negotiated {
-        Ok(Outcome::Bound(handle)) => {
-            let is_late = binding.is_late();
-            // If the account's sessions were closed between login and binding, this one was missed.
-            if let Some(kick) = binding
-                .record_resource(&handle)
-                .await
-                .or(binding.revoked().await)
-            {
-                let _ = handle.mailbox.control(Control::Kick(kick));
+) -> BoxFuture<'static, Option<Box<Session>>> {
+    Box::pin(async move {
+        let negotiated = tokio::select! {
+            negotiated = tokio::time::timeout_at(deadline, binding.negotiate()) => negotiated,
+            () = parts.draining.cancelled() => Ok(Outcome::Unfinished),
+        };
+        match negotiated {
+            Ok(Outcome::Bound(handle)) => {
+                let is_late = binding.is_late();
+                // If the account's sessions were closed between login and binding, this one was missed.
+                if let Some(kick) = binding
+                    .record_resource(&handle)
+                    .await
+                    .or(binding.revoked().await)
+                {
+                    let _ = handle.mailbox.control(Control::Kick(kick));
+                }
+                let bound = binding.bound_element(&handle).await;
+                let Binding {
+                    wire,
+                    identity,
+                    inline,
+                    ..
+                } = *binding;
+                let mut session = Session::new(parts, handle, identity, wire?);
+                if let Some((inline, bound)) = inline.zip(bound) {
+                    session.complete_login(&inline, bound);
+                }
+                if is_late {
+                    session.drain();
+                }
+                Some(session)
             }
-            let bound = binding.bound_element(&handle).await;
-            let Binding {
-                wire,
-                identity,
-                inline,
-                ..
-            } = *binding;
-            let mut session = Session::new(parts, handle, identity, wire?);
-            if let Some((inline, bound)) = inline.zip(bound) {
-                session.complete_login(&inline, bound);
+            Ok(Outcome::Unfinished) => {
+                if let Some(wire) = binding.wire {
+                    flush_and_close(wire).await;
+                }
+                None
             }
-            if is_late {
-                session.drain();
+            Ok(Outcome::HandedOver) => {
+                binding.record_resumed().await;
+                None
             }
-            Some(session)
-        }
-        Ok(Outcome::Unfinished) => {
-            if let Some(wire) = binding.wire {
-                flush_and_close(wire).await;
+            Ok(Outcome::Ended(error)) => {
+                end(*binding, error).await;
+                None
             }
-            None
+            Err(_) => {
+                let timeout = StreamError::new(StreamCondition::ConnectionTimeout);
+                end(*binding, Some(timeout)).await;
+                None
+            }
         }
-        Ok(Outcome::HandedOver) => {
-            binding.record_resumed().await;
-            None
-        }
-        Ok(Outcome::Ended(error)) => {
-            end(*binding, error).await;
-            None
-        }
-        Err(_) => {
-            let timeout = StreamError::new(StreamCondition::ConnectionTimeout);
-            end(*binding, Some(timeout)).await;
-            None
-        }
-    }
+    })
 }
 
 /// Runs a session. A panic ends only this session.

@@ -436,26 +436,28 @@ impl Rebalancer {
     }
 
     /// Prepares for shutdown: this run takes no more slots, and gives away those that other members can take.
-    pub async fn leave(&self, time_limit: Duration) {
-        let deadline = Instant::now() + time_limit;
-        self.election.set_leaving();
-        let giving = async {
-            let snapshot = self.snapshot().filter(ClusterSnapshot::is_spread);
-            let leaves = |table: &mut Table| _ = table.leaving.insert(self.run);
-            if snapshot.is_some_and(|snapshot| snapshot.living.len() > 1)
-                && self.change(STORE_TIMEOUT, leaves).await
-            {
-                while Instant::now() < deadline && self.give_batch().await.is_some() {}
+    pub fn leave(&self, time_limit: Duration) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let deadline = Instant::now() + time_limit;
+            self.election.set_leaving();
+            let giving = async {
+                let snapshot = self.snapshot().filter(ClusterSnapshot::is_spread);
+                let leaves = |table: &mut Table| _ = table.leaving.insert(self.run);
+                if snapshot.is_some_and(|snapshot| snapshot.living.len() > 1)
+                    && self.change(STORE_TIMEOUT, leaves).await
+                {
+                    while Instant::now() < deadline && self.give_batch().await.is_some() {}
+                }
+                drop(self.giving.lock().await);
+            };
+            // Without a majority the write never completes. Closed slots stay closed, so giving up is safe whether or not it is
+            // applied.
+            if timeout(time_limit + TURN, giving).await.is_err() {
+                tracing::warn!(
+                    "timed out moving slots; other members will take them over after this one exits"
+                );
             }
-            drop(self.giving.lock().await);
-        };
-        // Without a majority the write never completes. Closed slots stay closed, so giving up is safe whether or not it is
-        // applied.
-        if timeout(time_limit + TURN, giving).await.is_err() {
-            tracing::warn!(
-                "timed out moving slots; other members will take them over after this one exits"
-            );
-        }
+        })
     }
 
     /// The ids of the other live members that are not shutting down.

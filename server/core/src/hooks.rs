@@ -27,6 +27,7 @@ use eider_base::slots::Slot;
 use eider_base::tasks;
 use eider_config::{ConfigWatch, HookEventKind, HookFilter};
 use eider_storage::{HookBacklog, Storage};
+use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
 use tokio_util::sync::CancellationToken;
 
@@ -74,42 +75,44 @@ impl Hooks {
     ///
     /// # Errors
     /// If the added hooks cannot be read. The server must not start without its filters.
-    pub async fn start(
+    pub fn start(
         config: ConfigWatch,
         storage: Arc<dyn Storage>,
         peers: Peers,
         courier: Courier,
         metrics: &Metrics,
-    ) -> Result<Hooks, eider_storage::Error> {
-        let shared = Arc::new(Shared {
-            config,
-            storage,
-            peers,
-            courier,
-            wanted: AtomicU32::new(0),
-            running: RwLock::default(),
-            added: Mutex::default(),
-            update_lock: tokio::sync::Mutex::default(),
-            backlogs: Mutex::default(),
-            stop: CancellationToken::new(),
-        });
-        shared.reload().await?;
-        let weak = Arc::downgrade(&shared);
-        metrics.on_scrape(move |metrics| {
-            if let Some(shared) = weak.upgrade() {
-                shared.measure(metrics);
-            }
-        });
-        let this = shared.clone();
-        let work = async move {
-            tokio::join!(
-                this.follow_config(),
-                this.follow_database(),
-                backlog::watch(&this)
-            );
-        };
-        tasks::spawn(shared.stop.clone().run_until_cancelled_owned(work));
-        Ok(Hooks(Some(shared)))
+    ) -> BoxFuture<'_, Result<Hooks, eider_storage::Error>> {
+        Box::pin(async move {
+            let shared = Arc::new(Shared {
+                config,
+                storage,
+                peers,
+                courier,
+                wanted: AtomicU32::new(0),
+                running: RwLock::default(),
+                added: Mutex::default(),
+                update_lock: tokio::sync::Mutex::default(),
+                backlogs: Mutex::default(),
+                stop: CancellationToken::new(),
+            });
+            shared.reload().await?;
+            let weak = Arc::downgrade(&shared);
+            metrics.on_scrape(move |metrics| {
+                if let Some(shared) = weak.upgrade() {
+                    shared.measure(metrics);
+                }
+            });
+            let this = shared.clone();
+            let work = async move {
+                tokio::join!(
+                    this.follow_config(),
+                    this.follow_database(),
+                    backlog::watch(&this)
+                );
+            };
+            tasks::spawn(shared.stop.clone().run_until_cancelled_owned(work));
+            Ok(Hooks(Some(shared)))
+        })
     }
 
     /// Stops all deliveries and programs.

@@ -38,6 +38,7 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::vcard;
 use eider_xmpp::stanza::{Child, Fragment, PresenceType, Stanza};
 pub use extensions::{PresenceStamp, PresenceWatcher, RoomChange, RoomOrder, RoomPresence};
+use futures_util::future::BoxFuture;
 use last_activity::LastActivities;
 use recent::Recent;
 use records::Records;
@@ -140,13 +141,15 @@ impl Presence {
 
     /// Runs the background work that writes session records, follows shared groups, and resends lost or deferred presence, for as
     /// long as it is polled.
-    pub async fn look_after(self: Arc<Self>) {
-        tokio::join!(
-            self.write_records(),
-            self.close_gaps(),
-            self.follow_groups(),
-            self.retry_backlog()
-        );
+    pub fn look_after(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            tokio::join!(
+                self.write_records(),
+                self.close_gaps(),
+                self.follow_groups(),
+                self.retry_backlog()
+            );
+        })
     }
 
     /// Makes the loaded rooms of all members drop the affiliations of a removed account, or of an erased host's domain.

@@ -19,6 +19,7 @@ use eider_xmpp::error::{StanzaCondition, StanzaError, StreamCondition, StreamErr
 use eider_xmpp::jid::prepare_domain;
 use eider_xmpp::ns;
 use eider_xmpp::stanza::attribute;
+use futures_util::future::BoxFuture;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::Shared;
@@ -45,52 +46,54 @@ pub struct Accepted {
 pub type ComponentChannel = Channel<Box<dyn Bytes>>;
 
 /// Serves a connection to its end.
-pub async fn serve(shared: Arc<Shared>, accepted: Accepted) {
-    let Accepted {
-        socket,
-        peer,
-        permit,
-        has_tls,
-    } = accepted;
-    let config = shared.parts.config.borrow().clone();
-    let seconds = config.federation.attempt_seconds.into();
-    let deadline = Instant::now() + Duration::from_secs(seconds);
-    let limits = limits_before_login(&config);
-    let securing = async {
-        if has_tls {
-            let tls = shared.parts.tls.accept_server(socket, None, true).await?;
-            Ok::<Box<dyn Bytes>, eider_tls::HandshakeError>(Box::new(tls.stream))
-        } else {
-            Ok(socket)
+pub fn serve(shared: Arc<Shared>, accepted: Accepted) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let Accepted {
+            socket,
+            peer,
+            permit,
+            has_tls,
+        } = accepted;
+        let config = shared.parts.config.borrow().clone();
+        let seconds = config.federation.attempt_seconds.into();
+        let deadline = Instant::now() + Duration::from_secs(seconds);
+        let limits = limits_before_login(&config);
+        let securing = async {
+            if has_tls {
+                let tls = shared.parts.tls.accept_server(socket, None, true).await?;
+                Ok::<Box<dyn Bytes>, eider_tls::HandshakeError>(Box::new(tls.stream))
+            } else {
+                Ok(socket)
+            }
+        };
+        let mut channel = match timeout_at(deadline, securing).await {
+            Ok(Ok(socket)) => Channel::new(socket, limits),
+            Ok(Err(error)) => {
+                return tracing::info!(%peer, "the TLS handshake with a component failed: {error}");
+            }
+            Err(_) => return,
+        };
+        let mut name = String::new();
+        let beginning = timeout_at(deadline, begin(&config, &mut channel, &mut name));
+        let begun = match shared.stop.run_until_cancelled(beginning).await {
+            Some(Ok(begun)) => begun,
+            Some(Err(_)) => Err(StreamCondition::ConnectionTimeout.into()),
+            None => Err(StreamCondition::SystemShutdown.into()),
+        };
+        match begun {
+            Ok(component) => {
+                channel.reader.set_limits(limits_after_login(&config));
+                serve_as(&shared, &component, channel, (peer, permit.is_some())).await;
+            }
+            Err(end) => {
+                tracing::warn!(%peer, name, "rejected a component: {end}{}", advice(&end));
+                channel
+                    .writer
+                    .close_after(&end, &shared.parts.metrics)
+                    .await;
+            }
         }
-    };
-    let mut channel = match timeout_at(deadline, securing).await {
-        Ok(Ok(socket)) => Channel::new(socket, limits),
-        Ok(Err(error)) => {
-            return tracing::info!(%peer, "the TLS handshake with a component failed: {error}");
-        }
-        Err(_) => return,
-    };
-    let mut name = String::new();
-    let beginning = timeout_at(deadline, begin(&config, &mut channel, &mut name));
-    let begun = match shared.stop.run_until_cancelled(beginning).await {
-        Some(Ok(begun)) => begun,
-        Some(Err(_)) => Err(StreamCondition::ConnectionTimeout.into()),
-        None => Err(StreamCondition::SystemShutdown.into()),
-    };
-    match begun {
-        Ok(component) => {
-            channel.reader.set_limits(limits_after_login(&config));
-            serve_as(&shared, &component, channel, (peer, permit.is_some())).await;
-        }
-        Err(end) => {
-            tracing::warn!(%peer, name, "rejected a component: {end}{}", advice(&end));
-            channel
-                .writer
-                .close_after(&end, &shared.parts.metrics)
-                .await;
-        }
-    }
+    })
 }
 
 /// Serves an authenticated component until its stream ends. `from` is its address, and whether its socket is local.

@@ -27,24 +27,26 @@ impl Rooms {
     }
 
     /// Keeps the lists up to date until the server stops. Call it before serving clients, so that the stored entries apply.
-    pub async fn follow_ban_lists(&self) {
-        let shared = &self.0;
-        let Some(routes) = shared.routes() else {
-            return;
-        };
-        let follower = Follower {
-            config: shared.config.clone(),
-            storage: shared.storage.clone(),
-            lists: shared.ban_lists.clone(),
-            bans: Arc::new(Enforcer(shared.clone())),
-            routes: Arc::downgrade(&routes),
-            remote_domains: shared.remote_domains.clone(),
-            metrics: shared.metrics.clone(),
-            peers: shared.sessions.peers.clone(),
-            closing: shared.closing.clone(),
-            tasks: shared.tasks.clone(),
-        };
-        Arc::new(follower).start().await;
+    pub fn follow_ban_lists(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let shared = &self.0;
+            let Some(routes) = shared.routes() else {
+                return;
+            };
+            let follower = Follower {
+                config: shared.config.clone(),
+                storage: shared.storage.clone(),
+                lists: shared.ban_lists.clone(),
+                bans: Arc::new(Enforcer(shared.clone())),
+                routes: Arc::downgrade(&routes),
+                remote_domains: shared.remote_domains.clone(),
+                metrics: shared.metrics.clone(),
+                peers: shared.sessions.peers.clone(),
+                closing: shared.closing.clone(),
+                tasks: shared.tasks.clone(),
+            };
+            Arc::new(follower).start().await;
+        })
     }
 
     /// Applies a ban list update from the keeper (the cluster member that subscribes to the lists), and removes the newly

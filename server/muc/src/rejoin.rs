@@ -12,7 +12,7 @@ use eider_base::tasks;
 use eider_core::sessions::SessionHandle;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::{Kind, Stanza};
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep};
 
@@ -284,12 +284,14 @@ impl Rooms {
     }
 
     /// Stops the tasks of the rooms in these slots, which must be closed already. Each stores its occupants for the next home.
-    pub async fn close_slots(&self, slots: &Slots) {
-        let peers = &self.0.sessions.peers;
-        let queues = self
-            .0
-            .take_queues(|room| slots.contains(&peers.slot(room.as_str())));
-        join_all(queues.into_iter().map(close)).await;
+    pub fn close_slots<'a>(&'a self, slots: &'a Slots) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let peers = &self.0.sessions.peers;
+            let queues = self
+                .0
+                .take_queues(|room| slots.contains(&peers.slot(room.as_str())));
+            join_all(queues.into_iter().map(close)).await;
+        })
     }
 }
 

@@ -23,6 +23,7 @@ use axum::http::{HeaderMap, header};
 use eider_config::{Config, ConfigWatch, Host, WebTls};
 use eider_tls::{ClientSocket, TlsInfo, TlsKind};
 use eider_xmpp::sasl::ChannelBindings;
+use futures_util::future::BoxFuture;
 use tokio::io::AsyncBufReadExt as _;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -86,42 +87,44 @@ pub fn routes(config: ConfigWatch, bosh: Arc<Bosh>) -> Router {
 }
 
 /// Serves HTTP on a connection. If it carries XMPP, directly or after a WebSocket upgrade, runs the login.
-pub async fn begin(
+pub fn begin(
     parts: Arc<StreamParts>,
     connection: Admitted,
     (listener_index, tls): (usize, WebTls),
     router: Router,
-) -> Option<Authenticated> {
-    let http = Http {
-        parts: parts.clone(),
-        router,
-        listener_index,
-        peer: connection.peer,
-        via_proxy: connection.via_proxy,
-        has_tls: tls == WebTls::Direct,
-    };
-    let accepted = match tls {
-        WebTls::None => {
-            let no_tls = (TlsInfo::unknown(), ChannelBindings::default());
-            http.serve(connection.socket, connection.permit, no_tls)
-                .await
-        }
-        WebTls::Direct => {
-            let (socket, tls, bindings, speaks_http) =
-                open(&parts, connection.socket, connection.peer).await?;
-            if speaks_http {
-                http.serve(socket, connection.permit, (tls, bindings)).await
-            } else {
-                Some(Accepted {
-                    start: Start::Secured(Secured::Tls(socket), tls, bindings),
-                    peer: connection.peer,
-                    at: connection.at,
-                    connection: connection.permit,
-                })
+) -> BoxFuture<'static, Option<Authenticated>> {
+    Box::pin(async move {
+        let http = Http {
+            parts: parts.clone(),
+            router,
+            listener_index,
+            peer: connection.peer,
+            via_proxy: connection.via_proxy,
+            has_tls: tls == WebTls::Direct,
+        };
+        let accepted = match tls {
+            WebTls::None => {
+                let no_tls = (TlsInfo::unknown(), ChannelBindings::default());
+                http.serve(connection.socket, connection.permit, no_tls)
+                    .await
             }
-        }
-    };
-    stream::negotiate(&parts, accepted?).await
+            WebTls::Direct => {
+                let (socket, tls, bindings, speaks_http) =
+                    open(&parts, connection.socket, connection.peer).await?;
+                if speaks_http {
+                    http.serve(socket, connection.permit, (tls, bindings)).await
+                } else {
+                    Some(Accepted {
+                        start: Start::Secured(Secured::Tls(socket), tls, bindings),
+                        peer: connection.peer,
+                        at: connection.at,
+                        connection: connection.permit,
+                    })
+                }
+            }
+        };
+        stream::negotiate(&parts, accepted?).await
+    })
 }
 
 /// Performs the TLS handshake, and detects whether HTTP follows.

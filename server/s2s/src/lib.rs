@@ -154,32 +154,36 @@ impl Federation {
     ///
     /// # Errors
     /// If the dialback secret cannot be loaded.
-    pub async fn start(parts: FederationParts) -> Result<Federation, eider_storage::Error> {
-        let secrets = Secrets::open(&*parts.storage).await?;
-        let name_server = parts.config.borrow().federation.name_server();
-        let shared = Arc::new(Shared {
-            config: parts.config,
-            tls: parts.tls,
-            storage: parts.storage,
-            arrivals: parts.arrivals,
-            secrets,
-            policy: parts.policy,
-            metrics: parts.metrics,
-            finder: Finder::new(name_server),
-            pairs: Mutex::default(),
-            streams: Mutex::default(),
-            pending_deletes: PendingDeletes::default(),
-            bytes: Arc::default(),
-            ban_lists: parts.ban_lists,
-            answers: parts.answers,
-            outbound: parts.outbound,
-            peers: parts.peers,
-            stop: CancellationToken::new(),
-            tasks: TaskTracker::new(),
-        });
-        status::register_metrics(&shared);
-        shared.tasks.spawn(shared.clone().maintain());
-        Ok(Federation(shared))
+    pub fn start(
+        parts: FederationParts,
+    ) -> BoxFuture<'static, Result<Federation, eider_storage::Error>> {
+        Box::pin(async move {
+            let secrets = Secrets::open(&*parts.storage).await?;
+            let name_server = parts.config.borrow().federation.name_server();
+            let shared = Arc::new(Shared {
+                config: parts.config,
+                tls: parts.tls,
+                storage: parts.storage,
+                arrivals: parts.arrivals,
+                secrets,
+                policy: parts.policy,
+                metrics: parts.metrics,
+                finder: Finder::new(name_server),
+                pairs: Mutex::default(),
+                streams: Mutex::default(),
+                pending_deletes: PendingDeletes::default(),
+                bytes: Arc::default(),
+                ban_lists: parts.ban_lists,
+                answers: parts.answers,
+                outbound: parts.outbound,
+                peers: parts.peers,
+                stop: CancellationToken::new(),
+                tasks: TaskTracker::new(),
+            });
+            status::register_metrics(&shared);
+            shared.tasks.spawn(shared.clone().maintain());
+            Ok(Federation(shared))
+        })
     }
 
     /// Serves a connection of another server to its end, unless its domain has another home.

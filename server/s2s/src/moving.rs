@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use eider_base::slots::Slots;
 use eider_base::tasks::until;
+use futures_util::future::BoxFuture;
 use tokio::time::{Instant, sleep};
 
 use crate::failure::{Cause, Failure};
@@ -29,25 +30,30 @@ impl Federation {
     ///
     /// # Errors
     /// If the database fails.
-    pub async fn take_up(&self, slots: &Slots) -> Result<(), eider_storage::Error> {
-        let (shared, mut taken) = (&self.0, Vec::new());
-        let config = shared.config.borrow().clone();
-        for (from, to) in shared.storage.outbox_pairs().await? {
-            let is_server = config.federation.enabled && config.component(&to).is_none();
-            // The pair still exists if a move of its slot was cancelled.
-            let is_known = shared.pairs.lock().find(&from, &to).is_some();
-            if is_server && !is_known && shared.is_in(slots, &to) {
-                let _ = shared.pair(&from, &to, |pair| {
-                    pair.take_up();
-                    taken.push(pair.clone());
-                    Ok(())
-                });
+    pub fn take_up<'a>(
+        &'a self,
+        slots: &'a Slots,
+    ) -> BoxFuture<'a, Result<(), eider_storage::Error>> {
+        Box::pin(async move {
+            let (shared, mut taken) = (&self.0, Vec::new());
+            let config = shared.config.borrow().clone();
+            for (from, to) in shared.storage.outbox_pairs().await? {
+                let is_server = config.federation.enabled && config.component(&to).is_none();
+                // The pair still exists if a move of its slot was cancelled.
+                let is_known = shared.pairs.lock().find(&from, &to).is_some();
+                if is_server && !is_known && shared.is_in(slots, &to) {
+                    let _ = shared.pair(&from, &to, |pair| {
+                        pair.take_up();
+                        taken.push(pair.clone());
+                        Ok(())
+                    });
+                }
             }
-        }
-        let limits = QueueLimits::of(&config.federation);
-        let is_read = |pair: &Arc<Pair>| pair.queue.stored_from(limits).is_none();
-        until(OUTBOX_READ_TIMEOUT, || taken.iter().all(is_read)).await;
-        Ok(())
+            let limits = QueueLimits::of(&config.federation);
+            let is_read = |pair: &Arc<Pair>| pair.queue.stored_from(limits).is_none();
+            until(OUTBOX_READ_TIMEOUT, || taken.iter().all(is_read)).await;
+            Ok(())
+        })
     }
 
     /// The slots in which a stanza that is not in the outbox waits for a stream to open.
@@ -63,34 +69,36 @@ impl Federation {
 
     /// Closes the queues and streams for the domains of these slots, which accept no more stanzas. Their next home sends the
     /// messages left in the outbox. Other remaining stanzas are returned to their senders.
-    pub async fn give_away(&self, slots: &Slots) {
-        let shared = &self.0;
-        let mut pairs = shared.pairs.lock().all();
-        pairs.retain(|pair| shared.is_in(slots, &pair.to));
-        pairs.iter().for_each(|pair| pair.queue.close_for_move());
-        until(DRAIN_TIMEOUT, || pairs.iter().all(|pair| pair.is_at_rest())).await;
-        for pair in &pairs {
-            pair.cancel.cancel();
-            shared.pairs.lock().remove(pair);
-        }
-        let streams = shared.streams_with(&pairs, |domain| shared.is_in(slots, domain));
-        streams.iter().for_each(|stream| stream.end());
-        // By then, each stream has had everything confirmed, or has signalled that stanzas may be resent.
-        until(2 * CLOSE_TIMEOUT, || {
-            !pairs.iter().any(|pair| pair.has_stream())
+    pub fn give_away<'a>(&'a self, slots: &'a Slots) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let shared = &self.0;
+            let mut pairs = shared.pairs.lock().all();
+            pairs.retain(|pair| shared.is_in(slots, &pair.to));
+            pairs.iter().for_each(|pair| pair.queue.close_for_move());
+            until(DRAIN_TIMEOUT, || pairs.iter().all(|pair| pair.is_at_rest())).await;
+            for pair in &pairs {
+                pair.cancel.cancel();
+                shared.pairs.lock().remove(pair);
+            }
+            let streams = shared.streams_with(&pairs, |domain| shared.is_in(slots, domain));
+            streams.iter().for_each(|stream| stream.end());
+            // By then, each stream has had everything confirmed, or has signalled that stanzas may be resent.
+            until(2 * CLOSE_TIMEOUT, || {
+                !pairs.iter().any(|pair| pair.has_stream())
+            })
+            .await;
+            let is_over = |stream: &Arc<StreamHandle>| stream.is_over();
+            until(PEER_CLOSE_TIMEOUT, || streams.iter().all(is_over)).await;
+            let left = pairs
+                .iter()
+                .flat_map(|pair| pair.queue.give_up(|_, _| true));
+            let left = left.filter(|one| one.outbound.kept.is_none()).collect();
+            shared.tasks.spawn(shared.clone().bounce(left));
+            // Otherwise the next home would resend confirmed messages.
+            while !shared.pending_deletes.write(&*shared.storage).await {
+                sleep(outbox::RETRY).await;
+            }
         })
-        .await;
-        let is_over = |stream: &Arc<StreamHandle>| stream.is_over();
-        until(PEER_CLOSE_TIMEOUT, || streams.iter().all(is_over)).await;
-        let left = pairs
-            .iter()
-            .flat_map(|pair| pair.queue.give_up(|_, _| true));
-        let left = left.filter(|one| one.outbound.kept.is_none()).collect();
-        shared.tasks.spawn(shared.clone().bounce(left));
-        // Otherwise the next home would resend confirmed messages.
-        while !shared.pending_deletes.write(&*shared.storage).await {
-            sleep(outbox::RETRY).await;
-        }
     }
 }
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use eider_core::sessions::federation::Outbound;
 use eider_core::sessions::mailbox::Refused;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -175,47 +176,49 @@ impl Pair {
     }
 
     /// The pair's task: has queued stanzas sent or bounced, until the pair is idle or cancelled.
-    pub async fn run(self: Arc<Pair>, shared: Arc<Shared>) {
-        let (mut failures, mut breaks) = (0, 0);
-        while !self.cancel.is_cancelled() {
-            // The large futures are boxed, because most pairs are idle and should not reserve memory for them.
-            Box::pin(self.read_outbox(&shared)).await;
-            let outcome = self.state.lock().outcome.take();
-            let failure = match outcome {
-                Some(Outcome::Progress) => {
-                    (failures, breaks) = (0, 0);
-                    continue;
-                }
-                Some(Outcome::Stalled(failure)) => {
-                    breaks += u32::from(failure.cause == Cause::Refusal);
-                    failure
-                }
-                None if self.has_stream() || !self.queue.has_work() => {
-                    let waiting = timeout(LINGER, self.wake.notified());
-                    let waited = self.cancel.run_until_cancelled(waiting).await;
-                    if matches!(waited, Some(Err(_))) && shared.forget(&self) {
-                        return;
+    pub fn run(self: Arc<Pair>, shared: Arc<Shared>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let (mut failures, mut breaks) = (0, 0);
+            while !self.cancel.is_cancelled() {
+                // The large futures are boxed, because most pairs are idle and should not reserve memory for them.
+                Box::pin(self.read_outbox(&shared)).await;
+                let outcome = self.state.lock().outcome.take();
+                let failure = match outcome {
+                    Some(Outcome::Progress) => {
+                        (failures, breaks) = (0, 0);
+                        continue;
                     }
+                    Some(Outcome::Stalled(failure)) => {
+                        breaks += u32::from(failure.cause == Cause::Refusal);
+                        failure
+                    }
+                    None if self.has_stream() || !self.queue.has_work() => {
+                        let waiting = timeout(LINGER, self.wake.notified());
+                        let waited = self.cancel.run_until_cancelled(waiting).await;
+                        if matches!(waited, Some(Err(_))) && shared.forget(&self) {
+                            return;
+                        }
+                        continue;
+                    }
+                    None => match Box::pin(self.open(&shared)).await {
+                        Some(failure) => failure,
+                        None => continue,
+                    },
+                };
+                if self.has_stream() {
                     continue;
                 }
-                None => match Box::pin(self.open(&shared)).await {
-                    Some(failure) => failure,
-                    None => continue,
-                },
-            };
-            if self.has_stream() {
-                continue;
+                failures += 1;
+                let bounce_first = breaks == BREAKS_MAX;
+                breaks %= BREAKS_MAX;
+                self.state.lock().is_bouncing = true;
+                Box::pin(self.give_up(&shared, &failure, bounce_first)).await;
+                self.state.lock().is_bouncing = false;
+                self.queue
+                    .send_singly(if breaks > 0 { SUSPECTS } else { 0 });
+                Box::pin(self.pause(&shared, failures)).await;
             }
-            failures += 1;
-            let bounce_first = breaks == BREAKS_MAX;
-            breaks %= BREAKS_MAX;
-            self.state.lock().is_bouncing = true;
-            Box::pin(self.give_up(&shared, &failure, bounce_first)).await;
-            self.state.lock().is_bouncing = false;
-            self.queue
-                .send_singly(if breaks > 0 { SUSPECTS } else { 0 });
-            Box::pin(self.pause(&shared, failures)).await;
-        }
+        })
     }
 
     /// Makes one connection attempt. Returns its failure, if any.

@@ -91,20 +91,22 @@ fn key(list: &Source) -> String {
 
 impl Follower {
     /// Follows the configured lists until the server stops. Returns once their stored copies are in force.
-    pub async fn start(self: Arc<Self>) {
-        let mut config = self.config.clone();
-        config.mark_unchanged();
-        self.apply_config().await;
-        let this = self.clone();
-        self.tasks.spawn(async move {
-            loop {
-                tokio::select! {
-                    changed = config.changed() => if changed.is_err() { return },
-                    () = this.closing.cancelled() => return,
+    pub fn start(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let mut config = self.config.clone();
+            config.mark_unchanged();
+            self.apply_config().await;
+            let this = self.clone();
+            self.tasks.spawn(async move {
+                loop {
+                    tokio::select! {
+                        changed = config.changed() => if changed.is_err() { return },
+                        () = this.closing.cancelled() => return,
+                    }
+                    this.apply_config().await;
                 }
-                this.apply_config().await;
-            }
-        });
+            });
+        })
     }
 
     /// Starts and stops following lists to match the configuration.

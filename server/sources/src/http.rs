@@ -18,7 +18,7 @@ use crate::{Checked, Fault, Found, Person, Source, Steps, authorities, permanent
 pub(crate) struct Http {
     host: String,
     settings: HttpSettings,
-    client: Https<Full<Bytes>>,
+    client: Https,
 }
 
 /// The response to a lookup. A status such as 404 is not enough, because a misrouted proxy would then log everybody out.

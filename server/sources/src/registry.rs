@@ -9,7 +9,7 @@ use eider_base::metrics::Metrics;
 use eider_config::sources::{SourceKind, SourceSettings};
 use eider_config::{ConfigWatch, Host};
 use eider_xmpp::sasl::ScramHash;
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
@@ -55,24 +55,26 @@ impl AccountSources {
     }
 
     /// Closes the sources that a reload has removed, and notices the end of an outage. It runs until it is dropped.
-    pub async fn look_after(self: Arc<Self>) {
-        let mut config = self.config.clone();
-        loop {
-            let now = config.borrow_and_update().clone();
-            self.open.lock().retain(|name, one| {
-                // Drop a source that could not be opened, so that it is opened again. A missing file may exist by now.
-                one.source.is_ok() && now.host(name).is_some_and(|host| one.is_for(host))
-            });
-            let hosts = now.hosts.iter().filter(|host| host.source.kind.is_some());
-            let all: Vec<_> = hosts.filter_map(|host| self.of(&host.name)).collect();
-            let is_idle = all.is_empty();
-            let probes: Vec<_> = all.into_iter().map(HostSource::probe).collect();
-            join_all(probes).await;
-            tokio::select! {
-                () = tokio::time::sleep(PROBE_INTERVAL), if !is_idle => {}
-                changed = config.changed() => if changed.is_err() { return },
+    pub fn look_after(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let mut config = self.config.clone();
+            loop {
+                let now = config.borrow_and_update().clone();
+                self.open.lock().retain(|name, one| {
+                    // Drop a source that could not be opened, so that it is opened again. A missing file may exist by now.
+                    one.source.is_ok() && now.host(name).is_some_and(|host| one.is_for(host))
+                });
+                let hosts = now.hosts.iter().filter(|host| host.source.kind.is_some());
+                let all: Vec<_> = hosts.filter_map(|host| self.of(&host.name)).collect();
+                let is_idle = all.is_empty();
+                let probes: Vec<_> = all.into_iter().map(HostSource::probe).collect();
+                join_all(probes).await;
+                tokio::select! {
+                    () = tokio::time::sleep(PROBE_INTERVAL), if !is_idle => {}
+                    changed = config.changed() => if changed.is_err() { return },
+                }
             }
-        }
+        })
     }
 
     /// Reports the state and the queries of each source.

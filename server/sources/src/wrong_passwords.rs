@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use eider_config::sources::SourceKind;
+use futures_util::future::BoxFuture;
 use quick_cache::sync::Cache;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
@@ -118,65 +119,67 @@ impl WrongPasswords {
 impl HostSource {
     /// Checks a login's password, unless the source has recently refused it. `is_repeat` says that some member of the cluster has
     /// just found it wrong.
-    pub async fn check_login(
-        &self,
-        name: &str,
-        password: &str,
+    pub fn check_login<'a>(
+        &'a self,
+        name: &'a str,
+        password: &'a str,
         is_repeat: bool,
-    ) -> Result<Checked, Unchecked> {
-        let steps = Steps::default();
-        // These kinds of source are never sent the password, so they cannot lock the user out.
-        if matches!(self.kind, SourceKind::Sql | SourceKind::Oidc) {
-            return Ok(self.check(name, password, &steps).await?);
-        }
-        let WrongPasswords { hasher, names } = &self.wrong;
-        let empty = || Ok::<_, Fault>(Arc::default());
-        let limit = self.settings.wrong_passwords_per_hour as usize;
-        let mut key = hasher.hash_one(name);
-        // The aliases of an entry share its limit.
-        if limit > 0 && self.kind == SourceKind::Ldap {
-            let (_, person) = self.entry(name).await?;
-            key = person
-                .names
-                .first()
-                .map_or(key, |first| hasher.hash_one(first));
-        }
-        let shared = names.get_or_insert_with(&key, empty)?;
-        // Check the logins of one name one at a time, because several devices may have the same old password.
-        let time = Duration::from_millis(self.settings.timeout_ms.into());
-        let turn = timeout(time, shared.lock()).await;
-        let mut history =
-            turn.map_err(|_| Fault::new("earlier logins of this user still wait for the source"))?;
+    ) -> BoxFuture<'a, Result<Checked, Unchecked>> {
+        Box::pin(async move {
+            let steps = Steps::default();
+            // These kinds of source are never sent the password, so they cannot lock the user out.
+            if matches!(self.kind, SourceKind::Sql | SourceKind::Oidc) {
+                return Ok(self.check(name, password, &steps).await?);
+            }
+            let WrongPasswords { hasher, names } = &self.wrong;
+            let empty = || Ok::<_, Fault>(Arc::default());
+            let limit = self.settings.wrong_passwords_per_hour as usize;
+            let mut key = hasher.hash_one(name);
+            // The aliases of an entry share its limit.
+            if limit > 0 && self.kind == SourceKind::Ldap {
+                let (_, person) = self.entry(name).await?;
+                key = person
+                    .names
+                    .first()
+                    .map_or(key, |first| hasher.hash_one(first));
+            }
+            let shared = names.get_or_insert_with(&key, empty)?;
+            // Check the logins of one name one at a time, because several devices may have the same old password.
+            let time = Duration::from_millis(self.settings.timeout_ms.into());
+            let turn = timeout(time, shared.lock()).await;
+            let mut history = turn
+                .map_err(|_| Fault::new("earlier logins of this user still wait for the source"))?;
 
-        let hash = hasher.hash_one((name, password)) as u32;
-        let earlier = history
-            .refused
-            .iter()
-            .find(|one| one.password == hash)
-            .copied();
-        if let Some(earlier) = earlier {
-            if earlier.is_held(is_repeat) && earlier.entry == self.entry(name).await?.0 {
+            let hash = hasher.hash_one((name, password)) as u32;
+            let earlier = history
+                .refused
+                .iter()
+                .find(|one| one.password == hash)
+                .copied();
+            if let Some(earlier) = earlier {
+                if earlier.is_held(is_repeat) && earlier.entry == self.entry(name).await?.0 {
+                    return Ok(Checked::Wrong);
+                }
+            } else if is_repeat {
+                let (entry, _) = self.entry(name).await?;
+                history.remember(hash, entry, None);
                 return Ok(Checked::Wrong);
             }
-        } else if is_repeat {
-            let (entry, _) = self.entry(name).await?;
-            history.remember(hash, entry, None);
-            return Ok(Checked::Wrong);
-        }
-        if let Some(wait) = history.wait(limit) {
-            return Err(Unchecked::Wait(wait));
-        }
-        let checked = self.check(name, password, &steps).await?;
-        if checked == Checked::Wrong {
-            history.sent.extend((limit > 0).then(Instant::now));
-            let (entry, person) = self.entry(name).await.unwrap_or_default();
-            let step = next_step(earlier.and_then(|one| one.step), &person);
-            history.remember(hash, entry, Some(step));
-        } else {
-            history.sent.clear();
-            history.refused.retain(|one| one.password != hash);
-        }
-        Ok(checked)
+            if let Some(wait) = history.wait(limit) {
+                return Err(Unchecked::Wait(wait));
+            }
+            let checked = self.check(name, password, &steps).await?;
+            if checked == Checked::Wrong {
+                history.sent.extend((limit > 0).then(Instant::now));
+                let (entry, person) = self.entry(name).await.unwrap_or_default();
+                let step = next_step(earlier.and_then(|one| one.step), &person);
+                history.remember(hash, entry, Some(step));
+            } else {
+                history.sent.clear();
+                history.refused.retain(|one| one.password != hash);
+            }
+            Ok(checked)
+        })
     }
 
     /// Looks a user up, which cannot cause a lockout, and also returns a hash of their entry. The hash changes when the user is

@@ -60,6 +60,8 @@ mod words;
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
+
 pub use access::{AdminAccess, ApiToken};
 pub use account_status::{
     AccountFilter, AccountOrigin, AccountSource, AccountStatus, ContactPolicy, DisabledBy,
@@ -238,16 +240,18 @@ pub async fn exists(config: &Config) -> Result<bool, Error> {
 ///
 /// # Errors
 /// [`Error::Unfinished`] if a copy into it was not finished.
-pub async fn open(config: &Config) -> Result<Arc<dyn Storage>, Error> {
-    let storage: Arc<dyn Storage> = match config {
-        Config::Sqlite(config) => Arc::new(sqlite::Sqlite::open(config).await?),
-        Config::Postgres(config) => Arc::new(postgres::Postgres::open(config).await?),
-    };
-    match storage.meta_get(copy::UNFINISHED_KEY).await? {
-        None => Ok(storage),
-        Some(from) => {
-            storage.close().await;
-            Err(Error::Unfinished(String::from_utf8_lossy(&from).into()))
+pub fn open(config: &Config) -> BoxFuture<'_, Result<Arc<dyn Storage>, Error>> {
+    Box::pin(async move {
+        let storage: Arc<dyn Storage> = match config {
+            Config::Sqlite(config) => Arc::new(sqlite::Sqlite::open(config).await?),
+            Config::Postgres(config) => Arc::new(postgres::Postgres::open(config).await?),
+        };
+        match storage.meta_get(copy::UNFINISHED_KEY).await? {
+            None => Ok(storage),
+            Some(from) => {
+                storage.close().await;
+                Err(Error::Unfinished(String::from_utf8_lossy(&from).into()))
+            }
         }
-    }
+    })
 }

@@ -21,6 +21,7 @@ use eider_base::metrics::Metrics;
 use eider_base::metrics::conditions::{DATABASE_UP, Scope, Urgency};
 use eider_config::Config;
 use eider_core::peers::messages::AlertReport;
+use futures_util::future::BoxFuture;
 use serde_json::{Value, json};
 
 use self::measuring::Meter;
@@ -46,25 +47,31 @@ struct Evaluator {
 }
 
 /// Evaluates the conditions from the moment the server is ready until its shutdown begins.
-pub async fn run(answers: Starting, metrics: Arc<Metrics>, lifecycle: Lifecycle) {
-    let evaluating = async {
-        let mut readiness = lifecycle.readiness();
-        let _ = readiness.wait_for(|now| *now != Readiness::Starting).await;
-        let mut evaluator = None;
-        loop {
-            // Drop the commands before sleeping, because a shutdown waits until the parts that they refer to are dropped.
-            let Answers::Everything(commands) = answers.borrow().clone() else {
-                return;
-            };
-            let config = commands.config.get();
-            let evaluator = evaluator.get_or_insert_with(|| Evaluator::new(&metrics, &config));
-            evaluator.evaluate(&commands, &config).await;
-            drop(commands);
-            let interval = Duration::from_secs(config.alerts.interval_seconds.into());
-            tokio::time::sleep(interval).await;
-        }
-    };
-    lifecycle.soft_stop().run_until_cancelled(evaluating).await;
+pub fn run(
+    answers: Starting,
+    metrics: Arc<Metrics>,
+    lifecycle: Lifecycle,
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let evaluating = async {
+            let mut readiness = lifecycle.readiness();
+            let _ = readiness.wait_for(|now| *now != Readiness::Starting).await;
+            let mut evaluator = None;
+            loop {
+                // Drop the commands before sleeping, because a shutdown waits until the parts that they refer to are dropped.
+                let Answers::Everything(commands) = answers.borrow().clone() else {
+                    return;
+                };
+                let config = commands.config.get();
+                let evaluator = evaluator.get_or_insert_with(|| Evaluator::new(&metrics, &config));
+                evaluator.evaluate(&commands, &config).await;
+                drop(commands);
+                let interval = Duration::from_secs(config.alerts.interval_seconds.into());
+                tokio::time::sleep(interval).await;
+            }
+        };
+        lifecycle.soft_stop().run_until_cancelled(evaluating).await;
+    })
 }
 
 /// The reports of the other members, each with its run (the id of the member's process). `None` means no answer.

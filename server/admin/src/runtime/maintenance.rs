@@ -10,6 +10,7 @@ use std::time::Duration;
 use eider_base::clock;
 use eider_config::{Config, ConfigWatch};
 use eider_storage::{AccountId, Error, Storage, Timestamp};
+use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -68,54 +69,62 @@ impl ClockMonitor {
 
 /// Runs all maintenance every `archive.cleaning_interval_hours`, until `stop` is cancelled. Messages that were stored only for
 /// delivery are deleted every minute.
-pub async fn run(storage: Arc<dyn Storage>, config: ConfigWatch, stop: CancellationToken) {
-    let mut next_full_run = Instant::now();
-    let mut cursor = AccountId(0);
-    let mut monitor = ClockMonitor::new(clock::timestamp(), Instant::now());
-    let mut was_steady = false;
-    loop {
-        let current = config.borrow().clone();
-        let work = async {
-            let time = clock::timestamp();
-            let is_steady = monitor.is_steady(time, Instant::now());
-            if let Some(seconds) = monitor.jump_seconds {
-                tracing::warn!(
-                    seconds,
-                    "the system clock jumped; deleting expired data is paused for an hour"
-                );
-            }
-            if is_steady && !was_steady {
-                next_full_run = Instant::now();
-            }
-            was_steady = is_steady;
-            let trusted_time = is_steady.then_some(time);
-            let _turn = match storage.upkeep_turn().await {
-                Ok(Some(turn)) => turn,
-                Ok(None) => return 0,
-                Err(error) => return rows_or_warn("acquiring the maintenance lock", Err(error)),
+pub fn run(
+    storage: Arc<dyn Storage>,
+    config: ConfigWatch,
+    stop: CancellationToken,
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let mut next_full_run = Instant::now();
+        let mut cursor = AccountId(0);
+        let mut monitor = ClockMonitor::new(clock::timestamp(), Instant::now());
+        let mut was_steady = false;
+        loop {
+            let current = config.borrow().clone();
+            let work = async {
+                let time = clock::timestamp();
+                let is_steady = monitor.is_steady(time, Instant::now());
+                if let Some(seconds) = monitor.jump_seconds {
+                    tracing::warn!(
+                        seconds,
+                        "the system clock jumped; deleting expired data is paused for an hour"
+                    );
+                }
+                if is_steady && !was_steady {
+                    next_full_run = Instant::now();
+                }
+                was_steady = is_steady;
+                let trusted_time = is_steady.then_some(time);
+                let _turn = match storage.upkeep_turn().await {
+                    Ok(Some(turn)) => turn,
+                    Ok(None) => return 0,
+                    Err(error) => {
+                        return rows_or_warn("acquiring the maintenance lock", Err(error));
+                    }
+                };
+                if next_full_run > Instant::now() {
+                    return clean_frequent(&*storage, trusted_time, &mut cursor).await;
+                }
+                let prepared = storage.prepare_ahead(time).await.map(|()| 0);
+                rows_or_warn("creating the partitions for the next weeks", prepared);
+                let rows = clean(&*storage, &current, trusted_time, &mut cursor).await;
+                let hours = u64::from(current.archive.cleaning_interval_hours);
+                next_full_run = Instant::now() + Duration::from_secs(hours * 3_600);
+                if rows > 0 {
+                    tracing::info!(rows, "deleted expired and over-quota data");
+                }
+                rows
             };
-            if next_full_run > Instant::now() {
-                return clean_frequent(&*storage, trusted_time, &mut cursor).await;
+            tokio::select! {
+                _rows = work => {}
+                () = stop.cancelled() => return,
             }
-            let prepared = storage.prepare_ahead(time).await.map(|()| 0);
-            rows_or_warn("creating the partitions for the next weeks", prepared);
-            let rows = clean(&*storage, &current, trusted_time, &mut cursor).await;
-            let hours = u64::from(current.archive.cleaning_interval_hours);
-            next_full_run = Instant::now() + Duration::from_secs(hours * 3_600);
-            if rows > 0 {
-                tracing::info!(rows, "deleted expired and over-quota data");
+            tokio::select! {
+                () = tokio::time::sleep(DELIVERED_INTERVAL) => {}
+                () = stop.cancelled() => return,
             }
-            rows
-        };
-        tokio::select! {
-            _rows = work => {}
-            () = stop.cancelled() => return,
         }
-        tokio::select! {
-            () = tokio::time::sleep(DELIVERED_INTERVAL) => {}
-            () = stop.cancelled() => return,
-        }
-    }
+    })
 }
 
 /// Runs each cleanup once, and returns the number of deleted rows. `now` is `None` if the clock is not trusted; nothing is then

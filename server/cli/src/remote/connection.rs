@@ -24,7 +24,7 @@ const RESPONSE_BYTES: usize = 64 * 1024 * 1024;
 
 /// A server and the token for it.
 pub(super) struct Connection {
-    client: Https<Full<Bytes>>,
+    client: Https,
     base: String,
     authorization: HeaderValue,
 }

@@ -19,6 +19,7 @@ use eider_net::web::connection::{HEADER_TIMEOUT, close, http1_server};
 use eider_net::web::forwarded;
 use eider_tls::TlsKind;
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
@@ -82,37 +83,43 @@ struct Service {
 }
 
 /// Serves the internal listener until `Lifecycle::hard_stop` is cancelled, at the end of a shutdown.
-pub async fn serve(listener: TcpListener, internal: Arc<Internal>, metrics: Arc<Metrics>) {
-    let (stop, counts) = (internal.lifecycle.hard_stop().clone(), Counts::default());
-    let service = Arc::new(Service {
-        probes: probes::internal(metrics, internal.lifecycle.clone()),
-        guarded: internal.routes(),
-        internal,
-    });
-    while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
-        let (socket, address) = match accepted {
-            Ok((socket, from)) => (
-                socket,
-                SocketAddr::new(from.ip().to_canonical(), from.port()),
-            ),
-            Err(error) => {
-                tracing::debug!(%error, "the internal listener cannot accept a connection");
-                sleep(RETRY_INTERVAL).await;
-                continue;
-            }
-        };
-        let Some(permit) = counts.admit(address.ip()) else {
-            tracing::debug!(%address, "the internal listener has too many connections");
-            continue;
-        };
-        let serving = stop
-            .clone()
-            .run_until_cancelled_owned(service.clone().connection(socket, address));
-        tasks::spawn(async move {
-            serving.await;
-            drop(permit);
+pub fn serve(
+    listener: TcpListener,
+    internal: Arc<Internal>,
+    metrics: Arc<Metrics>,
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let (stop, counts) = (internal.lifecycle.hard_stop().clone(), Counts::default());
+        let service = Arc::new(Service {
+            probes: probes::internal(metrics, internal.lifecycle.clone()),
+            guarded: internal.routes(),
+            internal,
         });
-    }
+        while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
+            let (socket, address) = match accepted {
+                Ok((socket, from)) => (
+                    socket,
+                    SocketAddr::new(from.ip().to_canonical(), from.port()),
+                ),
+                Err(error) => {
+                    tracing::debug!(%error, "the internal listener cannot accept a connection");
+                    sleep(RETRY_INTERVAL).await;
+                    continue;
+                }
+            };
+            let Some(permit) = counts.admit(address.ip()) else {
+                tracing::debug!(%address, "the internal listener has too many connections");
+                continue;
+            };
+            let serving = stop
+                .clone()
+                .run_until_cancelled_owned(service.clone().connection(socket, address));
+            tasks::spawn(async move {
+                serving.await;
+                drop(permit);
+            });
+        }
+    })
 }
 
 impl Service {

@@ -20,6 +20,7 @@ use eider_net::stream::Kick;
 use eider_storage::{AccountId, Credentials, HookEvent, ScramKeys, StatusUpdate, Storage};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::sasl;
+use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 
 use self::create::create;
@@ -83,6 +84,14 @@ impl Account {
 }
 
 impl Change {
+    fn sets_password(&self) -> bool {
+        match self {
+            Change::Add(_) | Change::Password(_) => true,
+            Change::Create(new) => new.password.is_some(),
+            Change::Remove | Change::Enable(_) | Change::Update(_) => false,
+        }
+    }
+
     /// Describes the completed change for the log.
     pub fn done(&self) -> &'static str {
         match self {
@@ -362,74 +371,73 @@ impl AccountChanges {
     }
 
     /// Stores a change together with its hook events, invalidates the caches, and closes the affected sessions.
-    async fn apply_change(
-        &self,
-        config: &Config,
-        account: &Account,
-        change: &Change,
-        requester: Option<&SessionHandle>,
-        invitation: Option<&str>,
-    ) -> Result<usize, Error> {
-        let (jid, storage) = (account.jid(), self.storage.as_ref());
-        let sets_password = match change {
-            Change::Add(_) | Change::Password(_) => true,
-            Change::Create(new) => new.password.is_some(),
-            Change::Remove | Change::Enable(_) | Change::Update(_) => false,
-        };
-        if sets_password {
-            account.check_is_local(config)?;
-        }
-        let events = match change.event_name() {
-            Some(event_name) => {
-                account_events(storage, config, (&account.host, &jid), event_name).await?
+    fn apply_change<'a>(
+        &'a self,
+        config: &'a Config,
+        account: &'a Account,
+        change: &'a Change,
+        requester: Option<&'a SessionHandle>,
+        invitation: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<usize, Error>> {
+        Box::pin(async move {
+            let (jid, storage) = (account.jid(), self.storage.as_ref());
+            if change.sets_password() {
+                account.check_is_local(config)?;
             }
-            None => Vec::new(),
-        };
-        self.end_grants(account, change).await?;
-        if matches!(change, Change::Remove) {
-            // An address can have affiliations without having an account.
-            if storage
-                .account_id(&account.host, &account.localpart)
-                .await?
-                .is_some()
-            {
-                leftovers::delete(self, storage, config, &jid).await?;
+            let events = match change.event_name() {
+                Some(event_name) => {
+                    account_events(storage, config, (&account.host, &jid), event_name).await?
+                }
+                None => Vec::new(),
+            };
+            self.end_grants(account, change).await?;
+            if matches!(change, Change::Remove) {
+                // An address can have affiliations without having an account.
+                if storage
+                    .account_id(&account.host, &account.localpart)
+                    .await?
+                    .is_some()
+                {
+                    leftovers::delete(self, storage, config, &jid).await?;
+                }
+                self.leaving(&jid).await;
             }
-            self.leaving(&jid).await;
-        }
-        let before = self.before_new_policy(&jid, change).await?;
-        let done = match invitation {
-            Some(id) => invited::change_stored(storage, config, account, change, id, &events).await,
-            None => change_stored(storage, config, account, change, &events).await,
-        };
-        // Invalidate even if the outcome is unknown, because the database is authoritative.
-        self.cache.forget(&jid);
-        if matches!(change, Change::Add(_) | Change::Create(_) | Change::Remove) {
-            self.groups().account_changed(&account.host, &jid);
-        }
-        if change.ends().is_some() {
-            self.sessions.revocations.note();
-        }
-        self.recheck_sessions(&jid, before).await;
-        if let Err(error) = done {
-            if !self.is_usable(account).await {
-                end(&self.sessions.of(&jid), Kick::AccountGone).await;
+            let before = self.before_new_policy(&jid, change).await?;
+            let done = match invitation {
+                Some(id) => {
+                    invited::change_stored(storage, config, account, change, id, &events).await
+                }
+                None => change_stored(storage, config, account, change, &events).await,
+            };
+            // Invalidate even if the outcome is unknown, because the database is authoritative.
+            self.cache.forget(&jid);
+            if matches!(change, Change::Add(_) | Change::Create(_) | Change::Remove) {
+                self.groups().account_changed(&account.host, &jid);
             }
-            return Err(error);
-        }
-        let Some(reason) = change.ends() else {
-            return Ok(0);
-        };
-        let mut handles = self.sessions.of(&jid);
-        handles.retain(|handle| requester.is_none_or(|requester| requester.key != handle.key));
-        let ended = end(&handles, reason).await;
-        if matches!(
-            change,
-            Change::Password(_) | Change::Update(StatusUpdate::DisabledBySource(true))
-        ) {
-            self.push().password_changed(&jid, requester).await;
-        }
-        Ok(ended)
+            if change.ends().is_some() {
+                self.sessions.revocations.note();
+            }
+            self.recheck_sessions(&jid, before).await;
+            if let Err(error) = done {
+                if !self.is_usable(account).await {
+                    end(&self.sessions.of(&jid), Kick::AccountGone).await;
+                }
+                return Err(error);
+            }
+            let Some(reason) = change.ends() else {
+                return Ok(0);
+            };
+            let mut handles = self.sessions.of(&jid);
+            handles.retain(|handle| requester.is_none_or(|requester| requester.key != handle.key));
+            let ended = end(&handles, reason).await;
+            if matches!(
+                change,
+                Change::Password(_) | Change::Update(StatusUpdate::DisabledBySource(true))
+            ) {
+                self.push().password_changed(&jid, requester).await;
+            }
+            Ok(ended)
+        })
     }
 
     /// Notifies the contacts of an account that is about to be removed.

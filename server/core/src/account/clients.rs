@@ -9,6 +9,7 @@ use eider_base::tasks::run_to_completion;
 use eider_net::stream::{Kick, has_token};
 use eider_storage::{ClientRecord, Error, LoginRecord, Timestamp};
 use eider_xmpp::jid::BareJid;
+use futures_util::future::BoxFuture;
 
 pub use self::device_passwords::DEVICE_PASSWORDS_MAX;
 pub(super) use self::device_passwords::forget_device_passwords;
@@ -60,31 +61,33 @@ impl Clients {
     ///
     /// # Errors
     /// If the database fails.
-    pub async fn at_home(
+    pub fn at_home(
         &self,
         account: BareJid,
         revoke: Option<String>,
-    ) -> Result<Vec<Client>, Error> {
-        let localpart = account.localpart().unwrap_or_default();
-        let Some(login) = self
-            .0
-            .storage
-            .account_login(account.domain(), localpart)
-            .await?
-        else {
-            return Ok(Vec::new());
-        };
-        let mut clients = self.of(&account, &login).await?;
-        let Some(id) = revoke else {
-            return Ok(clients);
-        };
-        clients.retain(|client| client.id == id);
-        if let Some(client) = clients.first().cloned() {
-            let this = self.clone();
-            // This must run to completion, because the revoked client may be the one that made the request.
-            run_to_completion(async move { this.end(&account, &login, client).await }).await?;
-        }
-        Ok(clients)
+    ) -> BoxFuture<'_, Result<Vec<Client>, Error>> {
+        Box::pin(async move {
+            let localpart = account.localpart().unwrap_or_default();
+            let Some(login) = self
+                .0
+                .storage
+                .account_login(account.domain(), localpart)
+                .await?
+            else {
+                return Ok(Vec::new());
+            };
+            let mut clients = self.of(&account, &login).await?;
+            let Some(id) = revoke else {
+                return Ok(clients);
+            };
+            clients.retain(|client| client.id == id);
+            if let Some(client) = clients.first().cloned() {
+                let this = self.clone();
+                // This must run to completion, because the revoked client may be the one that made the request.
+                run_to_completion(async move { this.end(&account, &login, client).await }).await?;
+            }
+            Ok(clients)
+        })
     }
 
     async fn of(&self, account: &BareJid, login: &LoginRecord) -> Result<Vec<Client>, Error> {

@@ -19,6 +19,7 @@ use eider_storage::{
 };
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::BareJid;
+use futures_util::future::BoxFuture;
 
 use crate::account::changes::{self, Account, AccountChanges, Change};
 use crate::account::profile;
@@ -300,33 +301,36 @@ impl Invitations {
     ///
     /// # Errors
     /// As for [`Invitations::redeem`].
-    pub async fn accept(
-        &self,
-        invitation: &Invitation,
-        name: &str,
-        password: &str,
+    pub fn accept<'a>(
+        &'a self,
+        invitation: &'a Invitation,
+        name: &'a str,
+        password: &'a str,
         peer: IpAddr,
-    ) -> Result<BareJid, Error> {
-        let config = self.config();
-        let jid = address(invitation.name.as_deref().unwrap_or(name), &invitation.host)?;
-        if invitation.name.is_none() && !self.is_free(&config, &jid).await? {
-            return Err(Error::NameTaken);
-        }
-        let minimum = config.registration.password_min_characters;
-        if password.chars().count() < minimum as usize {
-            return Err(Error::ShortPassword(minimum));
-        }
-        let change = match invitation.kind {
-            Kind::Reset => Change::Password(password.to_owned()),
-            Kind::Account | Kind::Contact => {
-                let hooks = &self.changes.sessions.hooks;
-                let allowed = hooks.check_registration(&jid, peer, Some(&invitation.id));
-                allowed.await.map_err(Error::Filtered)?;
-                Change::Add(password.to_owned())
+    ) -> BoxFuture<'a, Result<BareJid, Error>> {
+        Box::pin(async move {
+            let config = self.config();
+            let jid = address(invitation.name.as_deref().unwrap_or(name), &invitation.host)?;
+            if invitation.name.is_none() && !self.is_free(&config, &jid).await? {
+                return Err(Error::NameTaken);
             }
-        };
-        let (this, invitation) = (self.clone(), invitation.clone());
-        run_to_completion(async move { this.apply(config, invitation, jid, change).await }).await
+            let minimum = config.registration.password_min_characters;
+            if password.chars().count() < minimum as usize {
+                return Err(Error::ShortPassword(minimum));
+            }
+            let change = match invitation.kind {
+                Kind::Reset => Change::Password(password.to_owned()),
+                Kind::Account | Kind::Contact => {
+                    let hooks = &self.changes.sessions.hooks;
+                    let allowed = hooks.check_registration(&jid, peer, Some(&invitation.id));
+                    allowed.await.map_err(Error::Filtered)?;
+                    Change::Add(password.to_owned())
+                }
+            };
+            let (this, invitation) = (self.clone(), invitation.clone());
+            run_to_completion(async move { this.apply(config, invitation, jid, change).await })
+                .await
+        })
     }
 
     async fn apply(

@@ -137,30 +137,32 @@ impl SourcedAccounts {
     ///
     /// # Errors
     /// A temporary error for the sender, if it is not known whether the recipient exists.
-    pub async fn create_recipient(
-        &self,
-        source: &HostSource,
-        account: &BareJid,
+    pub fn create_recipient<'a>(
+        &'a self,
+        source: &'a HostSource,
+        account: &'a BareJid,
         sender: Sender,
-    ) -> Result<(), StanzaError> {
-        let text = "the server cannot look the recipient up now; try again later";
-        let temporary_error = || {
-            let error = StanzaError::new(StanzaCondition::ResourceConstraint);
-            error.kind(ErrorType::Wait).text(text)
-        };
-        // Fail at once, or the sender's other stanzas would wait for each lookup to time out.
-        if source.is_slow() {
-            return Err(temporary_error());
-        }
-        if !source.unknown.count(sender, Instant::now()) {
-            let error = StanzaError::over("unknown_names_per_minute");
-            return Err(error.kind(ErrorType::Wait).text(text));
-        }
-        let found = self.discover(source, account).await;
-        if found.map_err(|_| temporary_error())? != Some(false) {
-            source.unknown.take_back(sender);
-        }
-        Ok(())
+    ) -> BoxFuture<'a, Result<(), StanzaError>> {
+        Box::pin(async move {
+            let text = "the server cannot look the recipient up now; try again later";
+            let temporary_error = || {
+                let error = StanzaError::new(StanzaCondition::ResourceConstraint);
+                error.kind(ErrorType::Wait).text(text)
+            };
+            // Fail at once, or the sender's other stanzas would wait for each lookup to time out.
+            if source.is_slow() {
+                return Err(temporary_error());
+            }
+            if !source.unknown.count(sender, Instant::now()) {
+                let error = StanzaError::over("unknown_names_per_minute");
+                return Err(error.kind(ErrorType::Wait).text(text));
+            }
+            let found = self.discover(source, account).await;
+            if found.map_err(|_| temporary_error())? != Some(false) {
+                source.unknown.take_back(sender);
+            }
+            Ok(())
+        })
     }
 
     /// Asks the source, and creates the account or remembers that there is none. `None` if the source cannot tell.

@@ -34,7 +34,7 @@ pub(crate) static ROOT_CERTIFICATES: LazyLock<RootCertStore> = LazyLock::new(|| 
 pub(super) struct Webhook {
     url: Uri,
     key: hmac::Key,
-    client: Https<Full<Bytes>, Connector>,
+    client: Https,
 }
 
 impl Webhook {

@@ -22,6 +22,7 @@ use eider_storage::{
     AccountId, Commit, CommitError, NewMessage, OutboxRow, PosRange, Position, Storage, Unknown,
     Watermark,
 };
+use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tracing::{error, warn};
@@ -272,49 +273,51 @@ impl Batch {
 
 impl WriterTask {
     /// Runs until every [`Writer`] is dropped and the queue is empty.
-    pub async fn run(mut self) {
-        let mut ledger_due = Instant::now() + self.ledger_period;
-        let mut lingers_until = Instant::now();
-        while let Some(mut batch) = self.next_batch(lingers_until).await {
-            self.pulse.record_iteration(Instant::now());
-            // Watermarks must be written even if the queue is never empty.
-            if ledger_due <= Instant::now() {
-                ledger_due = Instant::now() + self.ledger_period;
-                batch.paid.splice(..0, std::mem::take(&mut self.paid));
-                batch.paid.extend(self.deliver.paid());
+    pub fn run(mut self) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let mut ledger_due = Instant::now() + self.ledger_period;
+            let mut lingers_until = Instant::now();
+            while let Some(mut batch) = self.next_batch(lingers_until).await {
+                self.pulse.record_iteration(Instant::now());
+                // Watermarks must be written even if the queue is never empty.
+                if ledger_due <= Instant::now() {
+                    ledger_due = Instant::now() + self.ledger_period;
+                    batch.paid.splice(..0, std::mem::take(&mut self.paid));
+                    batch.paid.extend(self.deliver.paid());
+                }
+                if batch.is_empty() {
+                    let _ = tokio::time::timeout_at(ledger_due, self.queue.changed()).await;
+                    continue;
+                }
+                let barriers = std::mem::take(&mut batch.barriers);
+                let urgent = batch.messages.iter().filter(|one| !one.is_retried).count();
+                let started = Instant::now();
+                if !self.write(batch).await {
+                    // Dropping the barriers makes `settled` return false.
+                    tokio::time::sleep(RETRY_PAUSE).await;
+                    continue;
+                }
+                for settled in barriers {
+                    let _ = settled.send(());
+                }
+                let now = Instant::now();
+                if urgent > 0 {
+                    lingers_until = now + LINGER;
+                }
+                if let Some(pause) =
+                    spacing::pause_after(urgent, now - started).filter(|_| self.is_member)
+                {
+                    tokio::time::sleep_until(now + pause).await;
+                }
             }
-            if batch.is_empty() {
-                let _ = tokio::time::timeout_at(ledger_due, self.queue.changed()).await;
-                continue;
-            }
-            let barriers = std::mem::take(&mut batch.barriers);
-            let urgent = batch.messages.iter().filter(|one| !one.is_retried).count();
-            let started = Instant::now();
-            if !self.write(batch).await {
-                // Dropping the barriers makes `settled` return false.
-                tokio::time::sleep(RETRY_PAUSE).await;
-                continue;
-            }
-            for settled in barriers {
-                let _ = settled.send(());
-            }
-            let now = Instant::now();
-            if urgent > 0 {
-                lingers_until = now + LINGER;
-            }
-            if let Some(pause) =
-                spacing::pause_after(urgent, now - started).filter(|_| self.is_member)
-            {
-                tokio::time::sleep_until(now + pause).await;
-            }
-        }
-        let mut paid = std::mem::take(&mut self.paid);
-        paid.extend(self.deliver.paid());
-        self.write(Batch {
-            paid,
-            ..Batch::default()
+            let mut paid = std::mem::take(&mut self.paid);
+            paid.extend(self.deliver.paid());
+            self.write(Batch {
+                paid,
+                ..Batch::default()
+            })
+            .await;
         })
-        .await;
     }
 
     /// Takes the next batch. If it would hold only senders' rows, this first waits for another message until `deadline`.

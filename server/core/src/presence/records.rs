@@ -13,6 +13,7 @@ use std::time::Duration;
 use eider_base::slots::Slots;
 use eider_storage::{AccountId, SessionRecord, Timestamp};
 use eider_xmpp::jid::Jid;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -280,45 +281,51 @@ impl Presence {
     }
 
     /// At `deadline`, sends unavailable presence for those of these sessions that have not come back.
-    pub async fn announce_lost_sessions(&self, leftover: Vec<SessionRecord>, deadline: Instant) {
-        sleep_until(deadline).await;
-        for record in leftover {
-            let Ok(jid) = Jid::parse(&format!("{}/{}", record.bare, record.resource)) else {
-                continue;
-            };
-            if !self.is_served(&jid) {
-                continue;
-            }
-            let own = loop {
-                match self.load_stored_account(&jid.bare()).await {
-                    Ok(own) => break own,
-                    Err(_) => sleep(RETRY_DELAY).await,
+    pub fn announce_lost_sessions(
+        &self,
+        leftover: Vec<SessionRecord>,
+        deadline: Instant,
+    ) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            sleep_until(deadline).await;
+            for record in leftover {
+                let Ok(jid) = Jid::parse(&format!("{}/{}", record.bare, record.resource)) else {
+                    continue;
+                };
+                if !self.is_served(&jid) {
+                    continue;
                 }
-            };
-            // A new account with the same name has other contacts.
-            let is_same_account = own
-                .cache
-                .as_ref()
-                .is_some_and(|cached| cached.id == record.account);
-            let contacts = own
-                .contacts
-                .iter()
-                .filter(|one| is_same_account && one.state.from());
-            let contacts = contacts.map(|one| (one.jid.to_jid(), true));
-            let privacy = privacy_of(&record);
-            let contacts = contacts.filter(|(to, _)| privacy.shows(&jid, to));
-            let directed = record.directed.iter().filter_map(|to| Jid::parse(to).ok());
-            let contacts = contacts.chain([(jid.bare().to_jid(), true)]);
-            for (to, is_contact) in contacts.chain(directed.map(|to| (to, false))) {
-                if self.may_outlive(&to) && !own.blocks(&to) {
-                    if self.remote_domains.has(&to) || self.sessions.peers.is_busy() {
-                        self.gaps.pace().await;
+                let own = loop {
+                    match self.load_stored_account(&jid.bare()).await {
+                        Ok(own) => break own,
+                        Err(_) => sleep(RETRY_DELAY).await,
                     }
-                    self.send_unavailable_if_gone(&jid, to, is_contact);
+                };
+                // A new account with the same name has other contacts.
+                let is_same_account = own
+                    .cache
+                    .as_ref()
+                    .is_some_and(|cached| cached.id == record.account);
+                let contacts = own
+                    .contacts
+                    .iter()
+                    .filter(|one| is_same_account && one.state.from());
+                let contacts = contacts.map(|one| (one.jid.to_jid(), true));
+                let privacy = privacy_of(&record);
+                let contacts = contacts.filter(|(to, _)| privacy.shows(&jid, to));
+                let directed = record.directed.iter().filter_map(|to| Jid::parse(to).ok());
+                let contacts = contacts.chain([(jid.bare().to_jid(), true)]);
+                for (to, is_contact) in contacts.chain(directed.map(|to| (to, false))) {
+                    if self.may_outlive(&to) && !own.blocks(&to) {
+                        if self.remote_domains.has(&to) || self.sessions.peers.is_busy() {
+                            self.gaps.pace().await;
+                        }
+                        self.send_unavailable_if_gone(&jid, to, is_contact);
+                    }
                 }
+                self.records.change(jid, record.account);
             }
-            self.records.change(jid, record.account);
-        }
+        })
     }
 
     /// Sends unavailable presence under the account's lock, so that it overtakes no presence of a new session with this JID.

@@ -10,6 +10,7 @@ use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::push::{Enable, Notify, RoomSetting};
+use futures_util::future::BoxFuture;
 
 use super::departures;
 use super::direct::Target;
@@ -114,24 +115,26 @@ impl Devices {
     ///
     /// # Errors
     /// Fails if a query fails.
-    pub async fn load(
-        storage: &dyn Storage,
+    pub fn load<'a>(
+        storage: &'a dyn Storage,
         id: AccountId,
-        account: &BareJid,
-    ) -> Result<Devices, Error> {
-        let registrations = storage.push_registrations(id).await?;
-        let left = departures::read(storage, id).await?;
-        let muted = Muted::read(storage, id).await?;
-        let mut all = Vec::new();
-        for stored in registrations {
-            all.extend(device(account.domain(), stored));
-        }
-        let bookmarks = storage.pubsub_items(account.as_str(), ns::BOOKMARKS, BOOKMARKS_MAX);
-        Ok(Devices {
-            all,
-            muted,
-            rooms: bookmarks.await?.iter().filter_map(room).collect(),
-            left: left.into_iter().collect(),
+        account: &'a BareJid,
+    ) -> BoxFuture<'a, Result<Devices, Error>> {
+        Box::pin(async move {
+            let registrations = storage.push_registrations(id).await?;
+            let left = departures::read(storage, id).await?;
+            let muted = Muted::read(storage, id).await?;
+            let mut all = Vec::new();
+            for stored in registrations {
+                all.extend(device(account.domain(), stored));
+            }
+            let bookmarks = storage.pubsub_items(account.as_str(), ns::BOOKMARKS, BOOKMARKS_MAX);
+            Ok(Devices {
+                all,
+                muted,
+                rooms: bookmarks.await?.iter().filter_map(room).collect(),
+                left: left.into_iter().collect(),
+            })
         })
     }
 

@@ -11,6 +11,7 @@ use eider_base::slots::Slots;
 use eider_base::tasks;
 use eider_storage::PushDue;
 use eider_xmpp::jid::BareJid;
+use futures_util::future::BoxFuture;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
@@ -25,18 +26,20 @@ const PAGE: usize = 1_000;
 
 impl Push {
     /// Reads the accounts with push and writes changes to markers. When the server starts to shut down, it stops all sending.
-    pub async fn run(self: Arc<Self>, draining: CancellationToken) {
-        let (accounts, storage) = (self.accounts.clone(), self.storage.clone());
-        let reading = async move { accounts.registered.keep_complete(&*storage).await };
-        tasks::spawn(self.stop.clone().run_until_cancelled_owned(reading));
-        while draining
-            .run_until_cancelled(sleep(INTERVAL))
-            .await
-            .is_some()
-        {
-            self.flush().await;
-        }
-        self.stop.cancel();
+    pub fn run(self: Arc<Self>, draining: CancellationToken) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let (accounts, storage) = (self.accounts.clone(), self.storage.clone());
+            let reading = async move { accounts.registered.keep_complete(&*storage).await };
+            tasks::spawn(self.stop.clone().run_until_cancelled_owned(reading));
+            while draining
+                .run_until_cancelled(sleep(INTERVAL))
+                .await
+                .is_some()
+            {
+                self.flush().await;
+            }
+            self.stop.cancel();
+        })
     }
 
     /// Writes the pending changes to markers. Those that fail stay pending.

@@ -11,6 +11,7 @@ use eider_config::{Config, ConfigWatch};
 use eider_tls::TlsContext;
 use eider_turn::credentials::Secret;
 use eider_turn::{Limits, Refusal, Relay, Settings};
+use futures_util::future::BoxFuture;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::listeners::Listeners;
@@ -39,54 +40,56 @@ impl Calls {
     ///
     /// # Errors
     /// If a port cannot be bound.
-    pub async fn start(
-        self: &Arc<Self>,
+    pub fn start<'a>(
+        self: &'a Arc<Self>,
         config: ConfigWatch,
         tls: Arc<TlsContext>,
-        metrics: &Metrics,
-        generated_secret: &[u8],
-    ) -> io::Result<Vec<String>> {
-        let (current, secret) = (config.borrow().clone(), Secret::new(generated_secret));
-        let public = match timeout(FIRST_LOOKUP_TIMEOUT, addresses::with_dns(&current)).await {
-            Ok(Ok(public)) => public,
-            _ => addresses::without_dns(&current),
-        };
-        let relay = Relay::new(REALM, self.settings(&current, &secret, public));
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()?;
-        let bound = {
-            let _entered = runtime.enter();
-            Listeners::bind(&current.calls).and_then(|bound| Ok((bound.describe()?, bound)))
-        };
-        let (lines, listeners) = match bound {
-            Ok(bound) => bound,
-            Err(error) => {
-                // Dropping a runtime would block, which is not allowed here.
-                runtime.shutdown_background();
-                return Err(error);
-            }
-        };
-        let serving = listeners.serve(relay.clone(), tls.clone());
-        let thread = std::thread::Builder::new().name("turn".to_owned());
-        thread.spawn(move || runtime.block_on(serving))?;
-        let limits = config.clone();
-        tasks::spawn(self.clone().follow(relay.clone(), config, secret.clone()));
-        let sampled = relay.clone();
-        metrics.on_scrape(move |metrics| {
-            sample(&sampled, metrics);
-            metrics.limit(
-                "calls.allocations",
-                sampled.allocations(),
-                limits.borrow().calls.allocations,
-            );
-        });
-        let _ = self.running.set(Running {
-            relay,
-            tls,
-            generated_secret: secret,
-        });
-        Ok(lines)
+        metrics: &'a Metrics,
+        generated_secret: &'a [u8],
+    ) -> BoxFuture<'a, io::Result<Vec<String>>> {
+        Box::pin(async move {
+            let (current, secret) = (config.borrow().clone(), Secret::new(generated_secret));
+            let public = match timeout(FIRST_LOOKUP_TIMEOUT, addresses::with_dns(&current)).await {
+                Ok(Ok(public)) => public,
+                _ => addresses::without_dns(&current),
+            };
+            let relay = Relay::new(REALM, self.settings(&current, &secret, public));
+            let runtime = tokio::runtime::Builder::new_current_thread()
+                .enable_all()
+                .build()?;
+            let bound = {
+                let _entered = runtime.enter();
+                Listeners::bind(&current.calls).and_then(|bound| Ok((bound.describe()?, bound)))
+            };
+            let (lines, listeners) = match bound {
+                Ok(bound) => bound,
+                Err(error) => {
+                    // Dropping a runtime would block, which is not allowed here.
+                    runtime.shutdown_background();
+                    return Err(error);
+                }
+            };
+            let serving = listeners.serve(relay.clone(), tls.clone());
+            let thread = std::thread::Builder::new().name("turn".to_owned());
+            thread.spawn(move || runtime.block_on(serving))?;
+            let limits = config.clone();
+            tasks::spawn(self.clone().follow(relay.clone(), config, secret.clone()));
+            let sampled = relay.clone();
+            metrics.on_scrape(move |metrics| {
+                sample(&sampled, metrics);
+                metrics.limit(
+                    "calls.allocations",
+                    sampled.allocations(),
+                    limits.borrow().calls.allocations,
+                );
+            });
+            let _ = self.running.set(Running {
+                relay,
+                tls,
+                generated_secret: secret,
+            });
+            Ok(lines)
+        })
     }
 
     fn settings(

@@ -15,6 +15,7 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::sasl::Mechanism;
 use eider_xmpp::stream::StreamContext;
+use futures_util::future::BoxFuture;
 use rustls::crypto::aws_lc_rs::ALL_CIPHER_SUITES;
 use serde::{Deserialize, Serialize};
 
@@ -135,43 +136,45 @@ impl Authenticated {
 
     /// Rebuilds the stream at its home, and rereads the account. Returns `None` if the login is no longer valid or cannot be
     /// checked. The client then logs in again.
-    pub async fn handed_on(
+    pub fn handed_on<'a>(
         mut bytes: Bytes,
         transport: Transport,
-        home: &Home<'_>,
-    ) -> Option<Authenticated> {
-        let length = (bytes.len() >= 4).then(|| bytes.get_u32() as usize)?;
-        let state = (bytes.len() >= length).then(|| bytes.split_to(length))?;
-        let mut state: HandedOn = serde_json::from_slice(&state).ok()?;
-        let identity = Identity {
-            account: BareJid::parse(&state.account).ok()?,
-            mechanism: Mechanism::from_name(&state.mechanism)?,
-            anonymous: state.anonymous,
-        };
-        let grounds = LoginBasis::before(home.revocations);
-        let login = state.login(&identity, home.storage).await?;
-        let mut grounds = grounds.on(login.as_ref(), state.client.take());
-        grounds.device_password = state.device_password;
-        if grounds.client_revoked(home.storage).await.is_some() {
-            return None;
-        }
-        let class = home.policy.class(&identity.subject(Some(state.peer.ip())));
-        let meter = Meter::new(class, Instant::now());
-        Some(Authenticated {
-            transport,
-            framer: Framer::within(limits_after_login(home.config)),
-            buffered: BytesMut::from(bytes),
-            grounds,
-            login,
-            peer: state.peer,
-            deadline: Instant::now() + Duration::from_millis(state.left_ms),
-            tls: state.tls(),
-            context: state.context(),
-            stream_id: state.stream_id,
-            goes_on: state.goes_on,
-            inline: state.inline,
-            identity,
-            meter,
+        home: &'a Home<'a>,
+    ) -> BoxFuture<'a, Option<Authenticated>> {
+        Box::pin(async move {
+            let length = (bytes.len() >= 4).then(|| bytes.get_u32() as usize)?;
+            let state = (bytes.len() >= length).then(|| bytes.split_to(length))?;
+            let mut state: HandedOn = serde_json::from_slice(&state).ok()?;
+            let identity = Identity {
+                account: BareJid::parse(&state.account).ok()?,
+                mechanism: Mechanism::from_name(&state.mechanism)?,
+                anonymous: state.anonymous,
+            };
+            let grounds = LoginBasis::before(home.revocations);
+            let login = state.login(&identity, home.storage).await?;
+            let mut grounds = grounds.on(login.as_ref(), state.client.take());
+            grounds.device_password = state.device_password;
+            if grounds.client_revoked(home.storage).await.is_some() {
+                return None;
+            }
+            let class = home.policy.class(&identity.subject(Some(state.peer.ip())));
+            let meter = Meter::new(class, Instant::now());
+            Some(Authenticated {
+                transport,
+                framer: Framer::within(limits_after_login(home.config)),
+                buffered: BytesMut::from(bytes),
+                grounds,
+                login,
+                peer: state.peer,
+                deadline: Instant::now() + Duration::from_millis(state.left_ms),
+                tls: state.tls(),
+                context: state.context(),
+                stream_id: state.stream_id,
+                goes_on: state.goes_on,
+                inline: state.inline,
+                identity,
+                meter,
+            })
         })
     }
 }

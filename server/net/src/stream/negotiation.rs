@@ -19,6 +19,7 @@ use eider_xmpp::ns;
 use eider_xmpp::sasl::{ChannelBindings, Mechanism};
 use eider_xmpp::stanza::Received;
 use eider_xmpp::stream::{self, CLOSE, Open, StreamContext, StreamHeader, write_open};
+use futures_util::future::BoxFuture;
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 use tokio_rustls::server::TlsStream;
@@ -39,38 +40,41 @@ const STREAM_ID_BYTES: usize = 16;
 
 /// Negotiates the header, TLS and login, and offers resource binding, all within `login.deadline_seconds`. Returns `None` if the
 /// stream ended first. The connection is then closed, and the client has been sent the reason if that was possible.
-pub async fn negotiate(parts: &StreamParts, accepted: Accepted) -> Option<Authenticated> {
-    let config = parts.config.borrow().clone();
-    let pre_login_permit = parts.admission.connect(accepted.peer.ip(), &config.limits);
-    let pre_login_permit = match pre_login_permit {
-        Ok(pre_login_permit) => pre_login_permit,
-        Err(refusal) => {
-            parts.metrics.refused(refusal.as_str());
-            tracing::debug!(peer = %accepted.peer, "connection refused: over the limit {}", refusal.as_str());
-            return None;
+pub fn negotiate(parts: &StreamParts, accepted: Accepted) -> BoxFuture<'_, Option<Authenticated>> {
+    Box::pin(async move {
+        let config = parts.config.borrow().clone();
+        let pre_login_permit = parts.admission.connect(accepted.peer.ip(), &config.limits);
+        let pre_login_permit = match pre_login_permit {
+            Ok(pre_login_permit) => pre_login_permit,
+            Err(refusal) => {
+                parts.metrics.refused(refusal.as_str());
+                tracing::debug!(peer = %accepted.peer, "connection refused: over the limit {}", refusal.as_str());
+                return None;
+            }
+        };
+        let _before_login = Counted::new(&parts.metrics.connections_before_login);
+        let deadline = accepted.at + Duration::from_secs(config.login.deadline_seconds.into());
+        let has_form = AtomicBool::new(false);
+        let extension = || CAPTCHA_TIME * u32::from(has_form.load(Ordering::Relaxed));
+        let expired = async {
+            tokio::time::sleep_until(Instant::from_std(deadline)).await;
+            tokio::time::sleep(extension()).await;
+        };
+        let mut negotiation =
+            Negotiation::new(parts, config, accepted, pre_login_permit, &has_form);
+        let outcome = tokio::select! {
+            outcome = negotiation.run() => outcome,
+            () = expired => Err(stream_error(StreamCondition::ConnectionTimeout)),
+            () = parts.stop.cancelled() => Err(stream_error(StreamCondition::SystemShutdown)),
+        };
+        match outcome {
+            Ok(done) => negotiation.finish(done, deadline + extension()),
+            Err(end) => {
+                negotiation.end(end).await;
+                None
+            }
         }
-    };
-    let _before_login = Counted::new(&parts.metrics.connections_before_login);
-    let deadline = accepted.at + Duration::from_secs(config.login.deadline_seconds.into());
-    let has_form = AtomicBool::new(false);
-    let extension = || CAPTCHA_TIME * u32::from(has_form.load(Ordering::Relaxed));
-    let expired = async {
-        tokio::time::sleep_until(Instant::from_std(deadline)).await;
-        tokio::time::sleep(extension()).await;
-    };
-    let mut negotiation = Negotiation::new(parts, config, accepted, pre_login_permit, &has_form);
-    let outcome = tokio::select! {
-        outcome = negotiation.run() => outcome,
-        () = expired => Err(stream_error(StreamCondition::ConnectionTimeout)),
-        () = parts.stop.cancelled() => Err(stream_error(StreamCondition::SystemShutdown)),
-    };
-    match outcome {
-        Ok(done) => negotiation.finish(done, deadline + extension()),
-        Err(end) => {
-            negotiation.end(end).await;
-            None
-        }
-    }
+    })
 }
 
 /// Performs the TLS handshake and counts it in the metrics. Returns `None` if it failed; the client has then been sent the

@@ -12,6 +12,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 use eider_config::{Config, ConfigWatch};
 use eider_tls::{TlsContext, acme};
+use futures_util::future::BoxFuture;
 use tokio::net::TcpListener;
 use tokio::time::sleep;
 
@@ -29,36 +30,38 @@ pub fn challenge_routes(tls: Arc<TlsContext>) -> Router {
 }
 
 /// Serves the plain port, while the configuration has one.
-pub async fn serve(tls: Arc<TlsContext>, mut config: ConfigWatch) {
-    let redirects = Router::new().fallback(to_https).with_state(config.clone());
-    let router = redirects.merge(challenge_routes(tls));
-    loop {
-        let addresses = addresses(&config.borrow_and_update());
-        let serving = async {
-            if addresses.is_empty() {
-                return pending().await;
-            }
-            match TcpListener::bind(&*addresses).await {
-                Ok(listener) => {
-                    tracing::info!("listening for plain HTTP on {}", addresses[0]);
-                    plain_http::serve(listener, &router).await;
+pub fn serve(tls: Arc<TlsContext>, mut config: ConfigWatch) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let redirects = Router::new().fallback(to_https).with_state(config.clone());
+        let router = redirects.merge(challenge_routes(tls));
+        loop {
+            let addresses = addresses(&config.borrow_and_update());
+            let serving = async {
+                if addresses.is_empty() {
+                    return pending().await;
                 }
-                Err(error) => {
-                    let first_address = addresses[0];
-                    tracing::error!(
-                        "cannot listen on {first_address} (listeners.plain): {error}. If a reverse proxy uses this port, make it \
+                match TcpListener::bind(&*addresses).await {
+                    Ok(listener) => {
+                        tracing::info!("listening for plain HTTP on {}", addresses[0]);
+                        plain_http::serve(listener, &router).await;
+                    }
+                    Err(error) => {
+                        let first_address = addresses[0];
+                        tracing::error!(
+                            "cannot listen on {first_address} (listeners.plain): {error}. If a reverse proxy uses this port, make it \
                          forward /.well-known/acme-challenge/ to listeners.web, and set listeners.plain.enabled = false"
-                    );
-                    sleep(BIND_RETRY_INTERVAL).await;
+                        );
+                        sleep(BIND_RETRY_INTERVAL).await;
+                    }
                 }
+            };
+            let moved = config.wait_for(|now| self::addresses(now) != addresses);
+            tokio::select! {
+                () = serving => {}
+                moved = moved => if moved.is_err() { return },
             }
-        };
-        let moved = config.wait_for(|now| self::addresses(now) != addresses);
-        tokio::select! {
-            () = serving => {}
-            moved = moved => if moved.is_err() { return },
         }
-    }
+    })
 }
 
 /// The addresses to bind. Empty if the listener is disabled.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use eider_base::tasks::run_to_completion;
 use eider_storage::{AccountId, Storage};
 use eider_tls::Seal;
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 use super::provider::{Provider, Renewal};
@@ -116,9 +117,15 @@ impl Grants {
 
     /// Redeems an account's refresh token. This continues even if the caller is cancelled, because the response may contain the
     /// only valid refresh token.
-    pub async fn check(&self, oidc: &Oidc, account: AccountId) -> Result<Standing, Fault> {
-        let (this, provider) = (self.clone(), oidc.provider.clone());
-        run_to_completion(async move { this.refresh(&provider, account).await }).await
+    pub fn check<'a>(
+        &'a self,
+        oidc: &'a Oidc,
+        account: AccountId,
+    ) -> BoxFuture<'a, Result<Standing, Fault>> {
+        Box::pin(async move {
+            let (this, provider) = (self.clone(), oidc.provider.clone());
+            run_to_completion(async move { this.refresh(&provider, account).await }).await
+        })
     }
 
     /// Checks an account in three updates of its grant: takes the exclusive right to redeem the refresh token, stores the rotated

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::http::{Request, StatusCode, header};
-use bytes::Bytes;
 use eider_base::https::Https;
 use eider_base::tasks::run_to_completion;
+use futures_util::future::BoxFuture;
 use http_body_util::Full;
 use jsonwebtoken::Header;
 use serde::Deserialize;
@@ -72,7 +72,7 @@ pub struct Published {
 /// The HTTP client for one issuer, with its cache. Errors are messages for the log.
 pub struct Issuer {
     pub location: Location,
-    pub client: Https<Full<Bytes>>,
+    pub client: Https,
     published: parking_lot::Mutex<Option<Arc<Published>>>,
     /// The time before which nothing is fetched again, and the reason. It is locked during a fetch.
     pause: tokio::sync::Mutex<Option<(Instant, String)>>,
@@ -121,13 +121,14 @@ impl Issuer {
     }
 
     /// Fetches the endpoints and keys, unless another caller has just done so, or it is too early.
-    async fn newer_than(
+    fn newer_than(
         self: &Arc<Self>,
         known: Option<Instant>,
-    ) -> Result<Arc<Published>, String> {
-        let this = self.clone();
-        // Finish even if the client that triggered the fetch disconnects, because fetches are rate limited.
-        run_to_completion(async move {
+    ) -> BoxFuture<'_, Result<Arc<Published>, String>> {
+        Box::pin(async move {
+            let this = self.clone();
+            // Finish even if the client that triggered the fetch disconnects, because fetches are rate limited.
+            run_to_completion(async move {
             let mut pause = this.pause.lock().await;
             let current = this.published.lock().clone();
             if let Some(current) = current.filter(|current| Some(current.fetched) != known) {
@@ -159,6 +160,7 @@ impl Issuer {
             fetched
         })
         .await
+        })
     }
 
     async fn fetch(&self) -> Result<Published, String> {

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use sqlx::postgres::PgRow;
 use tokio::time::Instant;
 
@@ -58,18 +59,20 @@ impl Members {
     /// # Errors
     /// [`Error::InUse`] if a standalone server has the database, and [`Error::UnsupportedMember`] beside a member that is too
     /// old.
-    pub async fn open(config: &PostgresConfig) -> Result<Members, Error> {
-        migrate_beside_others(config).await?;
-        let setup = Setup::new(config, &config.url, config.deadline, true)?;
-        let setup = setup.with_membership(Some(Membership::new(None)));
-        let pool = Pool::new("members", setup.clone(), CONNECTIONS, config.deadline);
-        let mut lease = pool.acquire().await?;
-        let backend = backend_id(lease.connection()).await?;
-        setup.check_not_pooled(backend).await?;
-        drop(lease);
-        Ok(Members {
-            pool,
-            deadline: config.deadline,
+    pub fn open(config: &PostgresConfig) -> BoxFuture<'_, Result<Members, Error>> {
+        Box::pin(async move {
+            migrate_beside_others(config).await?;
+            let setup = Setup::new(config, &config.url, config.deadline, true)?;
+            let setup = setup.with_membership(Some(Membership::new(None)));
+            let pool = Pool::new("members", setup.clone(), CONNECTIONS, config.deadline);
+            let mut lease = pool.acquire().await?;
+            let backend = backend_id(lease.connection()).await?;
+            setup.check_not_pooled(backend).await?;
+            drop(lease);
+            Ok(Members {
+                pool,
+                deadline: config.deadline,
+            })
         })
     }
 

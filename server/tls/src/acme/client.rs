@@ -10,6 +10,7 @@ use axum::http::{HeaderValue, Method, Request, Response};
 use bytes::Bytes;
 use eider_base::https::Https;
 use eider_base::{clock, https};
+use http_body_util::{BodyExt as _, Full};
 use instant_acme::{BodyWrapper, BytesResponse, HttpClient, Problem};
 use parking_lot::Mutex;
 use time::OffsetDateTime;
@@ -69,7 +70,7 @@ impl Refusal {
 /// The HTTP client for one CA. Clones share the last `Retry-After`.
 #[derive(Clone)]
 pub struct Http {
-    https: Arc<Https<BodyWrapper<Bytes>>>,
+    https: Arc<Https>,
     retry_after: Arc<Mutex<Option<u64>>>,
 }
 
@@ -100,6 +101,9 @@ impl Http {
         let is_get = request.method() == Method::GET;
         let agent = HeaderValue::from_static(AGENT);
         request.headers_mut().insert(USER_AGENT, agent);
+        let (head, body) = request.into_parts();
+        let Ok(body) = body.collect().await;
+        let request = Request::from_parts(head, Full::new(body.to_bytes()));
         let answer = self.https.ask(request).await?;
         let status = answer.status();
         let kind = answer.headers().get(CONTENT_TYPE);

@@ -10,6 +10,7 @@ use eider_aws::records::Change;
 use eider_base::fault::Point;
 use eider_base::{clock, fault};
 use eider_config::{Acme, Config, ConfigWatch, Proof};
+use futures_util::future::BoxFuture;
 use instant_acme::{Account, CertificateIdentifier, Identifier, NewOrder};
 use tokio::task::{AbortHandle, JoinSet};
 
@@ -33,31 +34,33 @@ const RENEWAL_INFO_SECONDS: (u64, u64) = (60, 86_400);
 const RENEWAL_INFO_DEFAULT_SECONDS: u64 = 6 * 60 * 60;
 
 /// Runs one ordering task for each configured host, until this future is dropped.
-pub async fn run(vault: Vault, mut config: ConfigWatch) {
-    let mut hosts: HashMap<String, AbortHandle> = HashMap::new();
-    let mut tasks = JoinSet::new();
-    loop {
-        let current = config.borrow_and_update().clone();
-        let is_wanted = |name: &str| current.acme.agree_terms && current.host(name).is_some();
-        hosts.retain(|name, task| {
-            let keep = is_wanted(name) && !task.is_finished();
-            if !keep {
-                task.abort();
-            }
-            keep
-        });
-        for host in current.hosts.iter().filter(|host| is_wanted(&host.name)) {
-            hosts.entry(host.name.clone()).or_insert_with(|| {
-                let host = HostOrderer::new(host.name.clone(), vault.clone(), config.clone());
-                tasks.spawn(host.run())
+pub fn run(vault: Vault, mut config: ConfigWatch) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let mut hosts: HashMap<String, AbortHandle> = HashMap::new();
+        let mut tasks = JoinSet::new();
+        loop {
+            let current = config.borrow_and_update().clone();
+            let is_wanted = |name: &str| current.acme.agree_terms && current.host(name).is_some();
+            hosts.retain(|name, task| {
+                let keep = is_wanted(name) && !task.is_finished();
+                if !keep {
+                    task.abort();
+                }
+                keep
             });
+            for host in current.hosts.iter().filter(|host| is_wanted(&host.name)) {
+                hosts.entry(host.name.clone()).or_insert_with(|| {
+                    let host = HostOrderer::new(host.name.clone(), vault.clone(), config.clone());
+                    tasks.spawn(host.run())
+                });
+            }
+            if config.changed().await.is_err() {
+                return;
+            }
+            // A task only ends by itself if it has panicked. The next iteration restarts it.
+            while tasks.try_join_next().is_some() {}
         }
-        if config.changed().await.is_err() {
-            return;
-        }
-        // A task only ends by itself if it has panicked. The next iteration restarts it.
-        while tasks.try_join_next().is_some() {}
-    }
+    })
 }
 
 enum StepError {

@@ -25,6 +25,7 @@ use eider_base::clock;
 use eider_base::errors::causes;
 use eider_config::{Addressing, Secret};
 use eider_storage::UPLOAD_SLOT_SECONDS;
+use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::{Mutex, MutexGuard};
 
@@ -162,13 +163,19 @@ impl Bucket {
 
     /// A signed URL for uploading a file of `size` bytes. It requires no extra headers. The content type is not signed, because
     /// some clients send none.
-    pub async fn address_to_put(&self, id: &str, size: u64) -> io::Result<String> {
-        let signed = self.sign(Duration::from_secs(UPLOAD_SLOT_SECONDS), |valid| {
-            let put = self.client.put_object().bucket(&self.name);
-            let put = put.key(self.arrival_key(id)).content_length(length(size));
-            put.presigned(valid)
-        });
-        Ok(signed.await?.0)
+    pub fn address_to_put<'a>(
+        &'a self,
+        id: &'a str,
+        size: u64,
+    ) -> BoxFuture<'a, io::Result<String>> {
+        Box::pin(async move {
+            let signed = self.sign(Duration::from_secs(UPLOAD_SLOT_SECONDS), |valid| {
+                let put = self.client.put_object().bucket(&self.name);
+                let put = put.key(self.arrival_key(id)).content_length(length(size));
+                put.presigned(valid)
+            });
+            Ok(signed.await?.0)
+        })
     }
 
     /// A signed URL and its lifetime: `wanted`, or less if the credentials expire before.
@@ -199,36 +206,41 @@ impl Bucket {
     }
 
     /// A signed download URL whose response has these headers, and the URL's lifetime.
-    pub async fn address_to_get(
-        &self,
-        id: &str,
-        content_type: &str,
-        disposition: &str,
-        caching: &str,
-    ) -> io::Result<(String, Duration)> {
-        let get = self.client.get_object().bucket(&self.name);
-        let get = get.key(self.key(id)).response_content_type(content_type);
-        let get = get.response_content_disposition(disposition);
-        let get = get.response_cache_control(caching);
-        self.sign(DOWNLOAD_URL_LIFETIME, |valid| get.clone().presigned(valid))
-            .await
+    pub fn address_to_get<'a>(
+        &'a self,
+        id: &'a str,
+        content_type: &'a str,
+        disposition: &'a str,
+        caching: &'a str,
+    ) -> BoxFuture<'a, io::Result<(String, Duration)>> {
+        Box::pin(async move {
+            let get = self.client.get_object().bucket(&self.name);
+            let get = get.key(self.key(id)).response_content_type(content_type);
+            let get = get.response_content_disposition(disposition);
+            let get = get.response_cache_control(caching);
+            self.sign(DOWNLOAD_URL_LIFETIME, |valid| get.clone().presigned(valid))
+                .await
+        })
     }
 
     /// The bytes of a file, or `None` if there is none.
-    pub async fn read(&self, id: &str) -> io::Result<Option<Content>> {
-        let get = self.client.get_object().bucket(&self.name);
-        let found = if_found(with_timeout(REQUEST_TIMEOUT, get.key(self.key(id)).send()).await)?;
-        let Some(file) = found else {
-            return Ok(None);
-        };
-        let chunks = stream::unfold(file.body, |mut body| async move {
-            let chunk = match tokio::time::timeout(REQUEST_TIMEOUT, body.next()).await {
-                Ok(chunk) => chunk?.map_err(io::Error::other),
-                Err(elapsed) => Err(io::Error::from(elapsed)),
+    pub fn read<'a>(&'a self, id: &'a str) -> BoxFuture<'a, io::Result<Option<Content>>> {
+        Box::pin(async move {
+            let get = self.client.get_object().bucket(&self.name);
+            let found =
+                if_found(with_timeout(REQUEST_TIMEOUT, get.key(self.key(id)).send()).await)?;
+            let Some(file) = found else {
+                return Ok(None);
             };
-            Some((chunk, body))
-        });
-        Ok(Some(chunks.boxed()))
+            let chunks = stream::unfold(file.body, |mut body| async move {
+                let chunk = match tokio::time::timeout(REQUEST_TIMEOUT, body.next()).await {
+                    Ok(chunk) => chunk?.map_err(io::Error::other),
+                    Err(elapsed) => Err(io::Error::from(elapsed)),
+                };
+                Some((chunk, body))
+            });
+            Ok(Some(chunks.boxed()))
+        })
     }
 
     /// Looks up a file that has been uploaded but not finalised.
@@ -241,14 +253,16 @@ impl Bucket {
         self.head(self.key(id)).await
     }
 
-    async fn head(&self, key: String) -> io::Result<Option<Arrival>> {
-        let head = self.client.head_object().bucket(&self.name);
-        let head = with_timeout(REQUEST_TIMEOUT, head.key(key).send());
-        let found = if_found(head.await)?;
-        Ok(found.map(|metadata| Arrival {
-            size: metadata.content_length.unwrap_or_default().unsigned_abs(),
-            content_type: metadata.content_type,
-        }))
+    fn head(&self, key: String) -> BoxFuture<'_, io::Result<Option<Arrival>>> {
+        Box::pin(async move {
+            let head = self.client.head_object().bucket(&self.name);
+            let head = with_timeout(REQUEST_TIMEOUT, head.key(key).send());
+            let found = if_found(head.await)?;
+            Ok(found.map(|metadata| Arrival {
+                size: metadata.content_length.unwrap_or_default().unsigned_abs(),
+                content_type: metadata.content_type,
+            }))
+        })
     }
 
     /// The ids of up to 1,000 files that have been uploaded but not finalised.
@@ -261,24 +275,26 @@ impl Bucket {
     }
 
     /// Copies an uploaded file to its final key.
-    pub async fn keep(&self, id: &str, size: u64) -> io::Result<()> {
-        let from = format!("{}/{}", self.name, self.arrival_key(id));
-        let from: Vec<_> = from.split('/').map(percent_encoded).collect();
-        let copy = self.client.copy_object().bucket(&self.name);
-        let copy = copy.key(self.key(id)).copy_source(from.join("/"));
-        let time_limit = REQUEST_TIMEOUT + Duration::from_secs(size / COPIED_BYTES_PER_SECOND);
-        match with_timeout(time_limit, copy.send()).await {
-            Err(error)
-                if matches!(
-                    error.kind(),
-                    io::ErrorKind::Unsupported | io::ErrorKind::PermissionDenied
-                ) =>
-            {
-                tracing::debug!(%error, id, "the bucket refuses CopyObject; the file is copied through this server");
-                self.relay(id, size).await
+    pub fn keep<'a>(&'a self, id: &'a str, size: u64) -> BoxFuture<'a, io::Result<()>> {
+        Box::pin(async move {
+            let from = format!("{}/{}", self.name, self.arrival_key(id));
+            let from: Vec<_> = from.split('/').map(percent_encoded).collect();
+            let copy = self.client.copy_object().bucket(&self.name);
+            let copy = copy.key(self.key(id)).copy_source(from.join("/"));
+            let time_limit = REQUEST_TIMEOUT + Duration::from_secs(size / COPIED_BYTES_PER_SECOND);
+            match with_timeout(time_limit, copy.send()).await {
+                Err(error)
+                    if matches!(
+                        error.kind(),
+                        io::ErrorKind::Unsupported | io::ErrorKind::PermissionDenied
+                    ) =>
+                {
+                    tracing::debug!(%error, id, "the bucket refuses CopyObject; the file is copied through this server");
+                    self.relay(id, size).await
+                }
+                copied => copied.map(drop),
             }
-            copied => copied.map(drop),
-        }
+        })
     }
 
     /// Uploads a local file of `size` bytes.
@@ -341,24 +357,32 @@ impl Bucket {
         self.delete(self.arrival_key(id)).await
     }
 
-    async fn delete(&self, key: String) -> io::Result<()> {
-        let delete = self.client.delete_object().bucket(&self.name).key(key);
-        if_found(with_timeout(REQUEST_TIMEOUT, delete.send()).await).map(drop)
+    fn delete(&self, key: String) -> BoxFuture<'_, io::Result<()>> {
+        Box::pin(async move {
+            let delete = self.client.delete_object().bucket(&self.name).key(key);
+            if_found(with_timeout(REQUEST_TIMEOUT, delete.send()).await).map(drop)
+        })
     }
 
     /// Lists one page of the objects with a prefix. `next` is the continuation token.
-    async fn page(&self, prefix: &str, next: Option<String>) -> io::Result<Page> {
-        let list = self.client.list_objects_v2().bucket(&self.name);
-        let list = list.prefix(prefix).set_continuation_token(next);
-        let page = with_timeout(REQUEST_TIMEOUT, list.send()).await?;
-        let next = page
-            .next_continuation_token
-            .filter(|token| !token.is_empty());
-        Ok(Page {
-            objects: page.contents.unwrap_or_default(),
-            // Some stores send a token with the last page too.
-            is_truncated: page.is_truncated.unwrap_or(next.is_some()),
-            next,
+    fn page<'a>(
+        &'a self,
+        prefix: &'a str,
+        next: Option<String>,
+    ) -> BoxFuture<'a, io::Result<Page>> {
+        Box::pin(async move {
+            let list = self.client.list_objects_v2().bucket(&self.name);
+            let list = list.prefix(prefix).set_continuation_token(next);
+            let page = with_timeout(REQUEST_TIMEOUT, list.send()).await?;
+            let next = page
+                .next_continuation_token
+                .filter(|token| !token.is_empty());
+            Ok(Page {
+                objects: page.contents.unwrap_or_default(),
+                // Some stores send a token with the last page too.
+                is_truncated: page.is_truncated.unwrap_or(next.is_some()),
+                next,
+            })
         })
     }
 }

@@ -10,6 +10,7 @@ use eider_config::ConfigWatch;
 use eider_storage::{Storage, Timestamp};
 use eider_uploads::store;
 use eider_uploads::store::{Backend, BlobStore, Bucket, Files, direct_uploads};
+use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -42,52 +43,54 @@ pub(crate) enum Error {
 }
 
 /// Registers and deletes files in small steps until `stop` is cancelled.
-pub async fn run(
+pub fn run(
     storage: Arc<dyn Storage>,
     files: Arc<Files>,
     config: ConfigWatch,
     stop: CancellationToken,
-) {
-    let mut monitor = ClockMonitor::new(clock::timestamp(), Instant::now());
-    let (mut batch, mut compared) = (0, Instant::now());
-    loop {
-        let work = async {
-            let time = clock::timestamp();
-            let now = monitor.is_steady(time, Instant::now()).then_some(time);
-            let Some(store) = files.store() else { return };
-            if let Backend::Bucket(bucket) = store.backend() {
-                let quota = config.borrow().uploads.quota_bytes;
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let mut monitor = ClockMonitor::new(clock::timestamp(), Instant::now());
+        let (mut batch, mut compared) = (0, Instant::now());
+        loop {
+            let work = async {
+                let time = clock::timestamp();
+                let now = monitor.is_steady(time, Instant::now()).then_some(time);
+                let Some(store) = files.store() else { return };
+                if let Backend::Bucket(bucket) = store.backend() {
+                    let quota = config.borrow().uploads.quota_bytes;
+                    log_result(
+                        "registering direct uploads",
+                        register_direct_uploads(&*storage, bucket, quota)
+                            .await
+                            .map(|()| 0),
+                    );
+                }
                 log_result(
-                    "registering direct uploads",
-                    register_direct_uploads(&*storage, bucket, quota)
-                        .await
-                        .map(|()| 0),
+                    "deleting expired uploads",
+                    remove_ended(&*storage, store, now).await,
                 );
+                if let Some(now) = now.filter(|_| compared.elapsed() >= COMPARE_INTERVAL) {
+                    log_result(
+                        "reconciling uploaded files with the database",
+                        reconcile(&*storage, store, batch, now).await,
+                    );
+                    (batch, compared) = (
+                        if batch == LAST_PREFIX { 0 } else { batch + 1 },
+                        Instant::now(),
+                    );
+                }
+            };
+            tokio::select! {
+                () = work => {}
+                () = stop.cancelled() => return,
             }
-            log_result(
-                "deleting expired uploads",
-                remove_ended(&*storage, store, now).await,
-            );
-            if let Some(now) = now.filter(|_| compared.elapsed() >= COMPARE_INTERVAL) {
-                log_result(
-                    "reconciling uploaded files with the database",
-                    reconcile(&*storage, store, batch, now).await,
-                );
-                (batch, compared) = (
-                    if batch == LAST_PREFIX { 0 } else { batch + 1 },
-                    Instant::now(),
-                );
+            tokio::select! {
+                () = tokio::time::sleep(INTERVAL) => {}
+                () = stop.cancelled() => return,
             }
-        };
-        tokio::select! {
-            () = work => {}
-            () = stop.cancelled() => return,
         }
-        tokio::select! {
-            () = tokio::time::sleep(INTERVAL) => {}
-            () = stop.cancelled() => return,
-        }
-    }
+    })
 }
 
 fn log_result(what: &str, done: Result<usize, Error>) {

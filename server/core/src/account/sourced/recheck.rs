@@ -14,7 +14,7 @@ use eider_storage::{
     AccountId, AccountSource, AccountStatus, AccountSummary, DisabledBy, StatusUpdate,
 };
 use eider_xmpp::jid::BareJid;
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -70,19 +70,21 @@ enum Remaining {
 
 impl SourcedAccounts {
     /// Checks every host that has a source, until it is dropped. Only the keeper runs this.
-    pub async fn recheck(self: Arc<Self>) {
-        let mut config = self.config.clone();
-        loop {
-            let hosts = checked_hosts(&config.borrow_and_update());
-            let mut tasks = JoinSet::new();
-            for (host, _) in &hosts {
-                tasks.spawn(self.clone().rounds(host.clone()));
+    pub fn recheck(self: Arc<Self>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let mut config = self.config.clone();
+            loop {
+                let hosts = checked_hosts(&config.borrow_and_update());
+                let mut tasks = JoinSet::new();
+                for (host, _) in &hosts {
+                    tasks.spawn(self.clone().rounds(host.clone()));
+                }
+                let changed = config.wait_for(|now| checked_hosts(now) != hosts);
+                if changed.await.is_err() {
+                    return;
+                }
             }
-            let changed = config.wait_for(|now| checked_hosts(now) != hosts);
-            if changed.await.is_err() {
-                return;
-            }
-        }
+        })
     }
 
     /// Checks a host's accounts in rounds. One starts every half `recheck_seconds`, which leaves the other half for the round

@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use aws_lc_rs::signature::EcdsaKeyPair;
 use axum::http::{Request, header};
+use eider_base::https::Https;
 use eider_config::push_services::PushService;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use super::content::Content;
 use super::jwt;
-use super::response::{Cause, Client, Failure, post};
+use super::response::{Cause, Failure, post};
 use super::target::Target;
 
 /// Appended to the bundle ID, it forms the topic of PushKit.
@@ -101,7 +102,7 @@ impl Apns {
 
     pub async fn send(
         &self,
-        client: &Client,
+        client: &Https,
         settings: &PushService,
         target: &Target,
         content: &Content,

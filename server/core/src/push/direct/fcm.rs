@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use axum::http::{Request, header};
+use eider_base::https::Https;
 use eider_config::push_services::{PushService, ServiceAccount};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use super::content::Content;
-use super::response::{Cause, Client, Failure, post};
+use super::response::{Cause, Failure, post};
 use super::target::Target;
 use super::{apns, jwt};
 
@@ -50,7 +51,7 @@ impl Fcm {
         })
     }
 
-    async fn access_token(&self, client: &Client) -> Result<String, Failure> {
+    async fn access_token(&self, client: &Https) -> Result<String, Failure> {
         let mut cached = self.cached.lock().await;
         if let Some(valid) = cached.as_ref().filter(|one| Instant::now() < one.until) {
             return valid.token.clone();
@@ -68,7 +69,7 @@ impl Fcm {
     }
 
     /// RFC 7523 §2.1: exchanges a signed assertion for an access token and its lifetime.
-    async fn request_token(&self, client: &Client) -> Result<(String, Duration), Failure> {
+    async fn request_token(&self, client: &Https) -> Result<(String, Duration), Failure> {
         let (account, now) = (&self.account, jwt::now());
         let claims = json!({
             "iss": account.client_email, "scope": SCOPE, "aud": account.token_uri, "iat": now, "exp": now + 3_600,
@@ -92,7 +93,7 @@ impl Fcm {
 
     pub async fn send(
         &self,
-        client: &Client,
+        client: &Https,
         target: &Target,
         content: &Content,
     ) -> Result<(), Failure> {

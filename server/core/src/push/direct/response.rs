@@ -10,14 +10,10 @@ use eider_base::https::Https;
 use http_body_util::Full;
 use serde_json::Value;
 
-use crate::hooks::webhook::Connector;
-
 /// A longer `Retry-After` counts as this long. By then the waiting notifications have expired.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(24 * 3_600);
 /// The most characters of a service's explanation that are kept.
 const REASON_MAX: usize = 200;
-
-pub(super) type Client = Https<Full<Bytes>, Connector>;
 
 /// Why a service did not accept a notification.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -82,7 +78,7 @@ impl Response {
 
 /// Sends a request. Redirects are not followed.
 pub(super) async fn post(
-    client: &Client,
+    client: &Https,
     request: Builder,
     body: Vec<u8>,
 ) -> Result<Response, Failure> {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use aws_lc_rs::hmac;
 use eider_base::errors::storage_error;
+use eider_base::https::Https;
 use eider_base::https::authorities;
 use eider_base::random;
 use eider_config::push_services::{PushKind, PushService};
@@ -17,7 +18,7 @@ use tokio::sync::Semaphore;
 use super::apns::Apns;
 use super::content::{Content, Lookups};
 use super::fcm::Fcm;
-use super::response::{Cause, Client, Failure};
+use super::response::{Cause, Failure};
 use super::target::Target;
 use super::web_push::WebPush;
 use super::webhook;
@@ -43,7 +44,7 @@ pub(super) struct Service {
     pub tag_key: hmac::Key,
     pub lookups: Lookups,
     protocol: Protocol,
-    client: OnceLock<Client>,
+    client: OnceLock<Https>,
     requests: Semaphore,
     /// Whether the service has accepted a notification with these settings, which shows that they are right.
     has_worked: AtomicBool,
@@ -95,7 +96,7 @@ impl Service {
     }
 
     /// The HTTPS client. It is created on first use, so that an unreadable `ca_file` is reported and retried like other failures.
-    fn client(&self) -> Result<&Client, String> {
+    fn client(&self) -> Result<&Https, String> {
         if let Some(client) = self.client.get() {
             return Ok(client);
         }
@@ -170,7 +171,7 @@ impl Service {
     }
 }
 
-fn new_client(settings: &PushService) -> Result<Client, String> {
+fn new_client(settings: &PushService) -> Result<Https, String> {
     let trusted = match &settings.ca_file {
         Some(path) => {
             authorities(path).map_err(|error| format!("cannot read its ca_file: {error}"))?
@@ -178,13 +179,13 @@ fn new_client(settings: &PushService) -> Result<Client, String> {
         None => ROOT_CERTIFICATES.clone(),
     };
     let client = match settings.kind {
-        PushKind::Apns => Client::http2(Connector::Anywhere, trusted, REQUEST_TIMEOUT),
+        PushKind::Apns => Https::http2(Connector::Anywhere, trusted, REQUEST_TIMEOUT),
         PushKind::Webpush => {
             let connector = Connector::PublicOr(Arc::from(settings.networks.as_slice()));
-            Client::over(connector, trusted, REQUEST_TIMEOUT, true)
+            Https::over(connector, trusted, REQUEST_TIMEOUT, true)
         }
         PushKind::Fcm | PushKind::Webhook => {
-            Client::over(Connector::Anywhere, trusted, REQUEST_TIMEOUT, true)
+            Https::over(Connector::Anywhere, trusted, REQUEST_TIMEOUT, true)
         }
     };
     client.map_err(|error| error.to_string())

@@ -11,6 +11,7 @@ use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPai
 use axum::http::{Request, Uri, header};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use eider_base::https::Https;
 use eider_base::random;
 use eider_config::hooks::url_fault;
 use eider_config::push_services::PushService;
@@ -22,7 +23,7 @@ use tokio::sync::Semaphore;
 
 use super::content::Content;
 use super::jwt;
-use super::response::{Cause, Client, Failure, post};
+use super::response::{Cause, Failure, post};
 use super::target::Target;
 use crate::hooks::webhook::is_public_or_within;
 
@@ -136,7 +137,7 @@ impl WebPush {
 
     pub async fn send(
         &self,
-        client: &Client,
+        client: &Https,
         host: &str,
         target: &Target,
         content: &Content,

@@ -3,18 +3,19 @@
 use aws_lc_rs::hmac;
 use aws_lc_rs::rand::SystemRandom;
 use axum::http::Request;
+use eider_base::https::Https;
 use eider_base::random;
 use eider_config::push_services::PushService;
 use eider_xmpp::jid::BareJid;
 use serde_json::json;
 
 use super::content::Content;
-use super::response::{Cause, Client, Failure, post};
+use super::response::{Cause, Failure, post};
 use super::target::Target;
 use crate::hooks::webhook::sign;
 
 pub(super) async fn send(
-    client: &Client,
+    client: &Https,
     settings: &PushService,
     key: &hmac::Key,
     account: &BareJid,
