@@ -10,7 +10,7 @@ use eider_storage::{
 
 use self::twins::{Side, Twins, days_ago, page};
 use crate::conformance::{ARCHIVED, NOW, row, single};
-use crate::waiting::Other;
+use crate::waiting::{Other, until};
 
 const GRACE: Duration = Duration::from_secs(3_600);
 /// The last month of two owners, and the third one's rows from its undelivered message on.
@@ -307,31 +307,76 @@ async fn two_movers_can_be_interrupted_anywhere() {
     twins.agree().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_paused_mover_leaves_no_rows_of_a_removed_account() {
-    let twins = Twins::start().await;
+/// Pauses a mover before its first insert for the first owner into `table`, and runs `meanwhile`, which must resume it by
+/// committing. Afterwards, the archive database must have none of that owner's messages or words.
+async fn pause_mover(twins: &Twins, table: &str, meanwhile: impl AsyncFnOnce(Other)) {
     twins.configure(&[("a", "a")]);
     // No row is this old, so it only creates the tables.
     twins.run_mover(1_000, GRACE, 1).await;
+    let owner = twins.real.owners[0].0;
+    let trigger = format!(
+        "CREATE SEQUENCE calls; CREATE FUNCTION pause() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+         IF nextval('calls') = 1 THEN PERFORM pg_advisory_xact_lock(1); END IF; RETURN new; END $$;
+         CREATE TRIGGER pause BEFORE INSERT ON {table} FOR EACH ROW WHEN (new.owner = {owner}) EXECUTE FUNCTION pause()"
+    );
+    twins.server.sql("a", &trigger).unwrap();
+    let mut pause = Other::holding(&twins.server, "a", "SELECT pg_advisory_xact_lock(1)").await;
+    let paused = async move {
+        pause.blocks(1).await;
+        meanwhile(pause).await;
+    };
+    // No mover runs after this step, as if it had crashed.
+    tokio::join!(twins.run_mover(10, GRACE, 1), paused);
+    for table in ["archive", "archive_words"] {
+        let rows = format!("{table} WHERE owner = {owner}");
+        assert_eq!(twins.count("a", &rows), 0, "{table}");
+    }
+}
+
+async fn remove_first_owner(twins: &Twins) {
     let (storage, owner) = (&twins.real.storage, twins.real.owners[0]);
-    let conflict = format!("INSERT INTO archive_copy VALUES ({}, 0, 0, 0)", owner.0);
-    let mut other = Other::holding(&twins.server, "a", &conflict).await;
-    let remove = async {
-        other.blocks(1).await;
-        storage.account_remove(owner, &[]).await.unwrap();
-        while storage.sweep(NOW).await.unwrap() > 0 {}
+    storage.account_remove(owner, &[]).await.unwrap();
+    while storage.sweep(NOW).await.unwrap() > 0 {}
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_paused_mover_leaves_no_rows_of_a_removed_account() {
+    let twins = Twins::start().await;
+    pause_mover(&twins, "archive_copy", async |pause: Other| {
+        remove_first_owner(&twins).await;
         twins.settle().await;
         assert_eq!(twins.count("main", "archive_discard WHERE is_done"), 1);
-        let drained = format!(
-            "INSERT INTO archive_discard VALUES ({}, 0, 'old', true)",
-            owner.0
-        );
-        twins.server.sql("main", &drained).unwrap();
-        other.run("ROLLBACK").await;
-    };
-    tokio::join!(twins.settle(), remove);
-    twins.settle().await;
-    assert_eq!(twins.count("main", "archive_discard WHERE NOT is_done"), 0);
-    let rows = format!("archive WHERE owner = {}", owner.0);
-    assert_eq!(twins.count("a", &rows), 0);
+        pause.commit().await;
+    })
+    .await;
+    assert_eq!(twins.count("a", "archive_copy"), 2, "the other owners");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_paused_mover_leaves_no_rows_of_a_deleted_history() {
+    let twins = Twins::start().await;
+    pause_mover(&twins, "archive_copy", async |pause: Other| {
+        twins.retain(0, None, Some(50)).await;
+        twins.settle().await;
+        pause.commit().await;
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_discard_waits_for_the_uncommitted_batch_of_a_paused_mover() {
+    let twins = Twins::start().await;
+    pause_mover(&twins, "archive", async |mut pause: Other| {
+        remove_first_owner(&twins).await;
+        let resume = async move {
+            let waiting = "SELECT count(*) FROM pg_locks WHERE NOT granted";
+            until("the discard waits", async || {
+                pause.count(waiting).await >= 2
+            })
+            .await;
+            pause.commit().await;
+        };
+        tokio::join!(twins.run_mover(10, GRACE, 1), resume);
+    })
+    .await;
 }

@@ -70,13 +70,13 @@ impl ArchiveMover<'_> {
                 .named(&next.name)?
                 .for_mover(&next.id)
                 .await?;
+            let up_to = placement.moved_up_to;
             let copied =
-                rows::append(&mut target, placement, next, &batch, placement.moved_up_to).await?;
+                rows::append(self.databases, &mut target, placement, next, &batch, up_to).await?;
             self.done.rows += batch.len() as u64;
             let progress =
                 placement.update(&format!("next_copied_up_to = $3, copied_at = {NOW_US}"));
-            let progress = progress.bind(copied.unwrap_or(0));
-            return self.record_copy(placement.owner, next, progress).await;
+            return self.change(progress.bind(copied.unwrap_or(0))).await;
         }
         if self.waits_for_grace(placement).await? {
             return Ok(());

@@ -122,14 +122,21 @@ impl ArchiveMover<'_> {
             .named(&target.name)?
             .for_mover(&target.id)
             .await?;
-        let Some(copied) = rows::append(&mut archive, placement, target, &batch, up_to).await?
-        else {
+        let copied = rows::append(
+            self.databases,
+            &mut archive,
+            placement,
+            target,
+            &batch,
+            up_to,
+        )
+        .await?;
+        let Some(copied) = copied else {
             return self.change(placement.update(COPY_AGAIN)).await;
         };
         self.done.rows += batch.len() as u64;
         let progress = placement.update(&format!("copied_up_to = $3, copied_at = {NOW_US}"));
-        self.record_copy(placement.owner, target, progress.bind(copied))
-            .await
+        self.change(progress.bind(copied)).await
     }
 
     /// Deletes a batch of rows from the main database, after finding each of them in the archive database.

@@ -156,24 +156,6 @@ impl<'a> ArchiveMover<'a> {
         self.databases.on_main(statement).await.map(drop)
     }
 
-    /// Records a copied batch with the statement `progress`. If the placement has changed, another mover may already have
-    /// discarded the copy that the batch was added to, so that discard is queued again.
-    pub(super) async fn record_copy(
-        &self,
-        owner: AccountId,
-        copy: &Assignment,
-        progress: Statement<'_>,
-    ) -> Result<(), Error> {
-        let mut main = self.databases.main().await?;
-        if main.execute(progress).await? == 0 {
-            let sql =
-                "UPDATE archive_discard SET is_done = false WHERE owner = $1 AND database = $2";
-            main.execute(sqlx::query(sql).bind(owner.0).bind(&copy.name))
-                .await?;
-        }
-        Ok(())
-    }
-
     async fn count_owners(&mut self) -> Result<(), Error> {
         let sql = "SELECT coalesce(next_database, database), count(*) FROM archive_placement WHERE database IS NOT NULL GROUP BY 1";
         self.owners.clear();
@@ -308,6 +290,9 @@ impl<'a> ArchiveMover<'a> {
         }
         if placement.deleted_up_to > 0 {
             archive.begin().await?;
+            // Waits for a batch that was read before the deletion (see `rows::append`).
+            let lock = sqlx::query("SELECT 1 FROM archive_copy WHERE owner = $1 FOR UPDATE");
+            archive.execute(lock.bind(placement.owner.0)).await?;
             let more = rows::delete(&mut archive, placement.owner, placement.deleted_up_to).await;
             if archive.end(more).await? {
                 return Ok(None);
@@ -325,7 +310,9 @@ impl<'a> ArchiveMover<'a> {
     ) -> Result<(), Error> {
         let mut archive = self.databases.named(&one.name)?.for_mover(&one.id).await?;
         archive.begin().await?;
-        let sql = "UPDATE archive_copy SET copied_up_to = 0 WHERE owner = $1 AND assigned_at <= $2";
+        // Unlike an update, an insert also waits for a first batch that is not committed yet (see `rows::append`).
+        let sql = "INSERT INTO archive_copy AS c VALUES ($1, $2, 0, 0) ON CONFLICT (owner)
+                   DO UPDATE SET copied_up_to = 0 WHERE c.assigned_at <= $2";
         if archive
             .execute(sqlx::query(sql).bind(owner.0).bind(assigned_at))
             .await?

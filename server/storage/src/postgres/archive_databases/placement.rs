@@ -4,6 +4,7 @@
 use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgRow;
 
+use super::ArchiveDatabases;
 use super::database::{LACKS_MESSAGES, unusable};
 use crate::clock_steps::{self, ClockSteps};
 use crate::postgres::partitions::YIELD_TO_COMMITS;
@@ -157,6 +158,16 @@ impl Placement {
         let state = self.current.state(archive, self.owner).await?;
         let state = state.filter(|state| state.copied_up_to >= self.moved_up_to);
         state.ok_or_else(|| unusable(&self.current.name, LACKS_MESSAGES))
+    }
+
+    /// Fails with [`CHANGED`] if the placement has changed since it was read. It takes no lock and uses the pool for short queries,
+    /// because readers may be waiting for the caller's lock in an archive database.
+    pub(super) async fn check_unchanged(&self, databases: &ArchiveDatabases) -> Result<(), Error> {
+        let sql = "SELECT 1 FROM archive_placement WHERE owner = $1 AND version = $2";
+        let statement = sqlx::query(sql).bind(self.owner.0).bind(self.version);
+        let mut main = databases.login.acquire().await?;
+        let found = main.optional(statement).await?;
+        found.map(drop).ok_or(CHANGED)
     }
 
     /// An `UPDATE` with the `SET` clause `assignments`, which has no effect if the placement has changed since it was read. The

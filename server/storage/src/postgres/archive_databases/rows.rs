@@ -1,5 +1,6 @@
 //! Reads and writes batches of one owner's rows on their way between databases, with their block of the search index.
 
+use super::ArchiveDatabases;
 use super::placement::{Assignment, Placement};
 use crate::packing::pack;
 use crate::postgres::archive_query::STANZA;
@@ -131,7 +132,12 @@ pub(super) async fn insert(
 
 /// Appends rows that were read after `placement` to the copy in `target`, which ends at `up_to` if there are none. Returns the
 /// position up to which the copy is complete, or `None` if the database lacks rows that were copied earlier.
+///
+/// It fails if the placement has changed, and checks that while it holds the lock on the owner's row of `archive_copy`. A deletion
+/// changes the placement first, and the mover takes the same lock to apply it. So however long this batch is delayed, it is either
+/// refused, or committed before the deletion is applied.
 pub(super) async fn append(
+    databases: &ArchiveDatabases,
     archive: &mut Lease,
     placement: &Placement,
     target: &Assignment,
@@ -140,14 +146,19 @@ pub(super) async fn append(
 ) -> Result<Option<i64>, Error> {
     let (owner, last) = (placement.owner, rows.last().map_or(up_to, |row| key(row).1));
     archive.begin().await?;
-    // A later amendment may have been applied before its row arrived, so it must be applied again.
+    // Otherwise a process that hangs would hold up deletions for ever.
+    let timeout = sqlx::query("SET LOCAL idle_in_transaction_session_timeout = '60s'");
+    archive.execute(timeout).await?;
     let sql = "INSERT INTO archive_copy AS c VALUES ($1, $2, 0, $3) ON CONFLICT (owner)
-               DO UPDATE SET assigned_at = greatest(c.assigned_at, $2), amended = least(c.amended, $3) RETURNING copied_up_to";
+               DO UPDATE SET assigned_at = greatest(c.assigned_at, $2) RETURNING copied_up_to";
     let lock = sqlx::query(sql)
         .bind(owner.0)
         .bind(target.assigned_at)
         .bind(placement.amended);
     let copied: i64 = get(&archive.one(lock).await?, 0)?;
+    if let Err(error) = placement.check_unchanged(databases).await {
+        return archive.end(Err(error)).await;
+    }
     if copied.max(placement.deleted_up_to) < target.copied_up_to {
         return archive.end(Ok(None)).await;
     }
