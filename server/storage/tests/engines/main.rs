@@ -5,6 +5,7 @@ mod backends;
 mod bouncer;
 mod conformance;
 mod copies;
+mod deletion;
 mod failover;
 mod failures;
 mod hook_queue;

@@ -62,7 +62,8 @@ async fn the_index_forgets_deleted_words_and_survives_a_restore() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_search_continues_through_more_blocks_than_one_statement_reads() {
-    let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
+    let settings = ["fsync=off", "shared_preload_libraries=pg_stat_statements"];
+    let server = Postgres::start(&settings).expect("PostgreSQL starts");
     let config = Config::Postgres(PostgresConfig::new(server.database("eider").unwrap()));
     let s = eider_storage::open(&config).await.unwrap();
     let alice = account(&s, "alice").await;
@@ -80,6 +81,16 @@ async fn a_search_continues_through_more_blocks_than_one_statement_reads() {
         text: Some("word".into()),
         ..ArchiveFilter::default()
     };
+    // If the first two blocks fill the page, no others are read.
+    let sql = |sql: &str| server.sql("eider", sql).expect("runs");
+    sql("CREATE EXTENSION pg_stat_statements");
+    for mut request in [forward(None, 1), backward(None, 4)] {
+        request.count_max = 0;
+        sql("SELECT pg_stat_statements_reset()");
+        s.archive_query(alice, &filter, &request).await.unwrap();
+        let read = "SELECT sum(rows) FROM pg_stat_statements WHERE query LIKE 'SELECT after_pos, last_pos, hashes FROM%'";
+        assert_eq!(sql(read), "2", "{request:?}");
+    }
     for (request, all) in [
         (forward(None, 200), 1..=100),
         (forward(Some(5), 70), 6..=75),
