@@ -104,6 +104,15 @@ pub trait Uploads {
     /// The ids of stored files that have expired by `now`. Evicted files count as expired at any time.
     async fn upload_ended(&self, now: Timestamp, limit: u32) -> Result<Vec<String>, Error>;
 
+    /// The oldest slots that were created before `made_before`, have no stored file and are valid at `now`, with their creation
+    /// times.
+    async fn upload_unfinished(
+        &self,
+        made_before: Timestamp,
+        now: Timestamp,
+        limit: u32,
+    ) -> Result<Vec<(String, Timestamp)>, Error>;
+
     /// Records that these files were deleted. Their rows still count towards the daily limit. Rows of deleted files and unused
     /// slots are removed if they were created before `day_before`.
     async fn upload_removed(&self, ids: &[String], day_before: Timestamp) -> Result<(), Error>;

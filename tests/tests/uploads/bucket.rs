@@ -63,6 +63,26 @@ async fn a_file_outlasts_a_restore_of_its_slot() -> Result<()> {
     Ok(())
 }
 
+/// The restored slot is two days old, so its row is due for deletion, and nobody downloads the file.
+#[tokio::test]
+async fn a_restored_slot_is_finalised_without_a_download() -> Result<()> {
+    let (bench, browser, mut anna) = Bench::start(Place::Bucket, "").await?;
+    let slot = slot(&mut anna, "a.txt", 3, "").await?;
+    browser.exchange(&slot, b"abc").await?;
+    bench.until_files(1).await?;
+    let database = bench.database()?;
+    let restore = "UPDATE upload SET stored_at = NULL, made_at = made_at - 2 * 86400 * 1000000";
+    ensure!(database.execute(restore, [])? == 1);
+    let stored = "SELECT count(stored_at) FROM upload";
+    let began = Instant::now();
+    while database.query_row(stored, [], |row| row.get::<_, i64>(0))? == 0 {
+        ensure!(began.elapsed() < PATIENCE, "the slot is not finalised");
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+    ensure!(browser.get(&slot.get, "").await?.body == b"abc");
+    Ok(())
+}
+
 #[tokio::test]
 async fn a_bucket_that_refuses_is_named_with_its_reason() -> Result<()> {
     let bucket = Bucket::start("*")?;

@@ -229,6 +229,23 @@ impl Uploads for Postgres {
         rows.iter().map(|row| get(row, 0)).collect()
     }
 
+    async fn upload_unfinished(
+        &self,
+        made_before: Timestamp,
+        now: Timestamp,
+        limit: u32,
+    ) -> Result<Vec<(String, Timestamp)>, Error> {
+        let sql = "SELECT id, made_at FROM upload WHERE stored_at IS NULL AND made_at < $1 AND expires_at > $2
+                   ORDER BY made_at LIMIT $3";
+        let statement = sqlx::query(sql)
+            .bind(made_before.0)
+            .bind(now.0)
+            .bind(i64::from(limit));
+        let rows = self.all(statement).await?;
+        let slot = |row: &PgRow| Ok((get(row, 0)?, Timestamp(get(row, 1)?)));
+        rows.iter().map(slot).collect()
+    }
+
     async fn upload_removed(&self, ids: &[String], day_before: Timestamp) -> Result<(), Error> {
         let mut lease = self.begin_upkeep().await?;
         let result = removed(&mut lease, ids, day_before).await;

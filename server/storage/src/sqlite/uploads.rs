@@ -164,6 +164,22 @@ impl Uploads for Sqlite {
             .await
     }
 
+    async fn upload_unfinished(
+        &self,
+        made_before: Timestamp,
+        now: Timestamp,
+        limit: u32,
+    ) -> Result<Vec<(String, Timestamp)>, Error> {
+        let sql = "SELECT id, made_at FROM upload WHERE stored_at IS NULL AND made_at < ?1 AND expires_at > ?2
+                   ORDER BY made_at LIMIT ?3";
+        self.read(move |c| {
+            all(c, sql, params![made_before.0, now.0, limit], |row| {
+                Ok((row.get(0)?, Timestamp(row.get(1)?)))
+            })
+        })
+        .await
+    }
+
     async fn upload_removed(&self, ids: &[String], day_before: Timestamp) -> Result<(), Error> {
         let ids = ids.to_vec();
         self.write(move |connection| {

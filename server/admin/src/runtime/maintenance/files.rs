@@ -27,6 +27,10 @@ const LAST_PREFIX: u8 = u8::MAX;
 const ARRIVALS_AT_ONCE: usize = 8;
 /// Files deleted before the database is updated.
 const FILES_PER_STEP: u32 = 100;
+/// Old slots that are looked up in the bucket in one step.
+const SLOTS_PER_STEP: u32 = 100;
+/// Makes `upload_removed` delete no old rows. Only [`settle_old_slots`] may do so, because it looks for their files first.
+const KEEP_OLD_ROWS: Timestamp = Timestamp(0);
 /// How long the row of a deleted file is kept, because it still counts towards the daily upload limit.
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 /// The grace period for a missing file: a file gets its final name only after its row is marked as stored.
@@ -57,8 +61,8 @@ pub fn run(
                 let time = clock::timestamp();
                 let now = monitor.is_steady(time, Instant::now()).then_some(time);
                 let Some(store) = files.store() else { return };
+                let quota = config.borrow().uploads.quota_bytes;
                 if let Backend::Bucket(bucket) = store.backend() {
-                    let quota = config.borrow().uploads.quota_bytes;
                     log_result(
                         "registering direct uploads",
                         register_direct_uploads(&*storage, bucket, quota)
@@ -69,6 +73,12 @@ pub fn run(
                 log_result(
                     "deleting expired uploads",
                     remove_ended(&*storage, store, now).await,
+                );
+                log_result(
+                    "settling old upload slots",
+                    settle_old_slots(&*storage, store, quota, now)
+                        .await
+                        .map(|()| 0),
                 );
                 if let Some(now) = now.filter(|_| compared.elapsed() >= COMPARE_INTERVAL) {
                     log_result(
@@ -118,6 +128,34 @@ async fn register_direct_uploads(
     Ok(done?)
 }
 
+/// Deletes the rows that have no stored file and are over a day old, if the clock is trusted. A slot whose file is in the bucket
+/// is finalised instead: after a restore of the database, the file can be at its final key, where it is not listed as an arrival.
+async fn settle_old_slots(
+    storage: &dyn Storage,
+    store: &dyn BlobStore,
+    quota: u64,
+    now: Option<Timestamp>,
+) -> Result<(), Error> {
+    let time = now.unwrap_or_else(clock::timestamp);
+    let mut before = time.minus_seconds(DAY_SECONDS);
+    if let Backend::Bucket(bucket) = store.backend() {
+        let slots = storage
+            .upload_unfinished(before, time, SLOTS_PER_STEP)
+            .await?;
+        for (id, _) in &slots {
+            direct_uploads::take_up(bucket, storage, id, quota).await?;
+        }
+        // After a full step, later slots have not been looked up yet.
+        if let Some((_, made_at)) = slots.get(SLOTS_PER_STEP as usize - 1) {
+            before = *made_at;
+        }
+    }
+    if now.is_some() {
+        storage.upload_removed(&[], before).await?;
+    }
+    Ok(())
+}
+
 /// Deletes files that were evicted or whose account was removed, and expired files if the clock is trusted.
 pub(crate) async fn remove_ended(
     storage: &dyn Storage,
@@ -125,18 +163,17 @@ pub(crate) async fn remove_ended(
     now: Option<Timestamp>,
 ) -> Result<usize, Error> {
     let now = now.unwrap_or_default();
-    let day_before = now.minus_seconds(DAY_SECONDS);
     let mut files = 0;
     loop {
         let ended = storage.upload_ended(now, FILES_PER_STEP).await?;
-        for id in &ended {
-            store.remove(id).await?;
-        }
-        storage.upload_removed(&ended, day_before).await?;
-        files += ended.len();
         if ended.is_empty() {
             return Ok(files);
         }
+        for id in &ended {
+            store.remove(id).await?;
+        }
+        storage.upload_removed(&ended, KEEP_OLD_ROWS).await?;
+        files += ended.len();
         tokio::time::sleep(PAUSE).await;
     }
 }
@@ -161,8 +198,7 @@ async fn reconcile(
     let lost: Vec<String> = lost.map(|(id, _)| id.clone()).collect();
     if !lost.is_empty() {
         tracing::warn!(files = lost.len(), place = %store.place(), "uploaded files are missing from storage");
-        let day_before = now.minus_seconds(DAY_SECONDS);
-        storage.upload_removed(&lost, day_before).await?;
+        storage.upload_removed(&lost, KEEP_OLD_ROWS).await?;
     }
     let mut removed = 0;
     let day = Duration::from_secs(DAY_SECONDS);
@@ -246,6 +282,9 @@ mod tests {
         left.sort();
         let left: Vec<_> = left.iter().map(|(id, _)| id.as_str()).collect();
         assert_eq!(left, ["aa1", "aa6"]);
+        settle_old_slots(s, store, 9, None).await.unwrap();
+        assert_eq!(storage.upload_ids("aa").await.unwrap().len(), 4);
+        settle_old_slots(s, store, 9, Some(at(30))).await.unwrap();
         let mut rows = storage.upload_ids("aa").await.unwrap();
         rows.sort();
         assert_eq!(

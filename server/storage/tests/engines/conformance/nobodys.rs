@@ -77,6 +77,7 @@ pub const NOBODYS: &[(&str, &str)] = &[
         "by the address, which only its account has then",
     ),
     ("upload_ended", "the server's own"),
+    ("upload_unfinished", "the server's own"),
     ("upload_removed", "the server's own"),
     ("upload_ids", "the server's own"),
     ("room_find", "the room's task, which knows who may"),

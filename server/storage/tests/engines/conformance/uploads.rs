@@ -74,6 +74,12 @@ pub async fn upload_life(bench: &mut Bench) {
     let counted = s.upload_get("a3").await.unwrap().unwrap();
     assert_eq!(counted.stored_at, None);
     assert!(!store("a3").await.unwrap(), "it does not come again");
+    assert_eq!(
+        s.upload_unfinished(at(2), at(50), 9).await.unwrap().len(),
+        0
+    );
+    let unfinished = s.upload_unfinished(at(3), at(50), 9).await.unwrap();
+    assert_eq!(unfinished, [("b1".to_owned(), at(2))]);
     // A day later only what is there is known.
     s.upload_removed(&[], at(3)).await.unwrap();
     let left = ["a1", "a3", "b1"].map(|id| s.upload_get(id));
