@@ -221,3 +221,22 @@ async fn groups_admit_users_and_name_administrators() -> Result<()> {
     .await?;
     stays.barrier().await
 }
+
+#[tokio::test]
+async fn a_failed_search_for_the_admin_group_is_an_outage() -> Result<()> {
+    // The overlay answers every request for cn=Busy with the result code 51, busy.
+    let slapd = Slapd::start(
+        "moduleload retcode\noverlay retcode\nretcode-parent ou=errors,dc=example,dc=org\nretcode-item cn=Busy 51",
+    )?;
+    slapd.add_user("anna", PASSWORD)?;
+    let busy = start(
+        &slapd,
+        "admin_group = 'cn=Busy,ou=errors,dc=example,dc=org'",
+    )?;
+    let refusal = failure(&busy, "anna", PASSWORD).await?;
+    ensure!(refusal.contains("cannot check passwords now"), "{refusal}");
+    // A missing group prevents no login.
+    let missing = start(&slapd, &format!("admin_group = 'cn=Missing,{GROUPS}'"))?;
+    online(&missing, "anna").await?;
+    Ok(())
+}

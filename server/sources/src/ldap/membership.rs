@@ -13,6 +13,17 @@ use crate::{Fault, Steps};
 const DEPTH_MAX: usize = 16;
 pub(super) const ANY_ENTRY: &str = "(objectClass=*)";
 
+/// A search that returns only DNs.
+fn dn_search<'a>(base: &'a str, scope: Scope, filter: &'a str) -> Search<'a> {
+    Search {
+        base,
+        scope,
+        filter,
+        // RFC 4511 §4.5.1.8: no attributes.
+        attributes: vec!["1.1".to_owned()],
+    }
+}
+
 /// The DNs that a search finds.
 pub(super) async fn dns(
     ldap: &mut Ldap,
@@ -21,16 +32,7 @@ pub(super) async fn dns(
     filter: &str,
     steps: &Steps,
 ) -> Result<Vec<String>, Fault> {
-    // RFC 4511 §4.5.1.8: no attributes.
-    let attributes = vec!["1.1".to_owned()];
-    let entries = Search {
-        base,
-        scope,
-        filter,
-        attributes,
-    }
-    .run(ldap, steps)
-    .await?;
+    let entries = dn_search(base, scope, filter).run(ldap, steps).await?;
     Ok(entries.into_iter().map(|entry| entry.dn).collect())
 }
 
@@ -46,20 +48,24 @@ impl Directory {
             .unwrap_or(&self.settings.base)
     }
 
-    /// The DN of the group that an option names by its DN or by a filter.
+    /// The search for the group that an option names by its DN or by a filter.
+    fn group_search<'a>(&'a self, group: &'a str) -> Search<'a> {
+        if group.starts_with('(') {
+            dn_search(self.group_base(), Scope::Subtree, group)
+        } else {
+            dn_search(group, Scope::Base, ANY_ENTRY)
+        }
+    }
+
+    /// The DN of the group that an option names. The group must exist.
     pub(super) async fn find_group(
         &self,
         ldap: &mut Ldap,
         group: &str,
         steps: &Steps,
     ) -> Result<String, Fault> {
-        let (base, scope, filter) = if group.starts_with('(') {
-            (self.group_base(), Scope::Subtree, group)
-        } else {
-            (group, Scope::Base, ANY_ENTRY)
-        };
-        match dns(ldap, base, scope, filter, steps).await?.as_slice() {
-            [dn] => Ok(dn.clone()),
+        match self.group_search(group).run(ldap, steps).await?.as_slice() {
+            [one] => Ok(one.dn.clone()),
             all => Err(Fault(format!(
                 "{group} must be one group, but matches {} entries",
                 all.len()
@@ -81,7 +87,8 @@ impl Directory {
         self.is_member(ldap, &group, user, steps).await
     }
 
-    /// A missing `admin_group` has no members, so that deleting it ends their rights and prevents no login.
+    /// A missing `admin_group` has no members, so that deleting it ends their rights and prevents no login. A failed search is
+    /// a fault, so that a busy directory does not end them.
     pub(super) async fn is_admin(
         &self,
         ldap: &mut Ldap,
@@ -91,10 +98,12 @@ impl Directory {
         let Some(group) = &self.settings.admin_group else {
             return Ok(false);
         };
-        let Ok(group) = self.find_group(ldap, group, steps).await else {
+        let search = self.group_search(group);
+        let found = search.run_if_base_exists(ldap, steps).await?;
+        let [group] = found.as_slice() else {
             return Ok(false);
         };
-        self.is_member(ldap, &group, user, steps).await
+        self.is_member(ldap, &group.dn, user, steps).await
     }
 
     /// Whether the user is in the group. With `nested_groups`, follows the user's groups upwards, one level at a time.

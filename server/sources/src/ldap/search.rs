@@ -12,6 +12,8 @@ use crate::{Fault, Steps};
 const PAGE_ENTRIES: i32 = 250;
 /// The most text that is read in one search.
 const RESULT_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// The result codes which mean that this server has no such base: referral, noSuchObject and invalidDNSyntax.
+const NO_SUCH_BASE: [u32; 3] = [10, 32, 34];
 
 pub(super) struct Search<'a> {
     pub base: &'a str,
@@ -26,6 +28,25 @@ impl Search<'_> {
     /// References to other servers below the base are not followed: Active Directory sends some with every search of a domain.
     pub(super) async fn run(
         self,
+        ldap: &mut Ldap,
+        steps: &Steps,
+    ) -> Result<Vec<SearchEntry>, Fault> {
+        self.run_accepting(&[], ldap, steps).await
+    }
+
+    /// Like [`Search::run`], but a missing base has no entries.
+    pub(super) async fn run_if_base_exists(
+        self,
+        ldap: &mut Ldap,
+        steps: &Steps,
+    ) -> Result<Vec<SearchEntry>, Fault> {
+        self.run_accepting(&NO_SUCH_BASE, ldap, steps).await
+    }
+
+    /// Runs the search. The result codes in `accepted` count as success.
+    async fn run_accepting(
+        self,
+        accepted: &[u32],
         ldap: &mut Ldap,
         steps: &Steps,
     ) -> Result<Vec<SearchEntry>, Fault> {
@@ -48,7 +69,7 @@ impl Search<'_> {
             entries.push(entry);
         }
         let result = stream.finish().await;
-        if result.rc != 0 {
+        if result.rc != 0 && !accepted.contains(&result.rc) {
             let reason = describe(&result);
             return Err(Fault(format!("the search below {base} failed: {reason}")));
         }
