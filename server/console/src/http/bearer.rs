@@ -76,8 +76,12 @@ async fn authenticate(internal: &Internal, id: &str, peer: Peer) -> Result<Calle
         || "unknown".to_owned(),
         |token| format!("token {}", token.name),
     );
+    let expires_at = token.as_ref().map(|token| token.expires_at);
     let caller = caller_of(token, &parts, peer);
-    internal.failures.set_valid(id, caller.is_ok());
+    match expires_at.filter(|_| caller.is_ok()) {
+        Some(at) => internal.failures.set_valid(id, at, clock::timestamp()),
+        None => internal.failures.set_invalid(id),
+    }
     if let Err(failure) = &caller {
         let entry = audit::entry(
             name,

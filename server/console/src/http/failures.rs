@@ -3,7 +3,7 @@
 //! Tokens and links cannot be guessed, so the limit protects only the database and the audit log. It does not apply to
 //! credentials that are known to be valid: behind a tunnel, a broken script shares its address with everyone else.
 
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
@@ -11,37 +11,54 @@ use eider_admin::audit;
 use eider_admin::protocol::{Failure, FailureKind};
 use eider_net::access::{Windows, counted_address};
 use eider_net::stream::StreamParts;
-use eider_storage::AuditEntry;
+use eider_storage::{AuditEntry, Timestamp};
 use parking_lot::Mutex;
 
 use super::{Internal, Peer};
 
-/// The size at which `valid_tokens` is cleared, to limit its memory.
+/// The most entries in `valid_tokens`, to limit its memory.
 const VALID_TOKENS_MAX: usize = 2_000;
+
+struct ValidToken {
+    used_at: Timestamp,
+    expires_at: Timestamp,
+}
 
 /// The state of the limit on this member.
 #[derive(Default)]
 pub(super) struct Failures {
     by_address: Mutex<Windows<IpAddr>>,
     /// The ids of the tokens that were valid at their last use.
-    valid_tokens: Mutex<HashSet<String>>,
+    valid_tokens: Mutex<HashMap<String, ValidToken>>,
 }
 
 impl Failures {
     pub(super) fn was_valid(&self, token: &str) -> bool {
-        self.valid_tokens.lock().contains(token)
+        self.valid_tokens.lock().contains_key(token)
     }
 
-    pub(super) fn set_valid(&self, token: &str, is_valid: bool) {
+    /// Records the use of a valid token. If the table is full, expired tokens are dropped, or else the least recently used one.
+    pub(super) fn set_valid(&self, token: &str, expires_at: Timestamp, now: Timestamp) {
         let mut tokens = self.valid_tokens.lock();
-        if tokens.len() >= VALID_TOKENS_MAX {
-            tokens.clear();
+        tokens.insert(
+            token.to_owned(),
+            ValidToken {
+                used_at: now,
+                expires_at,
+            },
+        );
+        if tokens.len() > VALID_TOKENS_MAX {
+            tokens.retain(|_, one| one.expires_at > now);
         }
-        if is_valid {
-            tokens.insert(token.to_owned())
-        } else {
-            tokens.remove(token)
-        };
+        if tokens.len() > VALID_TOKENS_MAX {
+            let oldest = tokens.iter().min_by_key(|(_, one)| one.used_at);
+            let oldest = oldest.map(|(id, _)| id.clone()).unwrap_or_default();
+            tokens.remove(&oldest);
+        }
+    }
+
+    pub(super) fn set_invalid(&self, token: &str) {
+        self.valid_tokens.lock().remove(token);
     }
 }
 
@@ -90,4 +107,30 @@ impl Internal {
 pub(super) fn throttled(seconds: u64) -> Failure {
     let what = format!("too many failed attempts; try again in {seconds} seconds");
     Failure::new(FailureKind::Throttled, what)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_table_drops_expired_tokens_and_then_the_least_recently_used() {
+        let failures = Failures::default();
+        let (later, never) = (Timestamp(10_000), Timestamp(i64::MAX));
+        failures.set_valid("used again", never, Timestamp(0));
+        failures.set_valid("oldest", never, Timestamp(1));
+        failures.set_valid("expired", Timestamp(9), Timestamp(2));
+        for number in 3..VALID_TOKENS_MAX {
+            failures.set_valid(&number.to_string(), never, Timestamp(3));
+        }
+        failures.set_valid("used again", never, later);
+        failures.set_invalid("unknown");
+        let known = || ["expired", "oldest", "used again"].map(|id| failures.was_valid(id));
+        assert_eq!(known(), [true, true, true]);
+        failures.set_valid("first", never, later);
+        assert_eq!(known(), [false, true, true]);
+        failures.set_valid("second", never, later);
+        assert_eq!(known(), [false, false, true]);
+        assert_eq!(failures.valid_tokens.lock().len(), VALID_TOKENS_MAX);
+    }
 }
