@@ -52,7 +52,8 @@ impl Submission<'_> {
         ))
     }
 
-    /// Shows a user's last login (XEP-0133 §4.9): when the newest session began or, for an offline user, when the last one ended.
+    /// Shows a user's last login (XEP-0133 §4.9): when the newest session began or, for an offline user, the recorded login.
+    /// If no login is recorded, it shows when the last session ended.
     pub(super) async fn last_login(&self) -> Result<Outcome, Outcome> {
         let account = self.account(ACCOUNTS)?;
         let info = self.client.call(UserShow { account }).await?;
@@ -68,9 +69,9 @@ impl Submission<'_> {
         });
         let field = Field::new("lastlogin", FieldKind::TextSingle).label("Last login");
         let form = result(ACCOUNTS, FieldKind::JidMulti, info.account);
-        Ok(Outcome::Found(
-            form.with(field.values(began.or(info.last_seen))),
-        ))
+        Ok(Outcome::Found(form.with(
+            field.values(began.or(info.last_login).or(info.last_seen)),
+        )))
     }
 
     /// Shows a user's statistics (XEP-0133 §4.10). The field `loginsperminute` is missing, because logins are not counted.
