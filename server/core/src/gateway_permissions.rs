@@ -6,7 +6,7 @@ use eider_base::clock;
 use eider_config::{Config, ExternalComponent};
 use parking_lot::Mutex;
 
-use crate::spam::strangers::PerMinute;
+use crate::spam::remote_strangers::PerMinute;
 use crate::spec::Component;
 
 /// Logs a refusal, at most once a minute for each component and option: gateways repeat their attempts for every user.

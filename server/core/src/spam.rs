@@ -1,12 +1,12 @@
 //! Limits what local accounts without full trust send to strangers (docs/users/spam.md). The limits for remote senders are in
-//! `strangers.rs`.
+//! `remote_strangers.rs`.
 //!
 //! A stranger is somebody who has neither a presence subscription with the account nor has written to it. Both need an action of
 //! that person, so a spammer cannot arrange either.
 
 pub mod addressees;
 mod decisions;
-pub mod strangers;
+pub mod remote_strangers;
 pub mod withdraw;
 
 use std::hash::BuildHasher as _;

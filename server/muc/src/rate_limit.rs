@@ -3,7 +3,7 @@
 
 use std::collections::HashSet;
 
-use eider_core::spam::strangers::PerMinute;
+use eider_core::spam::remote_strangers::PerMinute;
 use eider_storage::Timestamp;
 use eider_xmpp::error::{ErrorType, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};

@@ -13,7 +13,7 @@ mod orders;
 mod protocol;
 mod published;
 mod records;
-mod renewal;
+mod renewal_time;
 
 use aws_lc_rs::digest;
 use eider_config::{Acme, Config};

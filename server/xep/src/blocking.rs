@@ -8,7 +8,7 @@ use eider_core::hooks::report_events;
 use eider_core::presence::Presence;
 use eider_core::sessions::mailbox::Delivery;
 use eider_core::sessions::{SessionHandle, Sessions};
-use eider_core::spam::strangers::PerMinute;
+use eider_core::spam::remote_strangers::PerMinute;
 use eider_storage::{AccountId, Report, Storage};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};

@@ -13,7 +13,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use eider_base::{clock, random};
 use eider_config::Feature;
-use eider_core::spam::strangers::PerMinute;
+use eider_core::spam::remote_strangers::PerMinute;
 use eider_net::stream::CAPTCHA_TIME;
 use eider_storage::{Storage, Timestamp};
 use eider_xmpp::element::Element;

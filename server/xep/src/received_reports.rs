@@ -6,7 +6,7 @@ use eider_base::clock;
 use eider_base::errors::storage_error;
 use eider_config::{Config, Feature, Host};
 use eider_core::hooks::report_events;
-use eider_core::spam::strangers::PerMinute;
+use eider_core::spam::remote_strangers::PerMinute;
 use eider_storage::{Report, Storage};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};

@@ -29,7 +29,7 @@ use crate::sessions::SessionHandle;
 use crate::sessions::answers::Answers;
 use crate::sessions::federation::{Outbound, OutboundRoute};
 use crate::sessions::mailbox::Refused;
-use crate::spam::strangers::Strangers;
+use crate::spam::remote_strangers::Strangers;
 
 /// The most remote contacts that are remembered as available.
 const PRESENT_MAX: usize = 100_000;

@@ -19,7 +19,7 @@ use super::client::{Http, Refusal};
 use super::orders::{Answer, Next, Order, Pause, Record, Step};
 use super::protocol::{random, seconds};
 use super::records::{self, Vault};
-use super::renewal::Window;
+use super::renewal_time::Window;
 use super::{dns, host_key, names_of, protocol};
 
 /// The initial and the maximum interval for polling an order.

@@ -13,7 +13,7 @@ use rustls::pki_types::pem::PemObject as _;
 
 use super::client::{self, Refusal};
 use super::orders::{Answer, Issued, Order, OrderState, Pause, Validation};
-use super::renewal::Window;
+use super::renewal_time::Window;
 use crate::certificate::CertificateInfo;
 
 /// Converts a time to Unix seconds.
