@@ -110,6 +110,15 @@ impl Measured {
         }
     }
 
+    /// Plays a round. If a rival fails, that is reported, and the actions that it has finished still count.
+    async fn try_round(&mut self, repeats: u32) -> Result<()> {
+        match self.round(repeats).await {
+            Err(error) if !self.service.is_eider() => failed("day", self.name, &error),
+            played => played.context(self.name)?,
+        }
+        Ok(())
+    }
+
     async fn round(&mut self, repeats: u32) -> Result<()> {
         let service = &self.service;
         let mut groups = service.log_in(GROUPS).await?;
@@ -199,12 +208,12 @@ async fn compare(run: &mut Run<'_>, setup: Setup) -> Result<()> {
         ));
     }
     for one in &mut all {
-        one.round(WARM_UP).await.context(one.name)?;
+        one.try_round(WARM_UP).await?;
         one.costs = Default::default();
     }
     for _ in 0..options.day_rounds {
         for one in &mut all {
-            one.round(options.day_repeats).await.context(one.name)?;
+            one.try_round(options.day_repeats).await?;
         }
     }
     for (index, (action, name)) in Action::ALL.into_iter().enumerate() {
