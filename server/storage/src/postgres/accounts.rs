@@ -384,7 +384,8 @@ pub(super) async fn delete_rows(
     ranges: &[PosRange],
     limit: i64,
 ) -> Result<(u64, i64), Error> {
-    // Without the lower bounds, each step would read all rows that earlier steps deleted, until the next vacuum.
+    // Until the next vacuum, the search for the oldest rows passes those that earlier steps deleted. The lower bounds keep the
+    // deletion from passing them again.
     let sql = format!(
         "WITH o AS MATERIALIZED (SELECT min(pos) AS low, max(pos) AS high, min(month) AS since, max(month) AS until FROM
          (SELECT pos, month FROM archive WHERE owner = $1 AND $2::bigint IS NOT NULL AND $3::bigint[] IS NOT NULL
