@@ -69,10 +69,12 @@ struct Repr {
 }
 
 impl Repr {
+    #[inline]
     fn localpart(&self) -> Option<&str> {
         (self.local != NO_LOCALPART).then(|| &self.text[..usize::from(self.local)])
     }
 
+    #[inline]
     fn domain(&self) -> &str {
         let start = if self.local == NO_LOCALPART {
             0
@@ -82,6 +84,7 @@ impl Repr {
         &self.text[start..usize::from(self.bare)]
     }
 
+    #[inline]
     fn bare(&self) -> &str {
         &self.text[..usize::from(self.bare)]
     }
@@ -118,11 +121,13 @@ impl Jid {
     }
 
     /// The localpart, if there is one.
+    #[inline]
     pub fn localpart(&self) -> Option<&str> {
         self.0.localpart()
     }
 
     /// The domain.
+    #[inline]
     pub fn domain(&self) -> &str {
         self.0.domain()
     }
@@ -133,11 +138,13 @@ impl Jid {
     }
 
     /// The whole address.
+    #[inline]
     pub fn as_str(&self) -> &str {
         &self.0.text
     }
 
     /// The address without its resource.
+    #[inline]
     pub fn bare_str(&self) -> &str {
         self.0.bare()
     }
@@ -182,16 +189,19 @@ impl BareJid {
     }
 
     /// The localpart, if there is one.
+    #[inline]
     pub fn localpart(&self) -> Option<&str> {
         self.0.localpart()
     }
 
     /// The domain.
+    #[inline]
     pub fn domain(&self) -> &str {
         self.0.domain()
     }
 
     /// The whole address.
+    #[inline]
     pub fn as_str(&self) -> &str {
         self.0.bare()
     }
@@ -224,11 +234,13 @@ impl FullJid {
     }
 
     /// The localpart, if there is one.
+    #[inline]
     pub fn localpart(&self) -> Option<&str> {
         self.0.localpart()
     }
 
     /// The domain.
+    #[inline]
     pub fn domain(&self) -> &str {
         self.0.domain()
     }
@@ -241,11 +253,13 @@ impl FullJid {
     }
 
     /// The whole address.
+    #[inline]
     pub fn as_str(&self) -> &str {
         &self.0.text
     }
 
     /// The address without its resource.
+    #[inline]
     pub fn bare_str(&self) -> &str {
         self.0.bare()
     }
@@ -290,6 +304,7 @@ macro_rules! string_like {
         }
 
         impl Borrow<str> for $name {
+            #[inline]
             fn borrow(&self) -> &str {
                 self.as_str()
             }
