@@ -22,14 +22,26 @@ CREATE TABLE archive_months (
 
 INSERT INTO archive_months DEFAULT VALUES;
 
--- It always writes the span, so that archive_trim_spans notices a concurrent insert.
-CREATE OR REPLACE FUNCTION archive_widen_span() RETURNS trigger LANGUAGE plpgsql AS $$
+-- Each transaction writes the span, so that archive_trim_spans notices a concurrent insert. Writing it for every row would take
+-- quadratic time, so the second write covers all rows of the statement, which are visible by then.
+CREATE OR REPLACE FUNCTION archive_widen_span() RETURNS trigger LANGUAGE plpgsql SET enable_seqscan = off AS $$
+DECLARE
+    the_peer text;
+    is_covered boolean;
+    high bigint := new.pos;
 BEGIN
-    INSERT INTO archive_span AS s (owner, peer, month, first_pos, last_pos, first_at)
-        SELECT new.owner, p, new.month, new.pos, new.pos, new.at FROM (VALUES (''), (nullif(new.peer, ''))) v (p)
-        WHERE p IS NOT NULL
-        ON CONFLICT (owner, peer, month) DO UPDATE SET first_pos = least(s.first_pos, new.pos),
-        last_pos = greatest(s.last_pos, new.pos), first_at = least(s.first_at, new.at);
+    FOREACH the_peer IN ARRAY array_remove(ARRAY['', nullif(new.peer, '')], NULL) LOOP
+        SELECT new.pos BETWEEN first_pos AND last_pos AND first_at <= new.at INTO is_covered FROM archive_span
+            WHERE owner = new.owner AND peer = the_peer AND month = new.month AND xmin = pg_current_xact_id()::xid;
+        CONTINUE WHEN is_covered;
+        IF FOUND THEN
+            high := greatest(high, (SELECT max(pos) FROM archive WHERE owner = new.owner AND month = new.month));
+        END IF;
+        INSERT INTO archive_span AS s (owner, peer, month, first_pos, last_pos, first_at)
+            VALUES (new.owner, the_peer, new.month, new.pos, high, new.at)
+            ON CONFLICT (owner, peer, month) DO UPDATE SET first_pos = least(s.first_pos, new.pos),
+            last_pos = greatest(s.last_pos, high), first_at = least(s.first_at, new.at);
+    END LOOP;
     RETURN NULL;
 END $$;
 

@@ -20,6 +20,7 @@ mod replica;
 )]
 mod server;
 mod slow;
+mod spans;
 mod sqlite;
 mod waiting;
 mod word_index;
