@@ -31,6 +31,7 @@ mod reports;
 mod resend_keys;
 mod rooms;
 mod roster;
+mod search_steps;
 mod sessions;
 mod stored_hosts;
 mod strangers;

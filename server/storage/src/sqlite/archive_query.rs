@@ -3,6 +3,7 @@
 use rusqlite::types::Value;
 use rusqlite::{Connection, Row, params, params_from_iter};
 
+use super::search_steps::{ALL_MESSAGES, STEP_ROWS, Step};
 use super::{all, blob, error, optional};
 use crate::clock_steps::{self, ClockSteps};
 use crate::codec::{decode_kind, decode_watermark, newest_row_watermark, owner_word};
@@ -99,7 +100,7 @@ fn bounds(
     Ok((low, high))
 }
 
-/// The SQL for a filter's conditions other than its position bounds, and their values, which are the parameters from 4 on.
+/// The SQL for a filter's conditions other than its position bounds, and their values, which are the parameters from 6 on.
 fn conditions(
     owner: AccountId,
     filter: &ArchiveFilter,
@@ -109,7 +110,7 @@ fn conditions(
     let mut values = Vec::new();
     let mut add = |text: &str, value: Value| {
         values.push(value);
-        sql.push_str(&text.replace("?N", &format!("?{}", values.len() + 3)));
+        sql.push_str(&text.replace("?N", &format!("?{}", values.len() + 5)));
     };
     // The position bounds suffice, except within a backward clock step.
     if let Some(start) = filter.start {
@@ -143,7 +144,7 @@ fn conditions(
             any.push(format!(
                 "a.words IS NOT NULL AND NOT EXISTS
                  (SELECT 1 FROM json_each(?{}) p WHERE instr(' ' || a.words || ' ', p.value) = 0)",
-                values.len() + 3
+                values.len() + 5
             ));
         }
         for terms in alternatives {
@@ -158,7 +159,7 @@ fn conditions(
 fn has_words(owner: AccountId, terms: SearchTerms, values: &mut Vec<Value>) -> String {
     let mut placeholder = |value: Value| {
         values.push(value);
-        format!("?{}", values.len() + 3)
+        format!("?{}", values.len() + 5)
     };
     let json = |texts: &[String]| serde_json::to_string(texts).expect("strings have a JSON form");
     let mut all = Vec::new();
@@ -183,14 +184,20 @@ fn has_words(owner: AccountId, terms: SearchTerms, values: &mut Vec<Value>) -> S
         let matching = format!("\"{}\"", words.join("\" AND \""));
         // The second SELECT scans the texts that are not indexed yet.
         all.push(format!(
-            "a.message IN (SELECT rowid FROM message_words WHERE message_words MATCH {}
-             UNION ALL SELECT t.message FROM message_text t WHERE t.message > (SELECT up_to FROM words_head)
+            "a.message IN (SELECT rowid FROM message_words WHERE message_words MATCH {} AND rowid BETWEEN ?4 AND ?5
+             UNION ALL SELECT t.message FROM message_text t WHERE t.message BETWEEN max(?4, (SELECT up_to + 1 FROM words_head)) AND ?5
              AND NOT EXISTS (SELECT 1 FROM json_each({}) w WHERE instr(' ' || t.content || ' ', ' ' || w.value || ' ') = 0))",
             placeholder(matching.into()),
             placeholder(json(&words).into())
         ));
     }
     all.join(" AND ")
+}
+
+/// Only an archive that was copied from PostgreSQL has compact rows. A search reads all of them.
+fn has_compact_rows(connection: &Connection, owner: AccountId) -> Result<bool, Error> {
+    let sql = "SELECT 1 FROM archive_words WHERE owner = ?1";
+    Ok(optional(connection, sql, [owner.0], |_| Ok(()))?.is_some())
 }
 
 pub(super) fn page(
@@ -200,42 +207,44 @@ pub(super) fn page(
     request: &PageRequest,
 ) -> Result<ArchivePage, Error> {
     let (low, high) = bounds(connection, owner, filter)?;
-    // Only an archive that was copied from PostgreSQL has compact rows. A search reads all of them.
-    let sql = "SELECT 1 FROM archive_words WHERE owner = ?1";
-    let has_compact_rows =
-        filter.text.is_some() && optional(connection, sql, [owner.0], |_| Ok(()))?.is_some();
+    let has_compact_rows = filter.text.is_some() && has_compact_rows(connection, owner)?;
     let (conditions, values) = conditions(owner, filter, has_compact_rows);
+    // ?4 and ?5 are the bounds of the message ids that a search asks the word index for.
     let from = format!(
         "FROM archive a LEFT JOIN message m ON m.id = a.message
-         WHERE a.owner = ?1 AND a.pos > ?2 AND a.pos < ?3 AND a.flags & 1 = 1{conditions}"
+         WHERE a.owner = ?1 AND a.pos > ?2 AND a.pos < ?3 AND ?4 <= ?5 AND a.flags & 1 = 1{conditions}"
     );
-    let bind = |low: i64, high: i64| {
-        params_from_iter(
-            [owner.0, low, high]
-                .into_iter()
-                .map(Value::Integer)
-                .chain(values.iter().cloned())
-                .collect::<Vec<_>>(),
-        )
+    let bind = |(low, high): (i64, i64), (first, last): (i64, i64)| {
+        let numbers = [owner.0, low, high, first, last].map(Value::Integer);
+        params_from_iter(numbers.into_iter().chain(values.iter().cloned()))
     };
     let anchor = request.anchor.map(|pos| pos.0);
-    let (from_low, to_high, order) = match request.direction {
-        Direction::Forward => (low.max(anchor.unwrap_or(0)), high, "ASC"),
-        Direction::Backward => (low, high.min(anchor.unwrap_or(i64::MAX)), "DESC"),
+    let (range, order) = match request.direction {
+        Direction::Forward => ((low.max(anchor.unwrap_or(0)), high), "ASC"),
+        Direction::Backward => ((low, high.min(anchor.unwrap_or(i64::MAX))), "DESC"),
     };
     let limit = i64::from(request.limit) + 1;
     let sql = format!("SELECT {COLUMNS} {from} ORDER BY a.pos {order} LIMIT {limit}");
     let mut statement = connection.prepare_cached(&sql).map_err(error)?;
-    let mut found = statement.query(bind(from_low, to_high)).map_err(error)?;
-    let (mut rows, mut size, mut complete) = (Vec::new(), 0, true);
-    while let Some(row) = found.next().map_err(error)? {
-        let row = archived_row(row).map_err(error)??;
-        size += row.bytes.len() as u64;
-        if rows.len() >= request.limit as usize || (size > request.bytes_max && !rows.is_empty()) {
-            complete = false;
-            break;
+    let mut step_rows = STEP_ROWS.into_iter().filter(|_| filter.text.is_some());
+    let (mut rows, mut size, mut complete, mut rest) = (Vec::new(), 0, true, Some(range));
+    while let Some(range) = rest.filter(|_| complete) {
+        let wanted = step_rows.next();
+        let step = Step::first_of(connection, owner, range, request.direction, wanted)?;
+        rest = step.rest;
+        let bound = bind(step.positions, step.messages);
+        let mut found = statement.query(bound).map_err(error)?;
+        while let Some(row) = found.next().map_err(error)? {
+            let row = archived_row(row).map_err(error)??;
+            size += row.bytes.len() as u64;
+            if rows.len() >= request.limit as usize
+                || (size > request.bytes_max && !rows.is_empty())
+            {
+                complete = false;
+                break;
+            }
+            rows.push(row);
         }
-        rows.push(row);
     }
     if request.direction == Direction::Backward {
         rows.reverse();
@@ -244,7 +253,10 @@ pub(super) fn page(
     if request.count_max > 0 {
         let max = i64::from(request.count_max);
         let sql = format!("SELECT count(*) FROM (SELECT 1 {from} LIMIT {})", max + 1);
-        let counted: Option<i64> = optional(connection, &sql, bind(low, high), |row| row.get(0))?;
+        let counted: Option<i64> =
+            optional(connection, &sql, bind((low, high), ALL_MESSAGES), |row| {
+                row.get(0)
+            })?;
         count = counted.filter(|n| *n <= max).map(|n| n as u64);
     }
     Ok(ArchivePage {

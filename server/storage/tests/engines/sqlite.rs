@@ -4,11 +4,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::conformance::archive::{BOB, forward, places, say};
-use crate::conformance::{ARCHIVED, Bench, NOW, account, row, single};
+use crate::conformance::archive::{BOB, backward, forward, places, say};
+use crate::conformance::{ARCHIVED, Bench, NOW, account, message, row, single};
 use crate::server::new_directory;
 use crate::waiting::TIMEOUT;
-use eider_storage::{AccountId, ArchiveFilter, Config, Keep, SqliteConfig, Storage};
+use eider_storage::{AccountId, ArchiveFilter, Commit, Config, Keep, SqliteConfig, Storage};
 
 /// A directory that goes with its value.
 pub struct Directory(PathBuf);
@@ -99,6 +99,40 @@ async fn words_are_found_before_and_after_they_are_indexed() {
     until_indexed(&path, 1301).await;
     assert_eq!(found(&s, alice, "word").await, [1302]);
     s.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_search_continues_through_all_its_steps() {
+    let (bench, directory) = start().await;
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    let text = |n: u32| if n.is_multiple_of(3) { "some" } else { "other" };
+    let commit = Commit {
+        messages: (1..=3000).map(|n| message(text(n))).collect(),
+        rows: (0..3000)
+            .map(|n| row(alice, n, BOB, ARCHIVED, NOW))
+            .collect(),
+        ..Commit::default()
+    };
+    s.archive_commit(commit).await.expect("commits");
+    until_indexed(&directory.file("eider.db"), 2000).await;
+    let filter = ArchiveFilter {
+        text: Some("some".into()),
+        ..Default::default()
+    };
+    // Steps end after 256 and 2,304 rows. Of any three anchors in a row, one puts a match at each side of those ends.
+    for skipped in 0..3 {
+        for (request, expected) in [
+            (forward(Some(2 + skipped), 2000), 3 + skipped..=3000),
+            (backward(Some(2998 + skipped), 2000), 1..=2997 + skipped),
+            (backward(Some(3001), 100), 2701..=3000),
+        ] {
+            let page = s.archive_query(alice, &filter, &request).await.unwrap();
+            let expected: Vec<i64> = expected.filter(|n| n % 3 == 0).collect();
+            assert_eq!(places(&page), expected, "{request:?}");
+            assert_eq!(page.complete, request.limit == 2000);
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
