@@ -398,6 +398,14 @@ impl Occupant {
         }
     }
 
+    /// Whether leaving now could lose the errors of refused messages. A reading subscriber stays away until the server refuses
+    /// its resumption, so `always_resumes` does not protect it.
+    fn would_miss_errors(&self, state: &State) -> bool {
+        self.part == Part::ReadingSubscriber
+            && self.always_resumes.load(Ordering::Relaxed)
+            && !state.outbox.is_empty()
+    }
+
     /// Talks until the stream ends. Returns true if the client is done.
     async fn talk(&self, state: &mut State, channel: &mut Channel) -> bool {
         // Joining many rooms takes longer.
@@ -409,7 +417,9 @@ impl Occupant {
                 return true;
             }
             let is_said = self.leave.load(Ordering::Relaxed);
-            if self.flaps && !is_said && began.elapsed() > stays {
+            let is_leaving = self.flaps && !is_said && began.elapsed() > stays;
+            let awaits_answers = is_leaving && self.would_miss_errors(state);
+            if is_leaving && !awaits_answers {
                 let has_talked = self.record.talks_since(self.account, began.into_std());
                 // Otherwise it might never finish joining on a busy machine.
                 if has_talked || !state.has_cut_early {
@@ -417,7 +427,9 @@ impl Occupant {
                     return false;
                 }
             }
-            self.say(state, &mut channel.connection);
+            if !awaits_answers {
+                self.say(state, &mut channel.connection);
+            }
             if channel.connection.flush().await.is_err() {
                 return false;
             }
