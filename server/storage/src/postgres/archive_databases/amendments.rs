@@ -48,7 +48,7 @@ impl ArchiveDatabases {
         let last: i64 = amendments
             .last()
             .map_or(Ok(placement.amended), |row| get(row, 0))?;
-        archive.begin().await?;
+        super::rows::begin(archive).await?;
         let sql = "UPDATE archive_copy SET amended = $3 WHERE owner = $1 AND amended = $2";
         if archive
             .execute(sqlx::query(sql).bind(owner).bind(applied).bind(last))

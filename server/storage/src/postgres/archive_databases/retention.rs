@@ -94,7 +94,7 @@ impl Postgres {
         let recorded = record_deletion(&mut main, owner, last.0, last.0).await;
         main.end(recorded).await?;
         drop(main);
-        archive.begin().await?;
+        super::rows::begin(&mut archive).await?;
         let deleted = rows::delete(&mut archive, owner, last.0).await;
         archive.end(deleted).await?;
         Ok(due.len() as u64)

@@ -130,6 +130,13 @@ pub(super) async fn insert(
     Ok(())
 }
 
+/// Begins a transaction in an archive database. It has a timeout, because a frozen member would hold the owner's locks for ever.
+pub(super) async fn begin(archive: &mut Lease) -> Result<(), Error> {
+    archive.begin().await?;
+    let timeout = sqlx::query("SET LOCAL idle_in_transaction_session_timeout = '60s'");
+    archive.execute(timeout).await.map(drop)
+}
+
 /// Appends rows that were read after `placement` to the copy in `target`, which ends at `up_to` if there are none. Returns the
 /// position up to which the copy is complete, or `None` if the database lacks rows that were copied earlier.
 ///
@@ -145,10 +152,7 @@ pub(super) async fn append(
     up_to: i64,
 ) -> Result<Option<i64>, Error> {
     let (owner, last) = (placement.owner, rows.last().map_or(up_to, |row| key(row).1));
-    archive.begin().await?;
-    // Otherwise a process that hangs would hold up deletions for ever.
-    let timeout = sqlx::query("SET LOCAL idle_in_transaction_session_timeout = '60s'");
-    archive.execute(timeout).await?;
+    begin(archive).await?;
     let sql = "INSERT INTO archive_copy AS c VALUES ($1, $2, 0, $3) ON CONFLICT (owner)
                DO UPDATE SET assigned_at = greatest(c.assigned_at, $2) RETURNING copied_up_to";
     let lock = sqlx::query(sql)
