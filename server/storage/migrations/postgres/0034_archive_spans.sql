@@ -23,7 +23,7 @@ CREATE TABLE archive_months (
 INSERT INTO archive_months DEFAULT VALUES;
 
 -- Each transaction writes the span, so that archive_trim_spans notices a concurrent insert. Writing it for every row would take
--- quadratic time, so the second write covers all rows of the statement, which are visible by then.
+-- quadratic time, so the second write covers the later rows of the statement, which are visible by then.
 CREATE OR REPLACE FUNCTION archive_widen_span() RETURNS trigger LANGUAGE plpgsql SET enable_seqscan = off AS $$
 DECLARE
     the_peer text;

@@ -1,5 +1,5 @@
 //! Divides a search of an archive into steps. Each step asks the word index only for the messages of its own rows, so a common word
-//! costs the same in an archive of any size.
+//! costs the same in an archive of any size. A count, or a word too rare to fill the page early, collects all matches.
 
 use rusqlite::Connection;
 
