@@ -70,9 +70,11 @@ async fn a_restored_slot_is_finalised_without_a_download() -> Result<()> {
     let slot = slot(&mut anna, "a.txt", 3, "").await?;
     browser.exchange(&slot, b"abc").await?;
     bench.until_files(1).await?;
+    bench.server.terminate()?;
     let database = bench.database()?;
     let restore = "UPDATE upload SET stored_at = NULL, made_at = made_at - 2 * 86400 * 1000000";
     ensure!(database.execute(restore, [])? == 1);
+    bench.server.run()?;
     let stored = "SELECT count(stored_at) FROM upload";
     let began = Instant::now();
     while database.query_row(stored, [], |row| row.get::<_, i64>(0))? == 0 {

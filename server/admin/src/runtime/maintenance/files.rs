@@ -56,6 +56,7 @@ pub fn run(
     Box::pin(async move {
         let mut monitor = ClockMonitor::new(clock::timestamp(), Instant::now());
         let (mut batch, mut compared) = (0, Instant::now());
+        let mut is_settled = false;
         loop {
             let work = async {
                 let time = clock::timestamp();
@@ -74,12 +75,12 @@ pub fn run(
                     "deleting expired uploads",
                     remove_ended(&*storage, store, now).await,
                 );
-                log_result(
-                    "settling old upload slots",
-                    settle_old_slots(&*storage, store, quota, now)
-                        .await
-                        .map(|()| 0),
-                );
+                // No slot is deleted while the clock is not trusted, so more passes would only look up the same ones.
+                if now.is_some() || !is_settled {
+                    let settled = settle_old_slots(&*storage, store, quota, now).await;
+                    is_settled = settled.is_ok();
+                    log_result("settling old upload slots", settled.map(|()| 0));
+                }
                 if let Some(now) = now.filter(|_| compared.elapsed() >= COMPARE_INTERVAL) {
                     log_result(
                         "reconciling uploaded files with the database",
