@@ -47,6 +47,7 @@ eider_services eider::services
 eider_services::ban_lists eider::ban_lists::subscriber
 eider_services::pubsub eider::pubsub::service
 eider_sources eider::sources
+eider_sources::tokens::issuer eider::sources::oidc::provider
 eider_tls eider::tls
 eider_uploads eider::uploads
 eider_xep eider::xep
