@@ -306,12 +306,12 @@ impl Router {
         turn: Turn,
     ) -> Step {
         // The slot stays on this member until the writer or the room has the message.
-        let stay = match turn.holds_slot(from, to) {
-            true => Ok(Stay::default()),
-            false if self.may_be_partly_stored(from, stanza, destination) => {
-                Err(self.post.slot(to, destination))
-            }
-            false => self.post.enter(to, destination),
+        let stay = if turn.holds_slot(from, to) {
+            Ok(Stay::default())
+        } else if self.may_be_partly_stored(from, stanza, destination) {
+            Err(self.post.slot(to, destination))
+        } else {
+            self.post.enter(to, destination)
         };
         let (remote_slot, pipeline) = (stay.as_ref().err().copied(), &self.post.pipeline);
         let sides = remote_slot.map_or(Sides::Both, |_| Sides::Sender);

@@ -356,10 +356,12 @@ fn show(status: &ClusterStatus) {
         } else {
             ""
         };
-        let up = match member.up {
-            true if degraded(member).is_some() => "degraded",
-            true => "up",
-            false => "down",
+        let up = if !member.up {
+            "down"
+        } else if degraded(member).is_some() {
+            "degraded"
+        } else {
+            "up"
         };
         vec![
             format!("{}{own}", member.member),

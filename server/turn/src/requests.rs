@@ -84,22 +84,24 @@ impl State {
             let is_stream = matches!(client.id, ClientId::Stream(_));
             return is_stream.then(|| Draft::error(message, ErrorCode::SERVER_ERROR).finish());
         }
-        let response = match message.has_method(BINDING) {
-            true => unknown_attributes(message).unwrap_or_else(|| {
+        let response = if message.has_method(BINDING) {
+            unknown_attributes(message).unwrap_or_else(|| {
                 let mapped = XorMappedAddress::new(client.address, message.transaction_id());
                 Draft::success(message).with(&mapped)
-            }),
-            false => match self.authenticate(client, message, now) {
+            })
+        } else {
+            match self.authenticate(client, message, now) {
                 Ok(request) => self
                     .execute(relay, &request)
                     .unwrap_or_else(|code| Draft::error(message, code))
                     .signed(&request.key),
                 Err(challenge) => challenge,
-            },
+            }
         };
-        Some(match message.has_attribute(Fingerprint::TYPE) {
-            true => response.with_fingerprint().finish(),
-            false => response.finish(),
+        Some(if message.has_attribute(Fingerprint::TYPE) {
+            response.with_fingerprint().finish()
+        } else {
+            response.finish()
         })
     }
 
@@ -316,10 +318,10 @@ impl State {
             }
             peers.push(peer);
         }
-        match peers.is_empty() {
-            true => Err(ErrorCode::BAD_REQUEST),
-            false => Ok(peers),
+        if peers.is_empty() {
+            return Err(ErrorCode::BAD_REQUEST);
         }
+        Ok(peers)
     }
 }
 

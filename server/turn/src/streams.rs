@@ -143,8 +143,8 @@ fn message_length([first, _, high, low]: [u8; 4]) -> io::Result<usize> {
         0x40..=0x7f => CHANNEL_HEADER_BYTES + content.next_multiple_of(4),
         _ => return invalid("neither STUN nor channel data"),
     };
-    match length <= MESSAGE_BYTES_MAX {
-        true => Ok(length),
-        false => invalid("the message is too long"),
+    if length > MESSAGE_BYTES_MAX {
+        return invalid("the message is too long");
     }
+    Ok(length)
 }

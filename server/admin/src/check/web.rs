@@ -149,10 +149,12 @@ async fn check_web_address(browser: &Browser<'_>, config: &Config, host: &str) -
         .iter()
         .filter_map(|(name, once)| {
             let times = count(&answer.headers, name).max(count(&preflight.headers, name));
-            let kind = match once {
-                true if times != 1 => &CORS,
-                false if times > 1 => &CORS_REPEATED,
-                _ => return None,
+            let kind = if *once && times != 1 {
+                &CORS
+            } else if !*once && times > 1 {
+                &CORS_REPEATED
+            } else {
+                return None;
             };
             Some(kind.found(&[("address", &address), ("header", name), ("times", &times)]))
         })

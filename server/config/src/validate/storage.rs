@@ -107,11 +107,13 @@ fn dsn_fault(dsn: &str) -> Option<&'static str> {
         let port = end.split_once(':').map_or("", |(_, port)| port);
         port.is_empty() || port.parse::<u16>().is_ok()
     });
-    match tail.contains('@') && !server.contains('@') {
-        true if !is_port || tail.starts_with('#') => Some(
+    if tail.contains('@') && !server.contains('@') && (!is_port || tail.starts_with('#')) {
+        Some(
             "has a special character in its password that must be percent-encoded: write %23 for #, %2F for /, %3F for ?",
-        ),
-        _ if !is_port => Some("has an invalid port after the host: use a number up to 65535"),
-        _ => eider_storage::split_dsn(dsn).err(),
+        )
+    } else if !is_port {
+        Some("has an invalid port after the host: use a number up to 65535")
+    } else {
+        eider_storage::split_dsn(dsn).err()
     }
 }

@@ -77,13 +77,14 @@ pub(super) fn check<B>(
         && request.uri().path() == login::PATH
         && header("sec-fetch-mode") == Some("navigate");
     let is_own_site = |site: &str| matches!(site, "same-origin" | "none") || is_link;
-    match header("origin").is_none_or(is_own_origin)
+    if header("origin").is_none_or(is_own_origin)
         && header("sec-fetch-site").is_none_or(is_own_site)
     {
-        true => Ok(()),
-        false => Err(
+        Ok(())
+    } else {
+        Err(
             "requests from another site are refused; enter the address in your browser's address bar",
-        ),
+        )
     }
 }
 

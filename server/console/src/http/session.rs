@@ -90,12 +90,11 @@ impl Sessions {
     /// Members derive the key from the join secret. A single server generates one at each start. The key is never in the
     /// database, so a backup logs nobody in.
     pub(super) fn new(config: &Config) -> Self {
-        let seal = match config.cluster.is_on() {
-            true => Seal::new(config.cluster.secret(), PURPOSE),
-            false => Seal::new(
-                random::token::<32>(&SystemRandom::new()).as_bytes(),
-                PURPOSE,
-            ),
+        let seal = if config.cluster.is_on() {
+            Seal::new(config.cluster.secret(), PURPOSE)
+        } else {
+            let secret = random::token::<32>(&SystemRandom::new());
+            Seal::new(secret.as_bytes(), PURPOSE)
         };
         let server = hash(config.hosts.first().map_or("", |host| host.name.as_str()));
         let cookie_name = format!("eider_console_{}", &server[..8]);

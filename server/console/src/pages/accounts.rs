@@ -114,10 +114,12 @@ fn awaits_approval(account: &AccountInfo) -> bool {
 }
 
 fn toggle(visit: &Visit, account: &AccountInfo) -> Option<Action> {
-    let (label, enabled) = match account.enabled {
-        true => ("Disable", "false"),
-        false if awaits_approval(account) => ("Approve", "true"),
-        false => ("Enable", "true"),
+    let (label, enabled) = if account.enabled {
+        ("Disable", "false")
+    } else if awaits_approval(account) {
+        ("Approve", "true")
+    } else {
+        ("Enable", "true")
     };
     let fixed = [("account", account.account.as_str()), ("enabled", enabled)];
     visit.action(label, "user-enable", &fixed)

@@ -237,11 +237,13 @@ impl CachedAccount {
             return false;
         }
         let mut all = sessions.of(own.bare_str());
-        match all.iter().any(|session| session.full == *own) {
-            true => all.retain(|session| session.full == *own),
-            false if kind == Traffic::Message => all.retain(|session| session.takes_messages()),
+        if all.iter().any(|session| session.full == *own) {
+            all.retain(|session| session.full == *own);
+        } else if kind == Traffic::Message {
+            all.retain(|session| session.takes_messages());
+        } else {
             // The server answers an IQ for the account.
-            false => all.retain(|session| kind != Traffic::Iq && session.priority().is_some()),
+            all.retain(|session| kind != Traffic::Iq && session.priority().is_some());
         }
         // A session's own copy of its list still applies after the host has disabled privacy lists.
         let is_denied_by =

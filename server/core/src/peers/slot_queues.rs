@@ -236,12 +236,21 @@ impl Gates {
     pub fn sweep(&mut self, view: &View, output: &impl GateOutput) -> Vec<Waiter> {
         let now = Instant::now();
         // Messages that go first must time out later than all the messages behind them.
-        let is_late = |number: u64, one: &Pending| match one.run == NOBODY && !one.is_repeated {
-            _ if self.is_abandoned => true,
-            _ if one.waiting != Waiting::Limited && self.bytes <= LASTING_BYTES => false,
-            _ if number < FIRST_ORDINARY_NUMBER => one.since + 2 * SENT_MAX < now,
-            true => one.since + NO_HOME_TIMEOUT < now,
-            false => one.since + SENT_MAX < now,
+        let is_late = |number: u64, one: &Pending| {
+            if self.is_abandoned {
+                return true;
+            }
+            if one.waiting != Waiting::Limited && self.bytes <= LASTING_BYTES {
+                return false;
+            }
+            let timeout = if number < FIRST_ORDINARY_NUMBER {
+                2 * SENT_MAX
+            } else if one.run == NOBODY && !one.is_repeated {
+                NO_HOME_TIMEOUT
+            } else {
+                SENT_MAX
+            };
+            one.since + timeout < now
         };
         let late = self
             .pending

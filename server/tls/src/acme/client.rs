@@ -109,19 +109,16 @@ impl Http {
         let kind = answer.headers().get(CONTENT_TYPE);
         let is_json = kind.is_some_and(|kind| kind.to_str().unwrap_or_default().contains("json"));
         *self.retry_after.lock() = retry_after(&answer);
-        match status.is_success() {
-            true => Ok(answer),
-            // The library parses problem documents, except when it fetches the directory.
-            false if is_json && !is_get => Ok(answer),
-            false => {
-                let problem = serde_json::from_slice::<Problem>(answer.body());
-                let why = problem.map_or_else(
-                    |_| String::new(),
-                    |one| format!(": {}", describe_problem(&one)),
-                );
-                Err(format!("{ca_host} responded with {status}{why}"))
-            }
+        // The library parses problem documents, except when it fetches the directory.
+        if status.is_success() || (is_json && !is_get) {
+            return Ok(answer);
         }
+        let problem = serde_json::from_slice::<Problem>(answer.body());
+        let why = problem.map_or_else(
+            |_| String::new(),
+            |one| format!(": {}", describe_problem(&one)),
+        );
+        Err(format!("{ca_host} responded with {status}{why}"))
     }
 
     /// The `Retry-After` of the CA's last response.

@@ -93,12 +93,11 @@ impl AnyCertificate {
             .iter()
             .filter(|(scheme, _)| *scheme == signature.scheme);
         let mut algorithms = schemes.flat_map(|(_, algorithms)| algorithms.iter());
-        match algorithms.any(|one| {
-            one.verify_signature(key, message, signature.signature())
-                .is_ok()
-        }) {
-            true => Ok(HandshakeSignatureValid::assertion()),
-            false => Err(CertificateError::BadSignature.into()),
+        let signed = signature.signature();
+        if algorithms.any(|one| one.verify_signature(key, message, signed).is_ok()) {
+            Ok(HandshakeSignatureValid::assertion())
+        } else {
+            Err(CertificateError::BadSignature.into())
         }
     }
 

@@ -213,17 +213,19 @@ pub async fn maintain(storage: Arc<dyn Storage>, watch: ConfigWatch, started: Ti
     loop {
         let config = watch.borrow().clone();
         let stale = clock::timestamp().minus_seconds(STALE_SECONDS);
-        let stale = match config.cluster.is_on() {
-            true => stale,
-            false => stale.max(started),
+        let stale = if config.cluster.is_on() {
+            stale
+        } else {
+            stale.max(started)
         };
         if let Err(error) = clean_up(&*storage, &config, stale).await {
             // The health check reports a database outage.
             tracing::debug!("cannot clean up the records of transfers: {error}");
         }
-        match config.file_proxy.enabled {
-            true => sleep(UPDATE_INTERVAL).await,
-            false => sleep(DISABLED_INTERVAL).await,
+        if config.file_proxy.enabled {
+            sleep(UPDATE_INTERVAL).await;
+        } else {
+            sleep(DISABLED_INTERVAL).await;
         }
     }
 }

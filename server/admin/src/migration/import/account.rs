@@ -241,12 +241,13 @@ impl AccountValues {
         is_blocked: bool,
     ) -> Result<(), Problem> {
         let (id, jids, max) = (self.record.id, [jid.to_owned()], limits.blocked_jids);
-        self.record.block_list = match is_blocked {
-            true if self.record.block_list.jids.len() >= max as usize => {
-                return Err(exceeds_limit("blocked_jids").into());
-            }
-            true => storage.blocking_add(id, &jids, max).await?,
-            false => storage.blocking_remove(id, Some(&jids[..])).await?,
+        if is_blocked && self.record.block_list.jids.len() >= max as usize {
+            return Err(exceeds_limit("blocked_jids").into());
+        }
+        self.record.block_list = if is_blocked {
+            storage.blocking_add(id, &jids, max).await?
+        } else {
+            storage.blocking_remove(id, Some(&jids[..])).await?
         };
         Ok(())
     }

@@ -335,13 +335,15 @@ impl FederatedResends {
             return then(Seen::Unknown);
         };
         let key = (doubt.has_several_streams || !window.is_empty()).then(|| arrived(stanza));
-        let is_duplicate = key
-            .flatten()
-            .is_some_and(|key| match doubt.has_several_streams {
-                false => window.remove(&key),
-                true if will_store && window.len() < 2 * WINDOW_MESSAGES => !window.insert(key),
-                true => window.contains(&key),
-            });
+        let is_duplicate = key.flatten().is_some_and(|key| {
+            if !doubt.has_several_streams {
+                window.remove(&key)
+            } else if will_store && window.len() < 2 * WINDOW_MESSAGES {
+                !window.insert(key)
+            } else {
+                window.contains(&key)
+            }
+        });
         then(if is_duplicate { Seen::Again } else { Seen::New })
     }
 

@@ -49,11 +49,11 @@ async fn authority(name: &str, answer: String) -> (Acme, PathBuf) {
             let (socket, _) = listener.accept().await.unwrap();
             let mut socket = acceptor.accept(socket).await.unwrap();
             let _ = socket.read(&mut [0; 4_096]).await;
-            match answer.is_empty() {
-                true => std::future::pending().await,
-                // The write fails if the client disconnects at its size limit.
-                false => drop(socket.write_all(answer.as_bytes()).await),
+            if answer.is_empty() {
+                std::future::pending::<()>().await;
             }
+            // The write fails if the client disconnects at its size limit.
+            drop(socket.write_all(answer.as_bytes()).await);
         }
     });
     (config, file)
