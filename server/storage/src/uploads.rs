@@ -113,9 +113,11 @@ pub trait Uploads {
         limit: u32,
     ) -> Result<Vec<(String, Timestamp)>, Error>;
 
-    /// Records that these files were deleted. Their rows still count towards the daily limit. Rows of deleted files and unused
-    /// slots are removed if they were created before `day_before`.
-    async fn upload_removed(&self, ids: &[String], day_before: Timestamp) -> Result<(), Error>;
+    /// Records that these files were deleted. Their rows still count towards the daily limit.
+    async fn upload_removed(&self, ids: &[String]) -> Result<(), Error>;
+
+    /// Deletes a batch of the rows of deleted files and unused slots that were created before `made_before`.
+    async fn upload_delete_old(&self, made_before: Timestamp) -> Result<(), Error>;
 
     /// The ids with this prefix, each with the time at which its file was stored.
     async fn upload_ids(&self, beginning: &str) -> Result<Vec<(String, Option<Timestamp>)>, Error>;

@@ -138,19 +138,14 @@ async fn store(
     Ok(true)
 }
 
-async fn removed(lease: &mut Lease, ids: &[String], day_before: Timestamp) -> Result<(), Error> {
+async fn removed(lease: &mut Lease, ids: &[String]) -> Result<(), Error> {
     for sql in [
         "UPDATE upload SET stored_at = NULL, expires_at = 0 WHERE id = ANY($1)",
         "DELETE FROM upload WHERE id = ANY($1) AND NOT EXISTS (SELECT 1 FROM account a WHERE a.id = upload.account)",
     ] {
         lease.execute(sqlx::query(sql).bind(ids)).await?;
     }
-    let sql = "DELETE FROM upload WHERE id IN
-               (SELECT id FROM upload WHERE stored_at IS NULL AND made_at < $1 LIMIT $2)";
-    let statement = sqlx::query(sql)
-        .bind(day_before.0)
-        .bind(i64::from(STEP_ROWS));
-    lease.execute(statement).await.map(drop)
+    Ok(())
 }
 
 #[async_trait]
@@ -246,9 +241,20 @@ impl Uploads for Postgres {
         rows.iter().map(slot).collect()
     }
 
-    async fn upload_removed(&self, ids: &[String], day_before: Timestamp) -> Result<(), Error> {
+    async fn upload_removed(&self, ids: &[String]) -> Result<(), Error> {
         let mut lease = self.begin_upkeep().await?;
-        let result = removed(&mut lease, ids, day_before).await;
+        let result = removed(&mut lease, ids).await;
+        lease.end(result).await
+    }
+
+    async fn upload_delete_old(&self, made_before: Timestamp) -> Result<(), Error> {
+        let sql = "DELETE FROM upload WHERE id IN
+                   (SELECT id FROM upload WHERE stored_at IS NULL AND made_at < $1 LIMIT $2)";
+        let statement = sqlx::query(sql)
+            .bind(made_before.0)
+            .bind(i64::from(STEP_ROWS));
+        let mut lease = self.begin_upkeep().await?;
+        let result = lease.execute(statement).await.map(drop);
         lease.end(result).await
     }
 

@@ -180,7 +180,7 @@ impl Uploads for Sqlite {
         .await
     }
 
-    async fn upload_removed(&self, ids: &[String], day_before: Timestamp) -> Result<(), Error> {
+    async fn upload_removed(&self, ids: &[String]) -> Result<(), Error> {
         let ids = ids.to_vec();
         self.write(move |connection| {
             for id in &ids {
@@ -190,11 +190,16 @@ impl Uploads for Sqlite {
                     "DELETE FROM upload WHERE id = ?1 AND account NOT IN (SELECT id FROM account)";
                 execute(connection, sql, [id])?;
             }
-            let sql = "DELETE FROM upload WHERE id IN
-                       (SELECT id FROM upload WHERE stored_at IS NULL AND made_at < ?1 LIMIT ?2)";
-            execute(connection, sql, params![day_before.0, STEP_ROWS]).map(drop)
+            Ok(())
         })
         .await
+    }
+
+    async fn upload_delete_old(&self, made_before: Timestamp) -> Result<(), Error> {
+        let sql = "DELETE FROM upload WHERE id IN
+                   (SELECT id FROM upload WHERE stored_at IS NULL AND made_at < ?1 LIMIT ?2)";
+        self.write(move |c| execute(c, sql, params![made_before.0, STEP_ROWS]).map(drop))
+            .await
     }
 
     async fn upload_ids(&self, beginning: &str) -> Result<Vec<(String, Option<Timestamp>)>, Error> {

@@ -29,8 +29,6 @@ const ARRIVALS_AT_ONCE: usize = 8;
 const FILES_PER_STEP: u32 = 100;
 /// Old slots that are looked up in the bucket in one step.
 const SLOTS_PER_STEP: u32 = 100;
-/// Makes `upload_removed` delete no old rows. Only [`settle_old_slots`] may do so, because it looks for their files first.
-const KEEP_OLD_ROWS: Timestamp = Timestamp(0);
 /// How long the row of a deleted file is kept, because it still counts towards the daily upload limit.
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 /// The grace period for a missing file: a file gets its final name only after its row is marked as stored.
@@ -152,7 +150,7 @@ async fn settle_old_slots(
         }
     }
     if now.is_some() {
-        storage.upload_removed(&[], before).await?;
+        storage.upload_delete_old(before).await?;
     }
     Ok(())
 }
@@ -173,7 +171,7 @@ pub(crate) async fn remove_ended(
         for id in &ended {
             store.remove(id).await?;
         }
-        storage.upload_removed(&ended, KEEP_OLD_ROWS).await?;
+        storage.upload_removed(&ended).await?;
         files += ended.len();
         tokio::time::sleep(PAUSE).await;
     }
@@ -199,7 +197,7 @@ async fn reconcile(
     let lost: Vec<String> = lost.map(|(id, _)| id.clone()).collect();
     if !lost.is_empty() {
         tracing::warn!(files = lost.len(), place = %store.place(), "uploaded files are missing from storage");
-        storage.upload_removed(&lost, KEEP_OLD_ROWS).await?;
+        storage.upload_removed(&lost).await?;
     }
     let mut removed = 0;
     let day = Duration::from_secs(DAY_SECONDS);

@@ -79,6 +79,7 @@ pub const NOBODYS: &[(&str, &str)] = &[
     ("upload_ended", "the server's own"),
     ("upload_unfinished", "the server's own"),
     ("upload_removed", "the server's own"),
+    ("upload_delete_old", "the server's own"),
     ("upload_ids", "the server's own"),
     ("room_find", "the room's task, which knows who may"),
     ("room_create", "the room's task, which knows who may"),
