@@ -116,8 +116,12 @@ pub trait Uploads {
     /// Records that these files were deleted. Their rows still count towards the daily limit.
     async fn upload_removed(&self, ids: &[String]) -> Result<(), Error>;
 
-    /// Deletes a batch of the rows of deleted files and unused slots that were created before `made_before`.
-    async fn upload_delete_old(&self, made_before: Timestamp) -> Result<(), Error>;
+    /// Deletes a batch of the rows of deleted files and unused slots that were created before `made_before`, except for these ids.
+    async fn upload_delete_old(
+        &self,
+        made_before: Timestamp,
+        except: &[String],
+    ) -> Result<(), Error>;
 
     /// The ids with this prefix, each with the time at which its file was stored.
     async fn upload_ids(&self, beginning: &str) -> Result<Vec<(String, Option<Timestamp>)>, Error>;

@@ -247,11 +247,16 @@ impl Uploads for Postgres {
         lease.end(result).await
     }
 
-    async fn upload_delete_old(&self, made_before: Timestamp) -> Result<(), Error> {
+    async fn upload_delete_old(
+        &self,
+        made_before: Timestamp,
+        except: &[String],
+    ) -> Result<(), Error> {
         let sql = "DELETE FROM upload WHERE id IN
-                   (SELECT id FROM upload WHERE stored_at IS NULL AND made_at < $1 LIMIT $2)";
+                   (SELECT id FROM upload WHERE stored_at IS NULL AND made_at < $1 AND id <> ALL($2) LIMIT $3)";
         let statement = sqlx::query(sql)
             .bind(made_before.0)
+            .bind(except)
             .bind(i64::from(STEP_ROWS));
         let mut lease = self.begin_upkeep().await?;
         let result = lease.execute(statement).await.map(drop);

@@ -195,10 +195,15 @@ impl Uploads for Sqlite {
         .await
     }
 
-    async fn upload_delete_old(&self, made_before: Timestamp) -> Result<(), Error> {
-        let sql = "DELETE FROM upload WHERE id IN
-                   (SELECT id FROM upload WHERE stored_at IS NULL AND made_at < ?1 LIMIT ?2)";
-        self.write(move |c| execute(c, sql, params![made_before.0, STEP_ROWS]).map(drop))
+    async fn upload_delete_old(
+        &self,
+        made_before: Timestamp,
+        except: &[String],
+    ) -> Result<(), Error> {
+        let except = serde_json::to_string(except).expect("strings have a JSON form");
+        let sql = "DELETE FROM upload WHERE id IN (SELECT id FROM upload WHERE stored_at IS NULL AND made_at < ?1
+                   AND id NOT IN (SELECT value FROM json_each(?2)) LIMIT ?3)";
+        self.write(move |c| execute(c, sql, params![made_before.0, except, STEP_ROWS]).map(drop))
             .await
     }
 

@@ -29,6 +29,8 @@ const ARRIVALS_AT_ONCE: usize = 8;
 const FILES_PER_STEP: u32 = 100;
 /// Old slots that are looked up in the bucket in one step.
 const SLOTS_PER_STEP: u32 = 100;
+/// Failed lookups after which a step is abandoned, because the bucket is probably down and each lookup may wait for a timeout.
+const FAILED_LOOKUPS_MAX: usize = 10;
 /// How long the row of a deleted file is kept, because it still counts towards the daily upload limit.
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 /// The grace period for a missing file: a file gets its final name only after its row is marked as stored.
@@ -129,6 +131,7 @@ async fn register_direct_uploads(
 
 /// Deletes the rows that have no stored file and are over a day old, if the clock is trusted. A slot whose file is in the bucket
 /// is finalised instead: after a restore of the database, the file can be at its final key, where it is not listed as an arrival.
+/// A slot whose lookup fails is kept for the next step.
 async fn settle_old_slots(
     storage: &dyn Storage,
     store: &dyn BlobStore,
@@ -137,12 +140,20 @@ async fn settle_old_slots(
 ) -> Result<(), Error> {
     let time = now.unwrap_or_else(clock::timestamp);
     let mut before = time.minus_seconds(DAY_SECONDS);
+    let mut failed: Vec<String> = Vec::new();
+    let mut done: Result<(), Error> = Ok(());
     if let Backend::Bucket(bucket) = store.backend() {
         let slots = storage
             .upload_unfinished(before, time, SLOTS_PER_STEP)
             .await?;
         for (id, _) in &slots {
-            direct_uploads::take_up(bucket, storage, id, quota).await?;
+            if let Err(error) = direct_uploads::take_up(bucket, storage, id, quota).await {
+                failed.push(id.clone());
+                done = Err(error.into());
+            }
+            if failed.len() == FAILED_LOOKUPS_MAX {
+                return done;
+            }
         }
         // After a full step, later slots have not been looked up yet.
         if let Some((_, made_at)) = slots.get(SLOTS_PER_STEP as usize - 1) {
@@ -150,9 +161,9 @@ async fn settle_old_slots(
         }
     }
     if now.is_some() {
-        storage.upload_delete_old(before).await?;
+        storage.upload_delete_old(before, &failed).await?;
     }
-    Ok(())
+    done
 }
 
 /// Deletes files that were evicted or whose account was removed, and expired files if the clock is trusted.
@@ -215,9 +226,14 @@ async fn reconcile(
 #[cfg(test)]
 mod tests {
     use std::fs::File;
+    use std::net::SocketAddr;
 
+    use axum::Router;
+    use axum::http::{StatusCode, Uri};
+    use eider_config::Secret;
     use eider_storage::{Upload, UploadLimits, UploadPurpose};
     use eider_uploads::store::Folder;
+    use tokio::net::TcpListener;
 
     use super::super::tests::with_an_account;
     use super::*;
@@ -293,6 +309,57 @@ mod tests {
                 ("aa4".to_owned(), Some(at(30)))
             ]
         );
+        storage.close().await;
+        std::fs::remove_dir_all(&config.data_directory).unwrap();
+    }
+
+    /// An empty bucket that refuses all requests for the file `id`.
+    async fn bucket_refusing(id: &'static str) -> Bucket {
+        let addresses: Vec<SocketAddr> = (32_700..32_768)
+            .map(|port| SocketAddr::from(([127, 0, 0, 1], port)))
+            .collect();
+        let listener = TcpListener::bind(addresses.as_slice()).await.unwrap();
+        let settings = eider_config::Bucket {
+            endpoint: Some(format!("http://{}", listener.local_addr().unwrap())),
+            access_key: Some(Secret::new("key")),
+            secret_key: Some(Secret::new("key")),
+            ..eider_config::Bucket::default()
+        };
+        let router: Router = Router::new().fallback(move |url: Uri| {
+            std::future::ready(if url.path().ends_with(id) {
+                StatusCode::FORBIDDEN
+            } else {
+                StatusCode::NOT_FOUND
+            })
+        });
+        tokio::spawn(async move { axum::serve(listener, router).await });
+        Bucket::new("files", &settings)
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_failed_lookup_keeps_only_its_own_slot() {
+        let (config, storage, anna) = with_an_account("eider-old-slots").await;
+        let now = clock::timestamp();
+        for (id, days) in [("aa1", 4), ("aa2", 3), ("aa3", 2)] {
+            let upload = Upload {
+                id: id.to_owned(),
+                account: anna,
+                host: "localhost".to_owned(),
+                name: "a".to_owned(),
+                content_type: None,
+                size: 1,
+                purpose: UploadPurpose::Message,
+                made_at: now.minus_seconds(days * DAY_SECONDS),
+                stored_at: None,
+                expires_at: Timestamp(i64::MAX),
+            };
+            storage.upload_reserve(&upload, LIMITS).await.unwrap();
+        }
+        let bucket = bucket_refusing("aa2").await;
+        let settled = settle_old_slots(&*storage, &bucket, 9, Some(now)).await;
+        assert!(matches!(settled, Err(Error::Arrival(_))), "{settled:?}");
+        let rows = storage.upload_ids("aa").await.unwrap();
+        assert_eq!(rows, [("aa2".to_owned(), None)]);
         storage.close().await;
         std::fs::remove_dir_all(&config.data_directory).unwrap();
     }

@@ -70,7 +70,7 @@ pub async fn upload_life(bench: &mut Bench) {
     let ended = s.upload_ended(at(50), 9).await.unwrap();
     assert_eq!(ended, ["a3"]);
     s.upload_removed(&ended).await.unwrap();
-    s.upload_delete_old(at(-DAY_SECONDS)).await.unwrap();
+    s.upload_delete_old(at(-DAY_SECONDS), &[]).await.unwrap();
     assert_eq!(s.upload_ended(at(50), 9).await.unwrap().len(), 0);
     let counted = s.upload_get("a3").await.unwrap().unwrap();
     assert_eq!(counted.stored_at, None);
@@ -81,8 +81,11 @@ pub async fn upload_life(bench: &mut Bench) {
     );
     let unfinished = s.upload_unfinished(at(3), at(50), 9).await.unwrap();
     assert_eq!(unfinished, [("b1".to_owned(), at(2))]);
+    s.upload_delete_old(at(3), &["b1".into()]).await.unwrap();
+    assert_eq!(s.upload_get("a3").await.unwrap(), None);
+    assert!(s.upload_get("b1").await.unwrap().is_some());
     // A day later only what is there is known.
-    s.upload_delete_old(at(3)).await.unwrap();
+    s.upload_delete_old(at(3), &[]).await.unwrap();
     let left = ["a1", "a3", "b1"].map(|id| s.upload_get(id));
     let left = futures_util::future::join_all(left).await;
     let left: Vec<_> = left
@@ -109,7 +112,9 @@ pub async fn uploads_of_a_day(bench: &mut Bench) {
     assert_eq!(ask("c", 20).await, again);
     // What was removed counts as well.
     s.upload_removed(&["a".into()]).await.unwrap();
-    s.upload_delete_old(at(20 - DAY_SECONDS)).await.unwrap();
+    s.upload_delete_old(at(20 - DAY_SECONDS), &[])
+        .await
+        .unwrap();
     assert_eq!(ask("c", 30).await, again);
     assert_eq!(ask("c", DAY_SECONDS).await, Reserved::Yes);
     let again = Reserved::NotBefore(at(10 + DAY_SECONDS));
