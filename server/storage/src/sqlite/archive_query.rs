@@ -100,7 +100,17 @@ fn bounds(
     Ok((low, high))
 }
 
-/// The SQL for a filter's conditions other than its position bounds, and their values, which are the parameters from 6 on.
+/// The parameters before those of the conditions: the owner (?1), the bounds of positions (?2, ?3), and the bounds of the message
+/// ids that a search asks the word index for (?4, ?5).
+const FIXED_PARAMETERS: usize = 5;
+
+/// Appends a condition's value to `values`, and returns its placeholder.
+fn placeholder(values: &mut Vec<Value>, value: Value) -> String {
+    values.push(value);
+    format!("?{}", FIXED_PARAMETERS + values.len())
+}
+
+/// The SQL for a filter's conditions other than its position bounds, and their values.
 fn conditions(
     owner: AccountId,
     filter: &ArchiveFilter,
@@ -109,8 +119,7 @@ fn conditions(
     let mut sql = String::new();
     let mut values = Vec::new();
     let mut add = |text: &str, value: Value| {
-        values.push(value);
-        sql.push_str(&text.replace("?N", &format!("?{}", values.len() + 5)));
+        sql.push_str(&text.replace("?N", &placeholder(&mut values, value)));
     };
     // The position bounds suffice, except within a backward clock step.
     if let Some(start) = filter.start {
@@ -140,11 +149,10 @@ fn conditions(
             let mut parts = alternatives[0].parts.clone();
             parts.extend(alternatives[0].words.iter().map(|word| format!(" {word} ")));
             let parts = serde_json::to_string(&parts).expect("strings have a JSON form");
-            values.push(parts.into());
             any.push(format!(
                 "a.words IS NOT NULL AND NOT EXISTS
-                 (SELECT 1 FROM json_each(?{}) p WHERE instr(' ' || a.words || ' ', p.value) = 0)",
-                values.len() + 5
+                 (SELECT 1 FROM json_each({}) p WHERE instr(' ' || a.words || ' ', p.value) = 0)",
+                placeholder(&mut values, parts.into())
             ));
         }
         for terms in alternatives {
@@ -157,10 +165,6 @@ fn conditions(
 
 /// The SQL condition that a row's message contains all search terms. Its parameters are appended to `values`.
 fn has_words(owner: AccountId, terms: SearchTerms, values: &mut Vec<Value>) -> String {
-    let mut placeholder = |value: Value| {
-        values.push(value);
-        format!("?{}", values.len() + 5)
-    };
     let json = |texts: &[String]| serde_json::to_string(texts).expect("strings have a JSON form");
     let mut all = Vec::new();
     if !terms.parts.is_empty() {
@@ -169,7 +173,7 @@ fn has_words(owner: AccountId, terms: SearchTerms, values: &mut Vec<Value>) -> S
              AND NOT ({} AND instr(t.content, '{MARKED}') > 0)
              AND NOT EXISTS (SELECT 1 FROM json_each({}) p WHERE instr(t.content, p.value) = 0))",
             terms.is_unmarked,
-            placeholder(json(&terms.parts).into())
+            placeholder(values, json(&terms.parts).into())
         ));
     }
     if !terms.words.is_empty() || terms.is_empty() {
@@ -187,8 +191,8 @@ fn has_words(owner: AccountId, terms: SearchTerms, values: &mut Vec<Value>) -> S
             "a.message IN (SELECT rowid FROM message_words WHERE message_words MATCH {} AND rowid BETWEEN ?4 AND ?5
              UNION ALL SELECT t.message FROM message_text t WHERE t.message BETWEEN max(?4, (SELECT up_to + 1 FROM words_head)) AND ?5
              AND NOT EXISTS (SELECT 1 FROM json_each({}) w WHERE instr(' ' || t.content || ' ', ' ' || w.value || ' ') = 0))",
-            placeholder(matching.into()),
-            placeholder(json(&words).into())
+            placeholder(values, matching.into()),
+            placeholder(values, json(&words).into())
         ));
     }
     all.join(" AND ")
@@ -209,14 +213,18 @@ pub(super) fn page(
     let (low, high) = bounds(connection, owner, filter)?;
     let has_compact_rows = filter.text.is_some() && has_compact_rows(connection, owner)?;
     let (conditions, values) = conditions(owner, filter, has_compact_rows);
-    // ?4 and ?5 are the bounds of the message ids that a search asks the word index for.
     let from = format!(
         "FROM archive a LEFT JOIN message m ON m.id = a.message
-         WHERE a.owner = ?1 AND a.pos > ?2 AND a.pos < ?3 AND ?4 <= ?5 AND a.flags & 1 = 1{conditions}"
+         WHERE a.owner = ?1 AND a.pos > ?2 AND a.pos < ?3 AND a.flags & 1 = 1{conditions}"
     );
     let bind = |(low, high): (i64, i64), (first, last): (i64, i64)| {
-        let numbers = [owner.0, low, high, first, last].map(Value::Integer);
-        params_from_iter(numbers.into_iter().chain(values.iter().cloned()))
+        let mut bound = Vec::from([owner.0, low, high].map(Value::Integer));
+        // A statement takes parameters up to the highest number in it, which is ?3 if there are no conditions.
+        if !values.is_empty() {
+            bound.extend([first, last].map(Value::Integer));
+            bound.extend_from_slice(&values);
+        }
+        params_from_iter(bound)
     };
     let anchor = request.anchor.map(|pos| pos.0);
     let (range, order) = match request.direction {
