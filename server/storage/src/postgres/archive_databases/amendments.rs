@@ -1,8 +1,8 @@
 //! An *amendment* is a change to a row that may have been copied to an archive database: a tombstone, or a new peer. Amendments are
 //! numbered per owner, committed to the main database, and applied to the copy before it is next read.
 
-use super::ArchiveDatabases;
 use super::placement::Placement;
+use super::{ArchiveDatabases, database};
 use crate::postgres::archive_scan::Scan;
 use crate::postgres::pool::Lease;
 use crate::postgres::{Postgres, get};
@@ -48,7 +48,7 @@ impl ArchiveDatabases {
         let last: i64 = amendments
             .last()
             .map_or(Ok(placement.amended), |row| get(row, 0))?;
-        super::rows::begin(archive).await?;
+        database::begin(archive).await?;
         let sql = "UPDATE archive_copy SET amended = $3 WHERE owner = $1 AND amended = $2";
         if archive
             .execute(sqlx::query(sql).bind(owner).bind(applied).bind(last))

@@ -56,6 +56,13 @@ pub(super) async fn identify(lease: &mut Lease, id: &str) -> Result<i64, Error> 
     get(&row.ok_or_else(|| Error::Other(WRONG_DATABASE.into()))?, 0)
 }
 
+/// Begins a transaction in an archive database. It has a timeout, because a frozen member would hold the owner's locks for ever.
+pub(super) async fn begin(archive: &mut Lease) -> Result<(), Error> {
+    archive.begin().await?;
+    let timeout = sqlx::query("SET LOCAL idle_in_transaction_session_timeout = '60s'");
+    archive.execute(timeout).await.map(drop)
+}
+
 /// Whether an archive database's tables have been created. Fails if the connection leads to a main database instead.
 async fn has_tables(lease: &mut Lease) -> Result<bool, Error> {
     let sql =

@@ -8,7 +8,7 @@ use futures_util::future::BoxFuture;
 use sqlx::AssertSqlSafe;
 
 use super::placement::{Assignment, CHANGED, Placement};
-use super::{ArchiveDatabases, Registration, rows};
+use super::{ArchiveDatabases, Registration, database, rows};
 use crate::postgres::pool::Statement;
 use crate::postgres::{NOW_US, get};
 use crate::{AccountId, Error, Timestamp};
@@ -289,7 +289,7 @@ impl<'a> ArchiveMover<'a> {
             return Ok(None);
         }
         if placement.deleted_up_to > 0 {
-            rows::begin(&mut archive).await?;
+            database::begin(&mut archive).await?;
             // Waits for a batch that was read before the deletion (see `rows::append`).
             let lock = sqlx::query("SELECT 1 FROM archive_copy WHERE owner = $1 FOR UPDATE");
             archive.execute(lock.bind(placement.owner.0)).await?;
@@ -309,7 +309,7 @@ impl<'a> ArchiveMover<'a> {
         assigned_at: i64,
     ) -> Result<(), Error> {
         let mut archive = self.databases.named(&one.name)?.for_mover(&one.id).await?;
-        rows::begin(&mut archive).await?;
+        database::begin(&mut archive).await?;
         // Unlike an update, an insert also waits for a first batch that is not committed yet (see `rows::append`).
         let sql = "INSERT INTO archive_copy AS c VALUES ($1, $2, 0, 0) ON CONFLICT (owner)
                    DO UPDATE SET copied_up_to = 0 WHERE c.assigned_at <= $2";

@@ -2,7 +2,7 @@
 //! if the archive database is restored from a backup.
 
 use super::placement::Placement;
-use super::rows;
+use super::{database, rows};
 use crate::postgres::archive_query::first_at_or_after;
 use crate::postgres::archive_scan::Scan;
 use crate::postgres::pool::Lease;
@@ -94,7 +94,7 @@ impl Postgres {
         let recorded = record_deletion(&mut main, owner, last.0, last.0).await;
         main.end(recorded).await?;
         drop(main);
-        super::rows::begin(&mut archive).await?;
+        database::begin(&mut archive).await?;
         let deleted = rows::delete(&mut archive, owner, last.0).await;
         archive.end(deleted).await?;
         Ok(due.len() as u64)

@@ -1,7 +1,7 @@
 //! Reads and writes batches of one owner's rows on their way between databases, with their block of the search index.
 
-use super::ArchiveDatabases;
 use super::placement::{Assignment, Placement};
+use super::{ArchiveDatabases, database};
 use crate::packing::pack;
 use crate::postgres::archive_query::STANZA;
 use crate::postgres::archive_scan::{Scan, order};
@@ -130,13 +130,6 @@ pub(super) async fn insert(
     Ok(())
 }
 
-/// Begins a transaction in an archive database. It has a timeout, because a frozen member would hold the owner's locks for ever.
-pub(super) async fn begin(archive: &mut Lease) -> Result<(), Error> {
-    archive.begin().await?;
-    let timeout = sqlx::query("SET LOCAL idle_in_transaction_session_timeout = '60s'");
-    archive.execute(timeout).await.map(drop)
-}
-
 /// Appends rows that were read after `placement` to the copy in `target`, which ends at `up_to` if there are none. Returns the
 /// position up to which the copy is complete, or `None` if the database lacks rows that were copied earlier.
 ///
@@ -152,7 +145,7 @@ pub(super) async fn append(
     up_to: i64,
 ) -> Result<Option<i64>, Error> {
     let (owner, last) = (placement.owner, rows.last().map_or(up_to, |row| key(row).1));
-    begin(archive).await?;
+    database::begin(archive).await?;
     let sql = "INSERT INTO archive_copy AS c VALUES ($1, $2, 0, $3) ON CONFLICT (owner)
                DO UPDATE SET assigned_at = greatest(c.assigned_at, $2) RETURNING copied_up_to";
     let lock = sqlx::query(sql)
