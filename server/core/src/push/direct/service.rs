@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use aws_lc_rs::hmac;
 use eider_base::errors::storage_error;
-use eider_base::https::Https;
-use eider_base::https::authorities;
+use eider_base::https::{Https, authorities};
 use eider_base::random;
 use eider_config::push_services::{PushKind, PushService};
 use eider_storage::Storage;
