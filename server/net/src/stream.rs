@@ -1,7 +1,7 @@
 //! RFC 6120 §4: negotiation of client streams, from the first byte to an authenticated stream.
 //!
-//! [`negotiate`] is a separate future, which its caller boxes and drops before the session runs. A logged-in connection therefore
-//! uses no memory for it.
+//! [`negotiate`] returns a boxed future, which its caller drops before the session runs. A logged-in connection therefore uses
+//! no memory for it.
 
 mod attempts;
 mod authenticate;

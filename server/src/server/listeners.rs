@@ -152,10 +152,8 @@ where
     let (parts, tasks) = (streams.clone(), lifecycle.tasks().clone());
     let begin = move |accepted| {
         let (parts, serve) = (parts.clone(), serve.clone());
-        // Boxed, so that a session does not keep the memory that its login needed.
-        let negotiating = Box::pin(async move { stream::negotiate(&parts, accepted).await });
         tasks.spawn(async move {
-            if let Some(authenticated) = negotiating.await {
+            if let Some(authenticated) = stream::negotiate(&parts, accepted).await {
                 serve(authenticated).await;
             }
         });
