@@ -9,12 +9,12 @@ use crate::discovery::Discovery;
 use crate::disk::Disk;
 use crate::entry::MemberInfo;
 use crate::founding::FoundingRecord;
-use crate::gate::Tasks;
 use crate::limits::{LEASE, Limits};
 use crate::membership::Rules;
 use crate::observe::Observer;
 use crate::random::Random;
 use crate::spawner::Spawner;
+use crate::tasks::Tasks;
 use crate::transport::Transport;
 use crate::watch::HubLimits;
 

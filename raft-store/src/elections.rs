@@ -22,7 +22,7 @@ use crate::link::messages::{Reply, Request};
 use crate::log::{LogId, Vote};
 use crate::poll;
 use crate::raft::core::Core;
-use crate::raft::reign::VoteState;
+use crate::raft::leadership::VoteState;
 use crate::random::Random;
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(200);

@@ -14,21 +14,21 @@
 //! - The leader restores a missing row. A row that names another cluster raises an alarm, and the member is not ready
 //!   until an operator intervenes. The member never switches clusters.
 
-mod belong;
+mod bootstrap;
+mod cluster_selector;
 mod decide;
-mod keep;
+mod record_monitor;
 mod records;
-mod settle;
-mod standing;
+mod status;
 
 use crate::ids::{ClusterId, MemberId};
 use crate::transport::BoxFuture;
 
-pub(crate) use belong::Bootstrap;
+pub(crate) use bootstrap::Bootstrap;
+pub(crate) use cluster_selector::ClusterSelector;
 pub use records::{Alone, FileRecord};
-pub(crate) use settle::ClusterSelector;
-pub(crate) use standing::FoundingTracker;
-pub use standing::{FoundingStatus, Waiting};
+pub(crate) use status::FoundingTracker;
+pub use status::{FoundingStatus, Waiting};
 
 /// The content of the founding record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -13,9 +13,9 @@
 mod cluster_tests;
 mod failure_timeout;
 mod holder;
+mod leader;
 mod ledger;
 mod renewal;
-mod rule;
 #[cfg(test)]
 mod tests;
 
@@ -25,8 +25,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::timeout;
 
-use crate::bell::Notifier;
 use crate::config::Settings;
+use crate::notifier::Notifier;
 use crate::proposer::Queue;
 use crate::raft::core::Core;
 use crate::waiters::Waiters;

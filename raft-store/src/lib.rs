@@ -9,7 +9,6 @@
 //! - A member is *barred* if its disk lost acknowledged data. A removed member's id is kept as a *tombstone*.
 //! - A snapshot is *published* once it is durable under its final name.
 
-mod bell;
 pub mod clock;
 mod config;
 pub mod discovery;
@@ -18,15 +17,16 @@ mod error;
 pub mod founding;
 #[cfg(test)]
 mod fuzz;
-mod hand_over;
 mod identity;
+mod leadership_transfer;
+mod log_throttle;
+mod notifier;
 #[doc(hidden)]
 pub mod observe;
 mod peers;
 mod poll;
 mod proposer;
-mod rounds;
-mod seldom;
+mod read_barrier;
 mod serve;
 mod store;
 #[cfg(test)]
@@ -39,7 +39,6 @@ pub mod codec;
 pub mod disk;
 #[doc(hidden)]
 pub mod entry;
-pub mod gate;
 pub mod ids;
 mod leases;
 pub mod limits;
@@ -57,14 +56,15 @@ pub mod snapshot;
 pub mod spawner;
 #[doc(hidden)]
 pub mod state;
+pub mod tasks;
 pub mod transport;
 pub mod watch;
 
 pub use config::{Parts, Settings};
 pub use entry::{Action, Expect, MemberInfo, Write};
 pub use error::{Error, Fatal, OpenError, Refusal};
-pub use hand_over::HandOverError;
 pub use identity::mint;
+pub use leadership_transfer::HandOverError;
 pub use leases::{Lease, LeaseWatch};
 pub use link::{Channel, ChannelError, ChannelReceiver, ChannelSender, Gone, SendError};
 pub use membership::Rules as MembershipRules;

@@ -9,7 +9,7 @@
 //!
 //! Two live runs (processes) with one member id mean a copied disk. Both are refused until one has been silent for five seconds.
 
-mod book;
+mod address_book;
 mod channel;
 mod connection;
 mod dial;
@@ -27,7 +27,7 @@ use std::time::Duration;
 
 use tokio::runtime::Handle;
 
-pub(crate) use book::AddressBook;
+pub(crate) use address_book::AddressBook;
 pub use channel::{Channel, ChannelError, ChannelReceiver, ChannelSender, Gone, SendError};
 
 use crate::config::Parts;

@@ -24,7 +24,7 @@ mod frame;
 #[cfg(test)]
 mod fuzz;
 mod handle;
-mod keeper;
+mod preallocation;
 mod read;
 mod reader;
 mod recover;

@@ -24,8 +24,8 @@
 //! - openraft silently skips installing a snapshot that it already knows about (`update_snapshot` in the same file).
 //!   `Machine::known` hides a received snapshot until it is installed.
 //! - The queues to the core, to each stream and to the state machine are unbounded. This crate allows two entries in flight
-//!   (`crate::proposer`), one heartbeat (`reign`) and one append per sender (`inbox`). Appends also wait while apply is far behind
-//!   (`pacing`).
+//!   (`crate::proposer`), one heartbeat (`leadership`) and one append per sender (`inbox`). Appends also wait while apply is far
+//!   behind (`backpressure`).
 //! - The core panics, in release builds too, on a reply to any request but the latest, on a vote from a non-voter
 //!   (`proposer/candidate.rs:91`), and on a missing stream (`core/raft_core.rs:1703`). Each peer is sent one request at a time, a
 //!   leadership transfer waits until its target has the newest membership, and the process exits if the core stops.
@@ -50,23 +50,23 @@
 //!   (`raft/raft_inner.rs:35`). No caller of the store waits for one.
 //! - Each lost request is logged as an error. A daemon should enable the log target `raft_store`, but not `openraft`.
 
+mod backpressure;
 mod budget;
 pub(crate) mod compaction;
 pub(crate) mod core;
 pub(crate) mod inbox;
+pub(crate) mod leadership;
 mod log_store;
 pub(crate) mod machine;
 pub(crate) mod members;
 mod network;
 pub(crate) mod offline;
-mod pacing;
 mod peers;
 mod promises;
-mod receiving;
 mod recovered;
-pub(crate) mod reign;
 mod runtime;
-mod sending;
+mod snapshot_receiver;
+mod snapshot_sender;
 #[cfg(test)]
 mod suite;
 #[cfg(test)]

@@ -17,7 +17,7 @@ use crate::membership::{Reconciler, Removed};
 use crate::proposer::Queue;
 use crate::raft::core::{Core, NoIndex};
 use crate::raft::inbox::Inbox;
-use crate::rounds::Rounds;
+use crate::read_barrier::Rounds;
 use crate::state::Member;
 use crate::transport::BoxFuture;
 

@@ -13,7 +13,7 @@ pub mod secret;
 pub mod sim;
 pub mod tcp;
 mod tls;
-mod unfinished;
+mod unauthenticated;
 
 use std::future::Future;
 use std::io;

@@ -5,8 +5,8 @@
 //! results that the state keeps for each run.
 //!
 //! The window keeps a limited number of results. A new proposal is refused if its result would push out one that a caller still
-//! waits for (`made` predicts this). An abandoned proposal is remembered until its result is delivered, or until later proposals
-//! push it out of the window and it becomes `Stale`.
+//! waits for (`window_forecast` predicts this). An abandoned proposal is remembered until its result is delivered, or until later
+//! proposals push it out of the window and it becomes `Stale`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,16 +14,16 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use crate::bell::Notifier;
 use crate::entry::{EntryBody, InternalCommand};
 use crate::error::Error;
 use crate::ids::{BootNonce, Incarnation, ProposalId};
 use crate::limits::{Limits, PROPOSALS_IN_FLIGHT};
+use crate::notifier::Notifier;
 use crate::state::{Applied, CommandResult, Event, Fate, Registered, State};
 
-mod made;
+mod window_forecast;
 
-use made::WindowForecast;
+use window_forecast::WindowForecast;
 
 /// The registry of waiting callers. Clones share their state.
 #[derive(Clone)]

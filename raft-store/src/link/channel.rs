@@ -16,9 +16,9 @@ use tokio::sync::Notify;
 use super::connection::Connection;
 use super::frame::{self, Control, HEAD_BYTES};
 use super::outbox::Put;
-use crate::bell::Notifier;
 use crate::ids::{Incarnation, MemberId};
 use crate::limits::{CHANNEL_BYTES, CHANNELS, FRAME_BYTES};
+use crate::notifier::Notifier;
 
 /// Credit is returned once this many bytes have been read.
 const CREDIT_STEP: usize = CHANNEL_BYTES / 4;

@@ -19,11 +19,11 @@ use super::frame::{self, CONTROL, Control, FIRST_CHANNEL, REPLY, REQUEST};
 use super::messages::{Lane, Reply, Request};
 use super::outbox::Outbox;
 use super::{Hello, LinkError, Serve, wire};
-use crate::bell::Notifier;
 use crate::clock::Clock;
 use crate::codec;
 use crate::ids::{BootNonce, Incarnation, MemberId};
 use crate::limits::{CALLS_IN_FLIGHT, CALLS_SERVED, CALLS_SERVED_BYTES, FRAME_BYTES};
+use crate::notifier::Notifier;
 use crate::transport::{BoxFuture, Stream};
 
 /// Bytes reserved for a read.

@@ -16,11 +16,11 @@ use super::frame::Control;
 use super::messages::{Lane, Reply, Request};
 use super::peer::{Peer, PeerGuard, ToDial};
 use super::{AddressBook, Hello, Link, LinkError, Refused, Serve, wire};
-use crate::bell::Notifier;
 use crate::clock::Clock;
 use crate::config::Parts;
 use crate::ids::{Incarnation, MemberId};
 use crate::limits::{AWAITING_HELLO, AWAITING_HELLO_PER_MEMBER};
+use crate::notifier::Notifier;
 use crate::transport::{BoxFuture, Connected};
 
 /// A member opens the channel with this name to say that it knows [`Lane::Traffic`]. Nothing is sent on it.

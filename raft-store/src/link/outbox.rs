@@ -4,8 +4,8 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::frame::{self, HEAD_BYTES};
-use crate::bell::Notifier;
 use crate::limits::{OUTBOX_BYTES, OUTBOX_CEILING_BYTES, OUTBOX_CHANNELS_BYTES};
+use crate::notifier::Notifier;
 
 /// A buffer with up to this capacity is reused.
 const MAX_REUSED_BYTES: usize = 512 * 1024;

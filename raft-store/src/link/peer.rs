@@ -11,9 +11,9 @@ use super::connection::Connection;
 use super::frame::CROSSED;
 use super::messages::Lane;
 use super::{Hello, LinkError, Refused, wire};
-use crate::bell::Notifier;
 use crate::ids::{BootNonce, Incarnation, MemberId};
-use crate::seldom::LogThrottle;
+use crate::log_throttle::LogThrottle;
+use crate::notifier::Notifier;
 
 /// A dial whose hello is unanswered for this long yields to the peer's dial.
 const CROSSED_DIAL_TIMEOUT: Duration = Duration::from_secs(1);

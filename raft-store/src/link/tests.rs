@@ -19,8 +19,8 @@ use super::*;
 use crate::clock::RuntimeClock;
 use crate::disk::SimDisk;
 use crate::founding::Alone;
-use crate::gate::{Gate, Tasks};
 use crate::random::Seeded;
+use crate::tasks::{Gate, Tasks};
 use crate::transport::Transport;
 use crate::transport::sim::Network;
 

@@ -1,7 +1,7 @@
 //! The handle through which a log is used.
 
 use super::frame::entry_bytes;
-use super::keeper::SegmentKeeper;
+use super::preallocation::SegmentKeeper;
 use super::read::{in_memory, read};
 use super::reader::{ReadRequest, Reader};
 use super::recover;

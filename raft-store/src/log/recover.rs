@@ -9,7 +9,7 @@
 //! acknowledged, its peers detect that (`raft::promises`).
 
 use super::frame::{self, ALIGN_BYTES, Chain, Frame, HEAD_BYTES, Kind, Record, frame_bytes};
-use super::keeper;
+use super::preallocation;
 use super::segment::{self, FIRST_ID, FRAMES_AT, Header, Segment};
 use super::shared::{Spare, State, UsedSegment};
 use super::tail::{Mark, Marks, Tail};
@@ -249,7 +249,7 @@ pub fn open(
         if settings.must_exist || settings.published.is_some() {
             return Err(Error::Missing(dir.clone()));
         }
-        let first = keeper::make(settings, disk, random, FIRST_ID)?;
+        let first = preallocation::make(settings, disk, random, FIRST_ID)?;
         return Ok(state(
             Replay::new(settings),
             VecDeque::new(),

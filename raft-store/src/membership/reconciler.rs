@@ -14,12 +14,12 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::sight::{Observation, ViewBuilder};
 use super::step::{Next, Step, may_vote, next_step};
 use super::view::{Rules, View};
+use super::view_builder::{Observation, ViewBuilder};
 use crate::entry::InternalCommand;
-use crate::hand_over::HandOver;
 use crate::ids::MemberId;
+use crate::leadership_transfer::HandOver;
 use crate::leases::Leases;
 use crate::limits::Limits;
 use crate::link::messages::{NotServed, Removing};

@@ -17,7 +17,7 @@ use crate::link::Link;
 use crate::link::messages::{Forwarded, NotServed, Reply, Request};
 use crate::proposer::Queue;
 use crate::raft::core::Core;
-use crate::rounds::Rounds;
+use crate::read_barrier::Rounds;
 use crate::state::Registered;
 use crate::waiters::Waiters;
 

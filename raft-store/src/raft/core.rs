@@ -11,26 +11,26 @@ use openraft::{Config, EmptyNode, ServerState, SnapshotPolicy};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
+use super::backpressure::Pacing;
 use super::log_store::{LogStore, ReadGate};
 use super::machine::{Machine, MachineDeps};
 use super::members;
 use super::network::Network;
-use super::pacing::Pacing;
 use super::peers::Peers;
 pub(crate) use super::recovered::{Recovered, recover};
 use super::types::{Command, Raft, Types, decode_meta, to_log_id};
-use crate::bell::Notifier;
 use crate::clock::Clock;
 use crate::config::{Parts, Settings};
 use crate::elections;
 use crate::error::{Fatal, OpenError};
-use crate::gate::Tasks;
 use crate::ids::MemberId;
 use crate::link::Link;
 use crate::log::{self, Log};
+use crate::notifier::Notifier;
 use crate::random::Random;
 use crate::snapshot::publish::Snapshots;
 use crate::spawner::Spawner;
+use crate::tasks::Tasks;
 use crate::waiters::Waiters;
 use crate::watch::Hub;
 
@@ -179,7 +179,7 @@ pub(crate) async fn start(
         spawner: parts.spawner.clone(),
     };
     let startup_vote = log.vote().unwrap_or_default();
-    // Start openraft inside one of this member's tasks, so that its own tasks inherit the simulation's gate (`crate::gate`).
+    // Start openraft inside one of this member's tasks, so that its own tasks inherit the simulation's gate (`crate::tasks`).
     let core_machine = machine.clone();
     let starting = parts
         .tasks

@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::core::Core;
-use super::receiving::Receiving;
+use super::snapshot_receiver::Receiving;
 use super::types::{Error, Types, exact_vote, from_log_id, from_logged, to_log_id, to_vote};
 use crate::elections;
 use crate::ids::MemberId;

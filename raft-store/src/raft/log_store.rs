@@ -23,7 +23,7 @@ use openraft::{AnyError, LogState, OptionalSend, RaftLogReader, StorageIOError};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use super::pacing::Pacing;
+use super::backpressure::Pacing;
 use super::types::{
     Entry, LogId, StorageError, Types, Vote, from_log_id, from_logged, from_vote, to_log_id,
     to_logged, to_vote,

@@ -10,17 +10,17 @@ use openraft::storage::RaftStateMachine;
 use openraft::{AnyError, EntryPayload, OptionalSend, RaftSnapshotBuilder, StorageIOError};
 use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 
+use super::backpressure::Pacing;
 use super::log_store::ReadGate;
-use super::pacing::Pacing;
 use super::types::{
     Entry, Error, LogId, Snapshot, SnapshotFile, SnapshotMeta, StorageError, StoredMembership,
     Types, decode_meta, encode_meta, to_log_id,
 };
-use crate::bell::Notifier;
 use crate::entry::EntryBody;
 use crate::limits::DIFFERENCE_CHANGES;
 use crate::log;
 use crate::membership::Hashes;
+use crate::notifier::Notifier;
 use crate::observe::{Observer, Seen};
 use crate::snapshot::publish::{Published, Snapshots};
 use crate::spawner::{Spawner, free};
@@ -394,7 +394,7 @@ impl RaftStateMachine<Types> for Machine {
         Ok(Box::default())
     }
 
-    /// Only replaces the state in memory. `receiving` has already read the snapshot, verified it and made it durable.
+    /// Only replaces the state in memory. `snapshot_receiver` has already read the snapshot, verified it and made it durable.
     async fn install_snapshot(
         &mut self,
         meta: &SnapshotMeta,

@@ -6,8 +6,8 @@ use std::time::Duration;
 use openraft::{AsyncRuntime, TokioInstant, TokioRuntime};
 use rand::RngCore;
 
-use crate::gate::Tasks;
 use crate::random::{Random as _, SystemRandom};
+use crate::tasks::Tasks;
 
 /// The async runtime for openraft: Tokio, with the calling member's task spawner and random numbers.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -100,8 +100,8 @@ mod tests {
     use std::sync::atomic::{AtomicU64, Ordering};
 
     use super::*;
-    use crate::gate::Gate;
     use crate::random::Random;
+    use crate::tasks::Gate;
 
     /// Counts up: a stream that anybody can predict.
     #[derive(Default)]

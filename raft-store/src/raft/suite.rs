@@ -11,9 +11,9 @@ use openraft::testing::{StoreBuilder, Suite};
 use openraft::{LogState, OptionalSend, RaftLogReader, RaftSnapshotBuilder};
 use tokio::sync::oneshot;
 
+use super::backpressure::Pacing;
 use super::log_store::{LogStore, ReadGate};
 use super::machine::{Machine, MachineDeps};
-use super::pacing::Pacing;
 use super::types::{
     Entry, LogId, Snapshot, SnapshotFile, SnapshotMeta, StorageError, StoredMembership, Types,
     Vote, decode_meta, encode_meta, to_log_id,

@@ -15,12 +15,12 @@ use super::core::{self, Receipt};
 use crate::config::Settings;
 use crate::disk::SimDisk;
 use crate::entry::{EntryBody, InternalCommand};
-use crate::gate::{Gate, Tasks};
 use crate::ids::{BootNonce, MemberId};
 use crate::limits::Limits;
 use crate::link::Nobody;
 use crate::raft::Command;
 use crate::random::Seeded;
+use crate::tasks::{Gate, Tasks};
 use crate::test_cluster::parts;
 use crate::waiters::Waiters;
 

@@ -6,8 +6,8 @@
 
 mod dial;
 mod listen;
+mod maintenance;
 mod socket;
-mod upkeep;
 
 use std::io;
 use std::net::SocketAddr;
@@ -24,15 +24,15 @@ use super::authority::{self, Signer};
 use super::credentials::{self, Credentials, Granted};
 use super::registry::Registry;
 use super::tls::{CertificateChecker, Setup, Stats};
-use super::unfinished::Unauthenticated;
+use super::unauthenticated::Unauthenticated;
 use super::{BoxFuture, Connected, JoinSecret, Transport, certificate};
 use crate::clock::{Clock, WallClock};
 use crate::disk::Disk;
-use crate::gate::Tasks;
 use crate::identity::Identity;
 use crate::ids::MemberId;
 use crate::limits::JOINERS;
 use crate::random::Random;
+use crate::tasks::Tasks;
 
 /// Maximum number of authenticated streams waiting for [`Transport::accept`].
 const ACCEPTED: usize = 64;
@@ -267,7 +267,7 @@ impl Transport for TcpTransport {
 
     fn attach(&self, registry: Arc<dyn Registry>) {
         if self.shared.registry.set(registry).is_ok() {
-            let run = upkeep::run(self.shared.clone());
+            let run = maintenance::run(self.shared.clone());
             let task = self.shared.parts.tasks.spawn(run);
             let _ = self.upkeep.set(task.abort_handle());
         }

@@ -20,8 +20,8 @@ use rustls::{
 use super::certificate::{self, Authority, CertificateInfo};
 use super::credentials::Credentials;
 use crate::clock::{Clock, WallClock};
+use crate::log_throttle::LogThrottle;
 use crate::random::Random;
-use crate::seldom::LogThrottle;
 
 /// The purpose of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -50,7 +50,7 @@ impl World {
         (world, machines)
     }
 
-    fn parts(&self, machine: &Machine, id: MemberId) -> (Parts, Arc<raft_store::gate::Gate>) {
+    fn parts(&self, machine: &Machine, id: MemberId) -> (Parts, Arc<raft_store::tasks::Gate>) {
         let transport = self.network.transport(id, &machine.address);
         let (mut parts, gate) = with_transport(&machine.disk, &self.record, self.seed, transport);
         let stream = match machine.lives {

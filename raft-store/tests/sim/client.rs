@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use raft_store::gate::Tasks;
 use raft_store::ids::{Incarnation, ProposalId, Revision};
 use raft_store::random::{Random, Seeded};
 use raft_store::state::Event;
+use raft_store::tasks::Tasks;
 use raft_store::{Action, Error, Expect, Refusal, Resolution, Store, Write, WriteOutcome};
 use tokio::time::{Instant, sleep, timeout};
 

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use raft_store::disk::{Disk as _, Fault as DiskFault, Open, SimDisk};
-use raft_store::gate::Tasks;
 use raft_store::ids::MemberId;
+use raft_store::tasks::Tasks;
 use tokio::time::{Instant, sleep};
 
 use super::model::Number;

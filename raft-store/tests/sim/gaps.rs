@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use raft_store::Expect;
-use raft_store::gate::Tasks;
+use raft_store::tasks::Tasks;
 use tokio::time::{Instant, sleep};
 
 use super::model::{Model, Number};

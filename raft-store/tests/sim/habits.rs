@@ -13,7 +13,7 @@ const BANNED: &[(&str, &[&str])] = &[
     ("rand::thread_rng", &[]),
     ("getrandom", &["random.rs"]),
     // The gate of the member would not hold such a task.
-    ("tokio::spawn", &["gate.rs"]),
+    ("tokio::spawn", &["tasks.rs"]),
     ("spawn_blocking", &[]),
     ("tokio::task::spawn_local", &[]),
     ("JoinSet", &[]),

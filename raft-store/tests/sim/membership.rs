@@ -7,8 +7,8 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use raft_store::Store;
-use raft_store::gate::Tasks;
 use raft_store::simulation::{self, Failure};
+use raft_store::tasks::Tasks;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::client::Client;

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use raft_store::Expect;
-use raft_store::gate::Tasks;
 use raft_store::random::{Random, Seeded};
 use raft_store::simulation::Failure;
+use raft_store::tasks::Tasks;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::client::{Client, Counts};

@@ -5,9 +5,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use raft_store::gate::Tasks;
 use raft_store::ids::{Incarnation, MemberId};
 use raft_store::random::{Random, Seeded};
+use raft_store::tasks::Tasks;
 use raft_store::{Channel, ChannelError, ChannelReceiver, ChannelSender, Store};
 use tokio::time::{Instant, sleep, timeout};
 

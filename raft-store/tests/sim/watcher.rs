@@ -5,10 +5,10 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use raft_store::gate::Tasks;
 use raft_store::ids::{Incarnation, Revision};
 use raft_store::random::{Random, Seeded};
 use raft_store::state::{self, Item};
+use raft_store::tasks::Tasks;
 use raft_store::watch::{Event, Watch};
 use raft_store::{Error, Store};
 use tokio::time::{Duration, sleep};

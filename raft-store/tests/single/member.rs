@@ -6,9 +6,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use raft_store::disk::SimDisk;
 use raft_store::founding::Alone;
-use raft_store::gate::{Gate, Tasks};
 use raft_store::ids::{Incarnation, Revision};
 use raft_store::random::Seeded;
+use raft_store::tasks::{Gate, Tasks};
 use raft_store::{Error, Expect, FatalWatch, Parts, Settings, Store, WriteOutcome, open};
 use tokio::time::Instant;
 

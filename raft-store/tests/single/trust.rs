@@ -4,10 +4,10 @@ use std::sync::{Arc, OnceLock};
 
 use raft_store::discovery::Discovery;
 use raft_store::founding::Alone;
-use raft_store::gate::{Gate, Tasks};
 use raft_store::ids::MemberId;
 use raft_store::limits::{UNCLAIMED_IDS, UNCLAIMED_IDS_KEPT};
 use raft_store::random::Seeded;
+use raft_store::tasks::{Gate, Tasks};
 use raft_store::transport::registry::{Bound, Registry};
 use raft_store::transport::{BoxFuture, Connected, Nowhere, Transport};
 use raft_store::{Parts, open};

@@ -11,9 +11,9 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use raft_store::clock::{Clock, SystemClock, WallClock};
 use raft_store::disk::{Disk, SimDisk};
-use raft_store::gate::Tasks;
 use raft_store::ids::{MemberId, Revision};
 use raft_store::random::{Seeded, SystemRandom};
+use raft_store::tasks::Tasks;
 use raft_store::transport::registry::{Bound, Registry};
 use raft_store::transport::{
     BoxFuture, Connected, JoinSecret, TcpParts, TcpSettings, TcpTransport, Transport,

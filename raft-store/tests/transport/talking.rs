@@ -62,7 +62,7 @@ async fn open_at(address: &str, disk: Arc<raft_store::disk::SimDisk>, date: Arc<
         random: Arc::new(raft_store::random::SystemRandom),
         clock: Arc::new(raft_store::clock::SystemClock),
         wall: date.clone(),
-        tasks: raft_store::gate::Tasks::system(),
+        tasks: raft_store::tasks::Tasks::system(),
     };
     let port = raft_store::transport::TcpTransport::bind(settings, parts).await;
     let port = Arc::new(port.expect("a port"));

@@ -1,7 +1,6 @@
 //! Administration of a server: the control socket and its commands, health checks and the metrics endpoint, logging,
 //! configuration reloads, and background maintenance.
 
-pub mod about;
 pub mod account_status;
 pub mod accounts;
 mod acting;
@@ -14,11 +13,12 @@ pub mod check;
 pub mod cluster_recovery;
 pub mod commands;
 pub mod console_links;
-pub mod courier;
 pub mod erasure;
 pub mod grant;
 pub mod groups;
+pub mod hook_messages;
 pub mod hosts;
+pub mod member_record;
 pub mod migration;
 pub mod monitoring;
 mod namespace;

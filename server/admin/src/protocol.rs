@@ -460,7 +460,7 @@ pub fn parse_reply<T: serde::de::DeserializeOwned>(value: serde_json::Value) -> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::about::About;
+    use crate::member_record::About;
 
     #[test]
     fn progress_names_silent_members_and_stays_readable_for_older_ones() {

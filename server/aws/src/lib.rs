@@ -4,7 +4,7 @@
 //! of instance metadata (`AWS_ENDPOINT_URL`, `AWS_EC2_METADATA_SERVICE_ENDPOINT`).
 
 pub mod group;
-pub mod records;
+pub mod route53;
 pub mod secrets;
 
 use std::time::Duration;
@@ -48,7 +48,7 @@ impl Service {
         } else {
             "amazonaws.com"
         };
-        if self.name == records::SERVICE.name {
+        if self.name == route53::SERVICE.name {
             format!("https://{}.{domain}", self.name)
         } else {
             format!("https://{}.{region}.{domain}", self.name)

@@ -6,7 +6,6 @@
 //! A stored message is *owed* to the account (a *debt*) until a client acknowledges it, which *pays* the debt. In a cluster, the
 //! account belongs to a *slot*, which is served by one member, its *home*. A `Wire` here is the client's buffered connection.
 
-mod carried;
 mod deliver;
 mod end;
 mod fetch;
@@ -14,11 +13,12 @@ mod frames;
 mod gaps;
 mod hibernation;
 mod mirror;
-mod owed;
+mod offline_delivery;
+mod process_inbox;
 mod resume;
+mod stream_transfer;
 mod subscriptions;
 mod timers;
-mod work;
 
 use std::collections::VecDeque;
 use std::net::IpAddr;

@@ -1,8 +1,8 @@
 //! `eider user`: creates, changes, lists and removes accounts.
 
+mod bulk;
 mod erase;
 mod list;
-mod many;
 mod policy;
 mod profile;
 mod spreadsheet;
@@ -19,7 +19,7 @@ use eider_admin::operations::users::{
 };
 use eider_admin::protocol::{AccountInfo, Count, Failure, FailureKind};
 
-use self::many::Accounts;
+use self::bulk::Accounts;
 use crate::password::PasswordSource;
 use crate::request::ask;
 use crate::{Global, invite, output, session};

@@ -6,8 +6,8 @@
 //! The layers, from the bottom up:
 //!
 //! 1. **Slots** (`eider_base::slots`). Names are hashed into slots, each with one home. Only whole slots move between members.
-//! 2. **Raft store and lease** (`store.rs`, `copies.rs`, `lease.rs`). Members agree on membership and on a few small records in
-//!    the Raft store. A run may serve only while it holds its lease there.
+//! 2. **Raft store and lease** (`store.rs`, `clone_detection.rs`, `lease.rs`). Members agree on membership and on a few small
+//!    records in the Raft store. A run may serve only while it holds its lease there.
 //! 3. **Keeper election** (`keeper.rs`, `keeper_record.rs`). One run, the keeper, runs what a cluster has only once, and has all
 //!    slots that are not spread. This layer also detects failed runs and fences them in the database.
 //! 4. **Placement and rebalancer** (`slot_table.rs`, `placement.rs`, `rebalancer.rs`). The slot table records the home of each
@@ -21,7 +21,7 @@
 //!
 //! `docs/internals/cluster.md` describes normal operation, and `docs/internals/failover.md` describes slot moves and failover.
 
-mod copies;
+mod clone_detection;
 mod keeper;
 mod keeper_record;
 mod lease;

@@ -16,17 +16,17 @@ use raft_store::clock::SystemClock;
 use raft_store::discovery::{self, Discovery, DiscoveryError};
 use raft_store::disk::FileDisk;
 use raft_store::founding::{Created, Founding, FoundingRecord, RecordError};
-use raft_store::gate::Tasks;
 use raft_store::ids::{ClusterId, Incarnation, MemberId};
 use raft_store::random::SystemRandom;
 use raft_store::spawner::Threads;
+use raft_store::tasks::Tasks;
 use raft_store::transport::{BoxFuture, JoinSecret, TcpParts, TcpSettings, TcpTransport};
 use raft_store::{FatalWatch, Parts, Settings, Store};
 use tokio::net::TcpStream;
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::{Instant, timeout};
 
-use crate::copies;
+use crate::clone_detection;
 
 /// The store's directory, inside the data directory.
 const DIRECTORY: &str = "cluster";
@@ -171,7 +171,7 @@ impl Opened {
             incarnation: incarnation.0,
         };
         report("checking that the other members use the same database".to_owned());
-        if let Err(error) = copies::check_database(&self.store, &self.members, run).await {
+        if let Err(error) = clone_detection::check_database(&self.store, &self.members, run).await {
             // If this member has become the leader, hand that over so that the others need not wait for an election.
             let _ = self.store.drain(Instant::now() + CONNECT_TIMEOUT).await;
             return Err(error);
@@ -287,7 +287,7 @@ async fn open_store(
     let port = TcpTransport::bind(tcp, parts).await?;
     let member = port.member();
     let reachable = SocketAddr::new(address, port.local_address().port()).to_string();
-    copies::check_directory(&port, &members, &reachable).await?;
+    clone_detection::check_directory(&port, &members, &reachable).await?;
     let mut settings = Settings::new(dir);
     settings.segment_bytes = SEGMENT_BYTES;
     // Wait at least a second. Otherwise a learner that is still catching up, and so has been steady for zero seconds, would qualify

@@ -7,7 +7,7 @@ use ipnet::IpNet;
 use crate::listeners::{addresses_conflict, socket_addresses};
 use crate::schema::section;
 use crate::validate::{Findings, address_fault};
-use crate::{Config, Secret, spelling};
+use crate::{Config, Secret, address_syntax};
 
 section! {
     /// STUN and TURN servers, which calls need to cross NAT routers and firewalls. Clients find them by XEP-0215.
@@ -90,7 +90,7 @@ impl Calls {
                 name.parse::<IpAddr>().is_ok() || eider_xmpp::jid::prepare_domain(name).is_ok()
             };
             if let Some(name) = name.as_ref().filter(|name| !is_valid(name)) {
-                add(key, name, &spelling::domain_fault(name));
+                add(key, name, &address_syntax::domain_fault(name));
             }
         }
         if let Some(server) = &self.external_server {

@@ -4,9 +4,9 @@ use eider_xmpp::jid::{BareJid, prepare_domain};
 use eider_xmpp::ns;
 use serde_json::Value;
 
+use crate::address_syntax::domain_fault;
 use crate::federation::Fault;
 use crate::schema::{choice, section};
-use crate::spelling::domain_fault;
 use crate::{Config, Host, Secret, is_within};
 
 /// The largest allowed value of `instances`.

@@ -8,8 +8,8 @@ use std::time::Duration;
 use eider_xmpp::jid::prepare_domain;
 use ipnet::IpNet;
 
+use crate::address_syntax::domain_fault;
 use crate::schema::{choice, section};
-use crate::spelling::domain_fault;
 use crate::{Config, TlsMode, TlsVersion, ban_list};
 
 /// The error message for an invalid ban list address.

@@ -6,7 +6,7 @@ use ipnet::IpNet;
 
 use crate::schema::section;
 use crate::validate::{Findings, address_fault};
-use crate::{Accepting, Config, Feature, Host, spelling};
+use crate::{Accepting, Config, Feature, Host, address_syntax};
 
 section! {
     /// The SOCKS5 proxy for file transfers (XEP-0065, "proxy65"). Each host offers it as the service `proxy.HOST`.
@@ -96,7 +96,7 @@ pub(crate) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
         && name.parse::<IpAddr>().is_err()
         && eider_xmpp::jid::prepare_domain(name).is_err()
     {
-        found.add("file_proxy.name", name, spelling::domain_fault(name));
+        found.add("file_proxy.name", name, address_syntax::domain_fault(name));
     }
     let monthly = proxy.monthly_transfers_per_account;
     for (key, value, range) in [

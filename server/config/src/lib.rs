@@ -5,6 +5,7 @@
 
 mod access;
 mod acme;
+mod address_syntax;
 mod admin;
 mod advice;
 mod alerts;
@@ -43,7 +44,6 @@ pub mod secret;
 mod shutdown;
 pub mod sources;
 mod spam;
-mod spelling;
 mod storage;
 mod stored_hosts;
 mod stream_management;

@@ -228,7 +228,7 @@ mod tests {
         const SKIPPED_FILES: &[&str] = &[
             "tests.rs",
             "validate.rs",
-            "spelling.rs",
+            "address_syntax.rs",
             "render.rs",
             "reference.rs",
             "aliases.rs",

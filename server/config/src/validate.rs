@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use crate::aliases::current_key;
 use crate::load::Problem;
-use crate::{Config, acme, components, federation, first_account, spelling, uploads};
+use crate::{Config, acme, address_syntax, components, federation, first_account, uploads};
 
 /// Every problem of a configuration whose types are right. `place` says where a key was set.
 pub(crate) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<Problem> {
@@ -101,7 +101,7 @@ impl<P: Fn(&str) -> String> Findings<P> {
         for account in accounts {
             let jid = eider_xmpp::jid::BareJid::parse(account);
             if !jid.is_ok_and(|jid| jid.localpart().is_some()) {
-                self.add(key, account, spelling::account_fault(account));
+                self.add(key, account, address_syntax::account_fault(account));
             }
         }
     }

@@ -17,7 +17,7 @@ use crate::field::Field;
 use crate::inputs::{Input, Kind};
 use crate::view::{Details, Notice, Page, Section};
 use crate::visit::{Pairs, Visit};
-use crate::{cell, format, layout, result, tailor, visit, wording};
+use crate::{cell, format, input_overrides, layout, result, visit, wording};
 
 #[derive(Template)]
 #[template(path = "console/form.html")]
@@ -69,7 +69,7 @@ impl OperationForm {
         if !visit.may(name) {
             return Err(layout::forbidden(name));
         }
-        let inputs = tailor::inputs(visit, entry).await?;
+        let inputs = input_overrides::inputs(visit, entry).await?;
         let key = wording::key(entry.declaration.name, &visit.query);
         Ok(Self { entry, inputs, key })
     }
@@ -127,7 +127,8 @@ impl OperationForm {
             let posted = form.all(&input.path).join("\n");
             let entered = fixed_value(visit, input).unwrap_or(&posted);
             let entered =
-                tailor::complete(visit, self.entry.declaration.name, &input.path, entered).await;
+                input_overrides::complete(visit, self.entry.declaration.name, &input.path, entered)
+                    .await;
             input.apply(&entered, &mut arguments)?;
         }
         Ok(arguments)

@@ -9,9 +9,9 @@ mod connection;
 mod failures;
 mod guard;
 mod login;
+mod oidc_login;
 mod probes;
 mod session;
-mod sign_in;
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock, Weak};

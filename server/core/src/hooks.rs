@@ -7,14 +7,14 @@
 
 pub mod added;
 mod backlog;
-mod copies;
-mod delivery;
+mod chat_messages;
 mod events;
 mod filters;
 pub mod payloads;
 mod program;
+mod retry_queues;
 mod running;
-mod schedule;
+mod send_loop;
 mod target;
 pub(crate) mod webhook;
 
@@ -33,7 +33,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::added::Added;
 pub use self::backlog::discard;
-pub use self::copies::Courier;
+pub use self::chat_messages::Courier;
 pub use self::events::{account_events, report_events, transfer_events};
 pub use self::running::{Definition, Running};
 pub use self::webhook::is_address_outside;

@@ -18,7 +18,7 @@ mod recent;
 mod records;
 mod resync;
 pub(crate) mod rules;
-mod shared;
+mod shared_groups;
 mod sleeping;
 mod subscriptions;
 

@@ -7,12 +7,12 @@
 mod balance;
 mod connecting;
 mod gateway;
+mod maintenance;
 mod privileges;
 mod reading;
 mod routing;
 mod status;
 mod stream;
-mod waiting;
 mod writing;
 
 use std::collections::{BTreeSet, HashMap};
@@ -89,7 +89,7 @@ impl Components {
             stop: CancellationToken::new(),
             tasks: TaskTracker::new(),
         });
-        shared.tasks.spawn(waiting::maintain(shared.clone()));
+        shared.tasks.spawn(maintenance::maintain(shared.clone()));
         status::register_metrics(&shared);
         Components(shared)
     }

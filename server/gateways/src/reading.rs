@@ -3,7 +3,7 @@
 use eider_config::{COMPONENTS, Config, ExternalComponent};
 use eider_core::sessions::federation::Outbound;
 use eider_s2s::channel::{Reader, Relayed, StreamEnd};
-use eider_s2s::intake::Intake;
+use eider_s2s::flow_control::Intake;
 use eider_s2s::oversized::{Oversized, Refusal};
 use eider_xmpp::error::{StanzaCondition, StanzaError, StreamCondition, StreamError};
 use eider_xmpp::jid::Jid;

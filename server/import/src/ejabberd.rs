@@ -20,7 +20,7 @@ use eider_xmpp::Element;
 
 use crate::dump::{Dump, Row};
 use crate::erlang::Term;
-use crate::held::{Held, HeldRow};
+use crate::join_buffer::{Held, HeldRow};
 use crate::record::{Kind, Owner, Record};
 use crate::sink::{Error, Failure, Outcome, Place, Sink, Source};
 

@@ -6,7 +6,7 @@ pub mod ejabberd;
 pub mod erlang;
 pub mod files;
 pub mod format;
-mod held;
+mod join_buffer;
 pub mod lua;
 pub mod openfire;
 pub mod passwords;

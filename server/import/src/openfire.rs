@@ -18,7 +18,7 @@ use std::time::UNIX_EPOCH;
 use eider_xmpp::Element;
 
 use crate::dump::{Dump, Row};
-use crate::held::Held;
+use crate::join_buffer::Held;
 use crate::record::{Kind, Owner, Record};
 use crate::sink::{Error, Failure, Outcome, Place, Sink, Source};
 

@@ -5,8 +5,8 @@
 
 mod admission;
 mod attempts;
-mod barriers;
 mod gate;
+mod isolation;
 mod rules;
 mod traffic;
 
@@ -18,9 +18,9 @@ pub use admission::{
     Admission, ConnectionPermit, ListenerLimits, PreLoginPermit, Refusal, SessionPermit,
 };
 pub use attempts::{Attempt, AttemptLimits, Attempts, Mark, Stubborn, Windows};
-pub use barriers::Barriers;
 use eider_config::{Action, Config};
 pub use gate::{GatePermit, QueueFull, WeightedGate};
+pub use isolation::Barriers;
 use parking_lot::RwLock;
 pub use rules::{Rules, Subject, within};
 pub use traffic::{Class, Classes, Meter, Verdict};

@@ -7,7 +7,6 @@
 
 mod access;
 mod affiliations;
-mod authority;
 mod authorization;
 mod collections;
 mod config;
@@ -19,6 +18,7 @@ mod form;
 mod items;
 mod nodes;
 mod notify;
+mod ownership;
 mod paging;
 pub mod pending;
 mod progress;
@@ -31,7 +31,6 @@ mod subscriptions;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-pub use authority::Authority;
 pub use config::{AccessModel, Amount, Limits, NodeConfig, SendLast};
 pub use disco::{ACCOUNT_FEATURES, ACCOUNT_IDENTITY, SERVICE_FEATURES};
 use eider_storage::{Storage, Timestamp};
@@ -42,6 +41,7 @@ pub use fan_out::Carrier;
 pub use form::NODE as NODE_FIELD;
 use futures_util::future::BoxFuture;
 pub use nodes::farewell;
+pub use ownership::Authority;
 use prometheus_client::metrics::counter::Counter;
 use quota::Quotas;
 pub use recipients::Addressee;

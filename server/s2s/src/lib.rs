@@ -10,10 +10,10 @@
 pub mod channel;
 mod dialback;
 mod failure;
+pub mod flow_control;
 mod handle;
 mod handover;
 mod incoming;
-pub mod intake;
 mod lanes;
 mod moving;
 pub mod outbox;

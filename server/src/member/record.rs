@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use eider_admin::about::{About, Certificate, Clock, Part};
 use eider_admin::accounts::date;
+use eider_admin::member_record::{About, Certificate, Clock, Part};
 use eider_base::lifecycle::Readiness;
 use eider_base::{clock, tasks};
 use eider_cluster::KeeperElection;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use eider_admin::about::About;
+use eider_admin::member_record::About;
 use eider_cluster::{Error, Joined};
 use eider_storage::{Members, Run};
 use raft_store::ids::{Incarnation, MemberId};

@@ -302,7 +302,7 @@ async fn base(
     let (config, storage, peers) = (ground.config.clone(), &ground.storage, &ground.peers);
     let (ids, resumption_ids) = ids(storage.as_ref()).await?;
     let mut sessions = Sessions::new(ground.revocations.clone(), peers.clone());
-    let courier = eider_admin::courier::courier(ground.answers.clone());
+    let courier = eider_admin::hook_messages::courier(ground.answers.clone());
     sessions.hooks = Hooks::start(
         config.clone(),
         storage.clone(),

@@ -204,7 +204,7 @@ fn registration(parts: &ExtensionParts) -> (Arc<Registration>, Arc<Invitations>)
         storage: parts.storage.clone(),
         changes: parts.changes.clone(),
         invitations: invitations.clone(),
-        courier: eider_admin::courier::courier(parts.answers.clone()),
+        courier: eider_admin::hook_messages::courier(parts.answers.clone()),
         policy: parts.policy.clone(),
         metrics: parts.metrics.clone(),
     });

@@ -9,10 +9,10 @@ use std::path::Path;
 use rusqlite::Connection;
 
 use crate::backup_file::{self, BackupFile};
-use crate::meter::Meter;
 use crate::postgres::archive_databases::snapshot::MovedRows;
 use crate::postgres::pool::Lease;
 use crate::postgres::{NOW_US, Postgres, migrate as postgres_migrate, tables as postgres_tables};
+use crate::progress::Meter;
 use crate::sqlite::maintenance::open_to_read;
 use crate::sqlite::{Use, connect, migrate as sqlite_migrate, tables as sqlite_tables};
 use crate::tables::{Cell, TABLES, Table, row_digest};

@@ -30,7 +30,6 @@ mod imports;
 mod invitations;
 mod ledger;
 mod maintenance;
-mod meter;
 mod metric_history;
 mod missing_keys;
 mod outbox;
@@ -39,6 +38,7 @@ mod password;
 mod postgres;
 mod preferences;
 mod profiles;
+mod progress;
 mod pubsub;
 mod pubsub_collections;
 mod pubsub_events;
@@ -98,7 +98,6 @@ pub use invitations::{
 pub use maintenance::{
     Description, Finding, Maintenance, PoolState, Progress, TableCount, UpkeepTurn,
 };
-pub use meter::PERMILLE;
 pub use metric_history::{MetricRow, MetricRows};
 pub use missing_keys::{KeyGap, MissingKeys};
 pub use outbox::{Outbox, OutboxCleared, OutboxMessage, OutboxRow};
@@ -110,6 +109,7 @@ pub use postgres::archive_databases::{
 pub use postgres::members::{Founded, Members};
 pub use preferences::{ArchiveDefault, ArchivePreferences, BlockList, Preferences, VCard};
 pub use profiles::{Profile, ProfileSummary, Profiles};
+pub use progress::PERMILLE;
 pub use pubsub::{
     PublishOutcome, Pubsub, PubsubAlong, PubsubItem, PubsubItemHead, PubsubKeep, PubsubNews,
     PubsubNode, PubsubRelation, PubsubTerms, Retraction,

@@ -12,7 +12,6 @@
 //!
 //! Internally, `jabber:client` stands for the content namespace of any stream that a stanza arrives on or is sent to.
 
-pub mod carried;
 pub mod datetime;
 pub mod element;
 pub mod error;
@@ -25,6 +24,7 @@ pub mod sasl;
 mod serial;
 pub mod stanza;
 pub mod stream;
+pub mod web_framing;
 pub mod xml;
 
 #[cfg(test)]

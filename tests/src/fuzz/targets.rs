@@ -8,12 +8,12 @@ use eider_config::load::from_text;
 use eider_net::listener::proxy_protocol;
 use eider_net::web::forwarded;
 use eider_net::web::websocket::frames::{Event, Fault, Reader};
-use eider_xmpp::carried::Incoming;
 use eider_xmpp::payload::{
     blocking, bosh, caps, commands, data_forms, delay, disco, forwarding, hints, mam, private,
     pubsub, register, roster, rsm, stanza_id, upload, vcard,
 };
 use eider_xmpp::sasl::{self, ChannelBindings, ClientFirst, ScramHash};
+use eider_xmpp::web_framing::Incoming;
 use eider_xmpp::{
     Child, Element, Frame, Framer, FullJid, Jid, Limits, Received, Stanza, StreamCondition,
     StreamContext, datetime,

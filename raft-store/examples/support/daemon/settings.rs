@@ -10,9 +10,9 @@ use raft_store::clock::{Clock, SystemClock};
 use raft_store::discovery::{Discovery, Fixed};
 use raft_store::disk::FileDisk;
 use raft_store::founding::{Alone, FileRecord, FoundingRecord};
-use raft_store::gate::Tasks;
 use raft_store::random::SystemRandom;
 use raft_store::spawner::Threads;
+use raft_store::tasks::Tasks;
 use raft_store::transport::{JoinSecret, Nowhere, TcpParts, TcpSettings, TcpTransport, Transport};
 use raft_store::{Parts, Settings};
 

@@ -15,7 +15,6 @@ use crate::entry::{
     Action, EntryBody, Expect, InternalCommand, MemberInfo, Op, Proposal, Registration, Write,
 };
 use crate::error::Fatal;
-use crate::gate::{Gate, Tasks};
 use crate::ids::{BootNonce, Incarnation, MemberId, ProposalId};
 use crate::limits::Limits;
 use crate::link::messages::{Reply, Request};
@@ -26,6 +25,7 @@ use crate::raft::compaction::Compaction;
 use crate::raft::core::{self, Core, Receipt};
 use crate::raft::inbox::Inbox;
 use crate::random::{Random, Seeded};
+use crate::tasks::{Gate, Tasks};
 use crate::test_cluster::{has_log, parts};
 use crate::transport::BoxFuture;
 use crate::waiters::Waiters;

@@ -178,7 +178,7 @@ mod run {
             let deadline = Instant::now() + SOON;
             let up = world.up(leader).expect("it leads");
             let removing = async move { store.remove(before, deadline).await };
-            let told = raft_store::gate::Tasks::gated(up.gate)
+            let told = raft_store::tasks::Tasks::gated(up.gate)
                 .spawn(removing)
                 .await;
             if !matches!(told, Ok(Ok(()))) {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raft_store::gate::Tasks;
+use raft_store::tasks::Tasks;
 use tokio::time::{Instant, sleep};
 
 use super::super::model::Number;

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use raft_store::gate::Tasks;
 use raft_store::limits::PROPOSALS_IN_FLIGHT;
+use raft_store::tasks::Tasks;
 use raft_store::{Error, Expect};
 use tokio::time::{Instant, sleep};
 

@@ -214,7 +214,7 @@ mod tests {
     use eider_config::{Engine, Secret};
 
     use super::*;
-    use crate::about::About;
+    use crate::member_record::About;
 
     fn ids(findings: &[Finding]) -> Vec<&str> {
         findings.iter().map(|finding| finding.id).collect()

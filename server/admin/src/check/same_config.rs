@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::finding::{Finding, Kind, Severity, Symptom};
-use crate::about::{About, Certificate, Clock};
+use crate::member_record::{About, Certificate, Clock};
 use crate::protocol::{ClusterMember, ClusterStatus};
 
 /// The largest tolerated difference between clocks.

@@ -6,8 +6,8 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use raft_store::gate::Tasks;
 use raft_store::ids::{Incarnation, MemberId};
+use raft_store::tasks::Tasks;
 use raft_store::{Channel, Peer, Role};
 use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep, timeout};

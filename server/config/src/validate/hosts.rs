@@ -7,7 +7,7 @@ use eider_xmpp::jid::Jid;
 use super::Findings;
 use crate::federation::INVALID_BAN_LIST;
 use crate::hosts::ban_list;
-use crate::{Config, Feature, Host, spelling};
+use crate::{Config, Feature, Host, address_syntax};
 
 /// The maximum length of a host's `blocklist` and `allowlist`.
 const LIST_ENTRIES_MAX: usize = 1_000;
@@ -50,12 +50,12 @@ pub(super) fn validate_host<P: Fn(&str) -> String>(
 ) {
     let key = format!("hosts.{i}.name");
     if eider_xmpp::jid::prepare_domain(&host.name).is_err() {
-        found.add(&key, &host.name, spelling::domain_fault(&host.name));
+        found.add(&key, &host.name, address_syntax::domain_fault(&host.name));
     }
     for name in &host.further_names {
         if eider_xmpp::jid::prepare_domain(name).is_err() {
             let key = format!("hosts.{i}.further_names");
-            found.add(&key, name, spelling::domain_fault(name));
+            found.add(&key, name, address_syntax::domain_fault(name));
         }
     }
     found.accounts(&format!("hosts.{i}.admins"), &host.admins);
@@ -125,7 +125,7 @@ pub(super) fn names<P: Fn(&str) -> String>(config: &Config, found: &mut Findings
     if let Some(name) = &config.public_name
         && eider_xmpp::jid::prepare_domain(name).is_err()
     {
-        found.add("public_name", name, spelling::domain_fault(name));
+        found.add("public_name", name, address_syntax::domain_fault(name));
     }
 }
 

@@ -23,7 +23,7 @@ use tokio::time::timeout;
 
 use super::failures::throttled;
 use super::session::{Basis, Ticket, grant_of};
-use super::{Internal, Peer, check_address, sign_in, unauthenticated};
+use super::{Internal, Peer, check_address, oidc_login, unauthenticated};
 use crate::format::{own_page, url};
 use crate::{LoginPage, login_page};
 
@@ -105,7 +105,7 @@ pub(super) fn parse(form: &[u8]) -> Form {
 /// Shows the login page. This does not redeem a login link, because chat programs and mail filters fetch links for previews.
 async fn show(State(internal): State<Arc<Internal>>, uri: Uri) -> Response {
     let mut query = parse(uri.query().unwrap_or_default().as_bytes());
-    let providers = sign_in::hosts(&internal.config.borrow());
+    let providers = oidc_login::hosts(&internal.config.borrow());
     login_page(LoginPage {
         providers,
         response: uri
@@ -122,7 +122,7 @@ async fn show(State(internal): State<Arc<Internal>>, uri: Uri) -> Response {
 fn refusal(internal: &Internal, failure: &Failure, mut entered: Form) -> Response {
     let mut letters = failure.what.chars();
     let first = letters.next().unwrap_or_default().to_ascii_uppercase();
-    let providers = sign_in::hosts(&internal.config.borrow());
+    let providers = oidc_login::hosts(&internal.config.borrow());
     login_page(LoginPage {
         status: match failure.kind {
             FailureKind::Usage => StatusCode::BAD_REQUEST,
@@ -170,10 +170,11 @@ async fn log_in(
     };
     if let Some(host) = form.remove("sign_in") {
         let next = form.get("next").cloned().unwrap_or_default();
-        let response = sign_in::begin(&internal, &headers, &host.trim().to_lowercase(), next).await;
+        let response =
+            oidc_login::begin(&internal, &headers, &host.trim().to_lowercase(), next).await;
         return response.unwrap_or_else(|failure| refusal(&internal, &failure, form));
     }
-    let begun = sign_in::begun(&internal, &headers);
+    let begun = oidc_login::begun(&internal, &headers);
     if let Some(begun) = &begun {
         form.entry("next".to_owned())
             .or_insert_with(|| begun.next.clone());
@@ -194,7 +195,7 @@ async fn log_in(
 async fn begin_session(
     internal: &Internal,
     form: &Form,
-    begun: Option<&sign_in::SignInState>,
+    begun: Option<&oidc_login::SignInState>,
     peer: Peer,
 ) -> Result<Ticket, Failure> {
     let parts = internal.parts()?;
@@ -209,7 +210,7 @@ async fn begin_session(
         let (basis, arguments) = match form.get("link") {
             Some(secret) => use_link(internal, &parts, secret, peer)?,
             None if form.contains_key("response") => {
-                let vouched = sign_in::finish(internal, begun, field("response")).await?;
+                let vouched = oidc_login::finish(internal, begun, field("response")).await?;
                 account = Some(vouched.account.clone());
                 let login = WebLogin {
                     parts: &parts,

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::{Entered, Outcome, TaskForm, validity};
 use crate::field::Field;
-use crate::tailor;
+use crate::input_overrides;
 use crate::view::Page;
 use crate::visit::Visit;
 
@@ -46,7 +46,7 @@ pub(super) async fn form(visit: &Visit) -> Result<TaskForm, Failure> {
         hosts.any_of(visit.hosts()),
         validity(365 * 24, &[1, 30, 90, 3_650]),
         Field::new("scopes", "Additional scopes", "")
-            .any_of(tailor::scopes(visit))
+            .any_of(input_overrides::scopes(visit))
             .advanced(),
     ];
     Ok(TaskForm::new(

@@ -16,7 +16,7 @@ use super::payloads::{
     AccountData, LoginData, LogoutData, MessageData, MessageFields, PresenceData, ReportData,
     RoomMessageData, TransferData,
 };
-use super::{Definition, Hooks, Running, added, copies, event_bit};
+use super::{Definition, Hooks, Running, added, chat_messages, event_bit};
 use crate::destination::Destination;
 
 /// The longest text from a hook that is passed on, in characters.
@@ -130,7 +130,10 @@ impl Hooks {
         let Some(shared) = self.wanting(event_bit(Message) | event_bit(OfflineMessage)) else {
             return Vec::new();
         };
-        let (config, is_copy) = (shared.config.borrow().clone(), copies::is_copy(stanza));
+        let (config, is_copy) = (
+            shared.config.borrow().clone(),
+            chat_messages::is_copy(stanza),
+        );
         let addresses = stanza.from().zip(stanza.to()).filter(|(from, _)| {
             is_reported(stanza, is_stored) && !(is_copy && config.host(from.domain()).is_some())
         });

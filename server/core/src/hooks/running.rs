@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::Shared;
 use super::added::Added;
-use super::delivery::{self, Memory, Queue};
+use super::send_loop::{self, Memory, Queue};
 use super::target::Target;
 use crate::peers::payload::HookState;
 
@@ -132,7 +132,7 @@ impl Running {
             .has_stored_events()
             .then_some(Queue::Database);
         for queue in stored.into_iter().chain([Queue::Memory]) {
-            let work = delivery::run(shared.clone(), running.clone(), queue);
+            let work = send_loop::run(shared.clone(), running.clone(), queue);
             tasks::spawn(running.stop.clone().run_until_cancelled_owned(work));
         }
         running

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use eider_storage::HookEvent;
 use tokio_util::sync::CancellationToken;
 
-use super::copies::Copies;
+use super::chat_messages::Copies;
 use super::program::Program;
 use super::webhook::Webhook;
 use super::{Definition, Shared};

@@ -6,10 +6,10 @@
 //! A stored message is a delivery *debt* until a client acknowledges (*pays*) it. The writer also stores each account's
 //! *watermark*: the archive position up to which everything is acknowledged.
 
+mod commit_delay;
 mod event_ids;
 mod heartbeat;
 mod queue;
-mod spacing;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Weak};
@@ -305,7 +305,7 @@ impl WriterTask {
                     lingers_until = now + LINGER;
                 }
                 if let Some(pause) =
-                    spacing::pause_after(urgent, now - started).filter(|_| self.is_member)
+                    commit_delay::pause_after(urgent, now - started).filter(|_| self.is_member)
                 {
                     tokio::time::sleep_until(now + pause).await;
                 }

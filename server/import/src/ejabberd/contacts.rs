@@ -5,7 +5,7 @@ use eider_xmpp::{Element, ns};
 
 use super::{Outcome, Reader, non_empty, optional, standalone};
 use crate::dump::Row;
-use crate::held::HeldRow;
+use crate::join_buffer::HeldRow;
 use crate::record::{Contact, Kind, Owner, Record};
 use crate::sink::Error;
 

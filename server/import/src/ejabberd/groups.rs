@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use super::{Failure, Outcome, Reader, non_empty};
 use crate::dump::Row;
 use crate::erlang::{self, Term};
-use crate::held::HeldRow;
+use crate::join_buffer::HeldRow;
 use crate::record::{Kind, Owner, Record, Viewers};
 use crate::sink::Error;
 

@@ -4,7 +4,7 @@
 use super::{Outcome, Reader, field_values, non_empty, optional, parse_xml, standalone};
 use crate::dump::Row;
 use crate::erlang;
-use crate::held::HeldRow;
+use crate::join_buffer::HeldRow;
 use crate::record::{Fields, Item, Kind, Node, Owner, Record};
 use crate::sink::Error;
 

@@ -4,7 +4,7 @@ use eider_xmpp::{Element, ns};
 
 use super::{Outcome, Reader, optional, standalone};
 use crate::dump::Row;
-use crate::held::HeldRow;
+use crate::join_buffer::HeldRow;
 use crate::record::{Kind, Owner, Record};
 use crate::sink::Error;
 

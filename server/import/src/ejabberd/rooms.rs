@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{Outcome, Reader, address, field_values, non_empty, parse_xml, standalone};
 use crate::dump::Row;
 use crate::erlang::{self, Term};
-use crate::held::HeldRow;
+use crate::join_buffer::HeldRow;
 use crate::record::{Affiliation, Fields, Kind, Owner, Record, Room, Subject};
 use crate::sink::Error;
 

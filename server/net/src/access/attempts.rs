@@ -1,11 +1,11 @@
 //! Limits on login attempts per account and per address, and the time that a refused client must wait.
 //!
 //! A wrong password counts against both its account and its address. The recent failures of one account or address are called its
-//! *lane*. `lane.rs` delays attempts before a limit is reached: such an attempt waits for its *turn*. `news.rs` shares the results
-//! with other cluster members.
+//! *lane*. `lane.rs` delays attempts before a limit is reached: such an attempt waits for its *turn*. `cluster_sync.rs` shares the
+//! results with other cluster members.
 
+mod cluster_sync;
 mod lane;
-mod news;
 #[cfg(test)]
 mod simulation;
 #[cfg(test)]
@@ -21,9 +21,9 @@ use std::time::{Duration, Instant};
 use eider_config::{Limits, Login};
 use parking_lot::Mutex;
 
+use self::cluster_sync::{News, Outcome};
 pub use self::lane::Mark;
 use self::lane::{Lane, Rate, Ticket, Wrong};
-use self::news::{News, Outcome};
 pub use self::windows::Windows;
 use self::windows::{MAX_ENTRIES, median};
 use super::counted_address;

@@ -17,9 +17,9 @@ use axum::{Extension, Router};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use eider_config::ConfigWatch;
-use eider_xmpp::carried::{FRAMED_CLOSE, Incoming, Outgoing, Written, write_open};
 use eider_xmpp::error::StreamError;
 use eider_xmpp::stream::{StreamHeader, stream_error};
+use eider_xmpp::web_framing::{FRAMED_CLOSE, Incoming, Outgoing, Written, write_open};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep};
 

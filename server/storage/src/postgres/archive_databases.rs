@@ -1,18 +1,18 @@
 //! Archive databases: additional PostgreSQL databases that hold the older archive rows of each *owner* (an account or a room).
 //!
-//! An owner's *placement*, a row in the main database, says where its rows are. No transaction spans two databases: the `mover`
+//! An owner's *placement*, a row in the main database, says where its rows are. No transaction spans two databases: the mover
 //! copies rows, waits for a *grace time*, verifies the copy, and only then deletes the originals. `docs/internals/archive.md`
 //! explains why each step can be interrupted.
 
 mod amendments;
 mod database;
 mod draining;
-mod filling;
-mod mover;
+mod offloading;
 mod placement;
 pub(super) mod reads;
 pub(super) mod retention;
 mod rows;
+mod scheduler;
 pub(crate) mod snapshot;
 
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use sqlx::postgres::PgRow;
 use tokio::time::Instant;
 
 use self::database::Database;
-pub use self::mover::{ArchiveMover, MoveStep};
+pub use self::scheduler::{ArchiveMover, MoveStep};
 use super::get;
 use super::pool::{Lease, Pool, Statement};
 use crate::{Error, PostgresConfig};

@@ -8,8 +8,8 @@ use sqlx::postgres::{PgConnection, PgDatabaseError, PgRow, PgSeverity};
 use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Row};
 use tokio::time::Instant;
 
+use super::failover::{Hosts, PrimaryWatch};
 use super::fence::Membership;
-use super::hosts::{Hosts, PrimaryWatch};
 use super::latency::Latency;
 use crate::{Error, PostgresConfig};
 

@@ -13,7 +13,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::connection::{Setup, commit_error, error};
-use super::hosts::{NO_RESPONSE, PRIMARY_CHANGED, PrimaryWatch};
+use super::failover::{NO_RESPONSE, PRIMARY_CHANGED, PrimaryWatch};
 use crate::{Error, PoolState};
 
 /// A connection that was idle for longer is checked before use.

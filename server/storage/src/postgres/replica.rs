@@ -9,7 +9,7 @@ use sqlx::AssertSqlSafe;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::archive::LAST_POSITION;
-use super::hosts::NO_RESPONSE;
+use super::failover::NO_RESPONSE;
 use super::pool::{Lease, Pool};
 use super::{get, scalar};
 use crate::{AccountId, Error, PoolState};

@@ -21,7 +21,7 @@ pub(super) const BLOCK_BYTES_MAX: i64 = 256 << 10;
 const JOBS_MAX: usize = 1024;
 
 /// The last block of the owner `$1`, and whether it has no words. The first block is written before the owner's first compact row
-/// (`stored.rs`), and the last one is never deleted.
+/// (`writer_queries.rs`), and the last one is never deleted.
 pub(super) const LAST_BLOCK: &str =
     "SELECT last_pos, after_pos, coalesce(hashes = '', false) FROM archive_words
     WHERE owner = $1 ORDER BY after_pos DESC LIMIT 1";

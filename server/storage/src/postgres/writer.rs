@@ -19,11 +19,11 @@ use tokio::time::{Instant, timeout_at};
 
 pub(crate) use self::handle::Writer;
 use super::connection::{Setup, commit_error, error};
-use super::hosts::PrimaryWatch;
+use super::failover::PrimaryWatch;
 use super::outbox::ClearedCache;
 use super::statement::{self, Allocation};
-use super::stored::{Probe, is_stored, load_heads, note_compact, record_clock_step};
 use super::writer_lock::{Locked, Locker, Locking, TakenBy};
+use super::writer_queries::{Probe, is_stored, load_heads, note_compact, record_clock_step};
 use crate::heads::Heads;
 use crate::ledger::CommitLedger;
 use crate::{AccountId, Commit, CommitError, Error, Position, Unknown};

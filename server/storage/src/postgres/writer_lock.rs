@@ -10,7 +10,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
 use super::connection::Setup;
-use super::hosts::{NO_RESPONSE, PrimaryWatch};
+use super::failover::{NO_RESPONSE, PrimaryWatch};
 use super::lock;
 use crate::Error;
 

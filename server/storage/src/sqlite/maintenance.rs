@@ -11,7 +11,7 @@ use super::pubsub_changes::remove_node_step;
 use super::{Sqlite, all, error, execute, free_space, migrate, optional, tables};
 use crate::backup_file::BackupFile;
 use crate::maintenance::{SWEEP_EXPIRED, SWEEP_REMOVAL_STEPS};
-use crate::meter::Meter;
+use crate::progress::Meter;
 use crate::{
     AccountId, Description, Error, Finding, Maintenance, PoolState, Progress, TableCount,
     Timestamp, UpkeepTurn,

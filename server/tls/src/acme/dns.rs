@@ -5,8 +5,8 @@ use std::time::Duration;
 use aws_lc_rs::digest;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64_URL;
-use eider_aws::records;
-use eider_aws::records::Change;
+use eider_aws::route53;
+use eider_aws::route53::Change;
 use eider_config::Acme;
 use tokio::time::{sleep, timeout};
 
@@ -49,7 +49,7 @@ async fn attempt(config: &Acme, change: Change, record: &str, text: &str) -> Res
     match config.zone_of(record) {
         Some(zone) => {
             let changed =
-                timeout(CHANGE_TIMEOUT, records::change(zone, change, record, text)).await;
+                timeout(CHANGE_TIMEOUT, route53::change(zone, change, record, text)).await;
             changed.unwrap_or_else(|_| Err(format!("timeout after {} s", CHANGE_TIMEOUT.as_secs())))
         }
         None => {

@@ -6,7 +6,7 @@
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
-use eider_aws::records::Change;
+use eider_aws::route53::Change;
 use eider_base::fault::Point;
 use eider_base::{clock, fault};
 use eider_config::{Acme, Config, ConfigWatch, Proof};

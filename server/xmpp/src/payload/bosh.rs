@@ -1,10 +1,10 @@
 //! XEP-0124 §6, XEP-0206: the `<body/>` element that wraps each BOSH request and response
 
-use crate::carried::write_header;
 use crate::element::{Element, write_attr};
 use crate::limits::Limits;
 use crate::ns;
 use crate::stream::{CLOSE, StreamContext, StreamHeader};
+use crate::web_framing::write_header;
 
 /// A client's BOSH request.
 #[derive(Debug)]

@@ -25,6 +25,7 @@ eider_base eider
 eider_base::slots eider::cluster::slots
 eider_c2s eider::c2s
 eider_c2s::router eider::router
+eider_c2s::session::offline_delivery eider::c2s::session::owed
 eider_cli eider::cli
 eider_cluster eider::cluster
 eider_config eider::config
@@ -35,6 +36,7 @@ eider_core::gateway_permissions eider::gateways::permissions
 eider_core::messages eider::account
 eider_core::peers eider::cluster::peers
 eider_core::presence eider::account::presence
+eider_core::presence::shared_groups eider::account::presence::shared
 eider_core::push eider::account::push
 eider_core::spam eider::account::spam
 eider_gateways eider::gateways
@@ -48,11 +50,20 @@ eider_services::ban_lists eider::ban_lists::subscriber
 eider_services::pubsub eider::pubsub::service
 eider_sources eider::sources
 eider_sources::tokens::issuer eider::sources::oidc::provider
+eider_storage::postgres::failover eider_storage::postgres::hosts
 eider_tls eider::tls
 eider_uploads eider::uploads
 eider_xep eider::xep
 eider_xep::file_proxy eider::file_proxy
-eider_xep::upload eider::uploads::request";
+eider_xep::upload eider::uploads::request
+raft_store::founding::cluster_selector raft_store::founding::settle
+raft_store::founding::record_monitor raft_store::founding::keep
+raft_store::founding::status raft_store::founding::standing
+raft_store::leadership_transfer raft_store::hand_over
+raft_store::raft::leadership raft_store::raft::reign
+raft_store::raft::snapshot_receiver raft_store::raft::receiving
+raft_store::raft::snapshot_sender raft_store::raft::sending
+raft_store::transport::tcp::maintenance raft_store::transport::tcp::upkeep";
 
 fn target_of(module: &str) -> String {
     let moved = TARGETS.lines().rev().find_map(|line| {
@@ -168,6 +179,8 @@ mod tests {
         let server = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
         let mut modules = Vec::new();
         collect(&server.join("src"), "eider".to_owned(), &mut modules);
+        let raft_store = server.join("../raft-store/src");
+        collect(&raft_store, "raft_store".to_owned(), &mut modules);
         for entry in std::fs::read_dir(server).unwrap().map(Result::unwrap) {
             let source = entry.path().join("src");
             if source.is_dir() {
@@ -199,6 +212,7 @@ mod tests {
             "eider_storage",
             "eider_turn",
             "eider_xmpp",
+            "raft_store",
         ];
         for target in targets {
             let root = target.split("::").next().unwrap();

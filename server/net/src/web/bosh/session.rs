@@ -8,9 +8,9 @@ use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use eider_xmpp::carried::{Outgoing, Written};
 use eider_xmpp::payload::bosh::{self, Created, Request, Termination};
 use eider_xmpp::stream::StreamHeader;
+use eider_xmpp::web_framing::{Outgoing, Written};
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::oneshot;

@@ -13,7 +13,7 @@ use super::{Problem, RETRY_DELAY, Request, Task};
 use crate::heads::Heads;
 use crate::ledger::CommitLedger;
 use crate::postgres::connection::Setup;
-use crate::postgres::hosts::PrimaryWatch;
+use crate::postgres::failover::PrimaryWatch;
 use crate::postgres::lock;
 use crate::postgres::outbox::ClearedCache;
 use crate::postgres::writer_lock::TakenBy;

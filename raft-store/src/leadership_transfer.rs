@@ -3,7 +3,7 @@
 //! 1. The leader proposes nothing more, and waits until its whole log is applied locally and replicated to the target. The target
 //!    then knows the newest membership, which matters because openraft panics on a vote from an unknown voter.
 //! 2. The leader stores a vote for the target, and so does each other voter that still follows this leader. This step cannot be
-//!    undone. `raft::reign` explains why it is safe.
+//!    undone. `raft::leadership` explains why it is safe.
 //! 3. Once a majority has stored the vote, or after 300 ms, the target starts an election and requests the missing votes.
 //!
 //! A transfer loses no lease. A renewal is granted only after a quorum has confirmed the leader since the renewal was received, and

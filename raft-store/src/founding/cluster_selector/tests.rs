@@ -9,13 +9,13 @@ use crate::clock::RuntimeClock;
 use crate::discovery::{Discovery, Fixed};
 use crate::disk::SimDisk;
 use crate::founding::{FoundingRecord, RecordError};
-use crate::gate::{Gate, Tasks};
 use crate::ids::{BootNonce, MemberId};
 use crate::link::messages::{Reply, Request};
 use crate::link::{AddressBook, LinkError, Refused};
 use crate::log::LogId;
 use crate::random::{Random, Seeded};
 use crate::simulation::seed_count;
+use crate::tasks::{Gate, Tasks};
 use crate::transport::{BoxFuture, Nowhere};
 
 const MEMBERS: usize = 10;

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::bell::Notifier;
 use crate::clock::Clock;
 use crate::ids::{ClusterId, MemberId};
 use crate::link::Refused;
-use crate::seldom::LogThrottle;
+use crate::log_throttle::LogThrottle;
+use crate::notifier::Notifier;
 
 /// A member's status with respect to its cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use tokio::time::{sleep, timeout};
 
+use super::cluster_selector::RECORD_TIMEOUT;
 use super::decide::{Assessment, assess, completed_row};
-use super::settle::RECORD_TIMEOUT;
 use super::{Created, Founding, FoundingRecord, FoundingTracker, RecordError};
 use crate::clock::Clock;
 use crate::ids::ClusterId;

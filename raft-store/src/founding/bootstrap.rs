@@ -7,8 +7,8 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::sleep;
 
-use super::keep::RecordMonitor;
-use super::settle::{ClusterSelector, Selection};
+use super::cluster_selector::{ClusterSelector, Selection};
+use super::record_monitor::RecordMonitor;
 use crate::raft::core::Core;
 use crate::serve::Server;
 use crate::waiters::Waiters;

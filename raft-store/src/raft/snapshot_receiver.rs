@@ -13,9 +13,9 @@ use tokio::time::timeout;
 
 use super::core::Core;
 use super::types::{Snapshot, SnapshotFile, SnapshotMeta, decode_meta, exact_vote, to_log_id};
-use crate::bell::Notifier;
 use crate::link::messages::{Reply, Request};
 use crate::log::Vote;
+use crate::notifier::Notifier;
 use crate::snapshot::receive::{Incoming, Received};
 use crate::spawner::free;
 

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::bell::Notifier;
 use crate::ids::MemberId;
 use crate::limits::{ADDRESS_BYTES, MEMBER_ADDRESSES};
+use crate::notifier::Notifier;
 
 /// Maximum number of hints. The oldest is dropped first.
 const MAX_HINTS: usize = 64;

@@ -14,8 +14,8 @@ use tokio::sync::Semaphore;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::MissedTickBehavior;
 
+use super::retry_queues::{Batch, Schedule, Sent};
 use super::running::Outcome;
-use super::schedule::{Batch, Schedule, Sent};
 use super::{Running, Shared};
 
 /// The most events that are listed at once.
