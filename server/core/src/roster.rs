@@ -5,9 +5,9 @@
 
 pub mod contacts;
 pub mod group_cache;
-pub mod host_groups;
+pub mod legacy_shared_items;
 pub(crate) mod pushes;
-pub mod shared_contacts;
+pub mod shared_groups;
 pub(crate) mod subscription;
 
 use std::hash::{BuildHasher, RandomState};
@@ -30,8 +30,8 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 use crate::peers::{Peers, messages};
 use crate::roster::contacts::{Contacts, state_of};
 use crate::roster::group_cache::GroupCache;
-use crate::roster::host_groups::{View, keep_own_part, merged_item, merged_roster, union};
 use crate::roster::pushes::{interim, item_element, push, removed, shared_push};
+use crate::roster::shared_groups::{View, keep_own_part, merged_item, merged_roster, union};
 use crate::roster::subscription::{
     Entry, Inbound, Outbound, PendingChange, Presence, Request, State,
 };

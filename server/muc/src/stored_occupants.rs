@@ -14,12 +14,12 @@ use eider_xmpp::jid::Jid;
 use eider_xmpp::stanza::{Kind, Stanza};
 use tokio::time::sleep;
 
-use crate::closing::StoredOccupants;
 use crate::database_turns::Turn;
 use crate::delivery;
 use crate::read_position::DeliveryState;
 use crate::room::{Effects, Event};
 use crate::task::{Job, RoomState, Task, Work};
+use crate::unloading::StoredOccupants;
 
 /// Joins and leaves within this time are stored in one commit.
 const STORE_DELAY: Duration = Duration::from_secs(2);

@@ -28,7 +28,6 @@ use tokio::time::Instant;
 
 use crate::bulk_retraction::RetractJob;
 use crate::catch_up::MissedPage;
-use crate::closing::StoredOccupants;
 use crate::database_turns::Turn;
 use crate::delivery;
 use crate::duplicates::{Earlier, SenderKey, sender_key};
@@ -39,6 +38,7 @@ use crate::room::{Effects, Event, Incoming, Room};
 use crate::service::Shared;
 use crate::stored_occupants::{FederatedUsers, Storing};
 use crate::subscriptions::followers::{FollowerJob, Followers};
+use crate::unloading::StoredOccupants;
 
 /// Maximum number of messages that wait for their commit at once.
 pub(crate) const COMMITTING_MAX: usize = 256;

@@ -1,13 +1,14 @@
 //! Federation (RFC 6120 §3, §4.4, §13.7): streams to and from remote servers, and the queues of stanzas for them.
 //!
-//! Each pair of a local and a remote domain has a queue ([`pair`]), which one [`stream`] at a time sends. That is either a stream
-//! that this server opened ([`outgoing`]), or a bidirectional one that the remote server opened ([`incoming`]). Messages are also
-//! stored in the database, in the [`outbox`], until the remote server confirms them.
+//! Each pair of a local and a remote domain has a queue ([`delivery`]), which one [`stream`] at a time sends. That is either a
+//! stream that this server opened ([`outgoing`]), or a bidirectional one that the remote server opened ([`incoming`]). Messages are
+//! also stored in the database, in the [`outbox`], until the remote server confirms them.
 //!
 //! In a cluster, all this runs on the one member that serves the remote domain, its *home*. [`handover`] forwards incoming
 //! streams to that member, and [`moving`] takes and releases domains when they move between members.
 
 pub mod channel;
+mod delivery;
 mod dialback;
 mod failure;
 pub mod flow_control;
@@ -19,7 +20,6 @@ mod moving;
 pub mod outbox;
 mod outgoing;
 pub mod oversized;
-mod pair;
 pub mod queue;
 mod resolve;
 pub mod rules;
@@ -56,9 +56,9 @@ use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use self::delivery::Pair;
 use self::handle::StreamHandle;
 use self::outbox::PendingDeletes;
-use self::pair::Pair;
 use self::queue::QueueLimits;
 use self::resolve::Finder;
 use self::secrets::Secrets;

@@ -9,9 +9,9 @@ use eider_base::tasks::until;
 use futures_util::future::BoxFuture;
 use tokio::time::{Instant, sleep};
 
+use crate::delivery::Pair;
 use crate::failure::{Cause, Failure};
 use crate::handle::StreamHandle;
-use crate::pair::Pair;
 use crate::queue::{QueueLimits, QueuedStanza};
 use crate::stream::CLOSE_TIMEOUT;
 use crate::{Federation, Shared, outbox};

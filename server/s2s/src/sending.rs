@@ -16,10 +16,10 @@ use tokio::time::Instant;
 
 use crate::Shared;
 use crate::channel::{StreamEnd, WRITE_HIGH_BYTES, Writer};
+use crate::delivery::{Outcome, Pair};
 use crate::failure::Failure;
 use crate::handle::StreamHandle;
 use crate::outgoing::Secure;
-use crate::pair::{Outcome, Pair};
 use crate::queue::QueuedStanza;
 
 /// The most domain pairs that one stream sends for. Additional pairs open their own streams.

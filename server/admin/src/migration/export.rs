@@ -18,7 +18,7 @@ use bytes::Bytes;
 use eider_base::sealed_ids::{STANZA_ID_KEY, SealedIds};
 use eider_config::Config;
 use eider_core::messages::stanza_ids::StanzaIds;
-use eider_core::roster::host_groups::HostGroups;
+use eider_core::roster::shared_groups::HostGroups;
 use eider_storage::{AccountSummary, Storage};
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;

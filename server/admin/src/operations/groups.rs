@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use eider_core::account::changes::Account;
 use eider_core::account::groups::NEEDS_UPGRADE;
-use eider_core::roster::host_groups::{HostGroups, VIEWERS_MAX};
+use eider_core::roster::shared_groups::{HostGroups, VIEWERS_MAX};
 use eider_storage::SharedGroup;
 use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};

@@ -1,6 +1,6 @@
 //! Operations on the rosters of accounts.
 
-use eider_core::roster::host_groups::read_roster;
+use eider_core::roster::shared_groups::read_roster;
 use eider_storage::{RosterItem, Subscription};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;

@@ -10,7 +10,7 @@ use futures_util::future::join;
 use super::changes::AccountChanges;
 use crate::peers::{FeatureLevel, messages};
 use crate::roster::group_cache::GroupCache;
-use crate::roster::shared_contacts::{Plan, Wanted};
+use crate::roster::legacy_shared_items::{Plan, Wanted};
 
 /// The maximum number of members in a group.
 pub const MEMBERS_MAX: usize = 2_000;

@@ -147,7 +147,7 @@ impl CachedLists {
         lists.set_blocks(owner, BTreeSet::new());
         let mut roster = None;
         if lists.lists.values().any(|items| needs_roster(items)) {
-            let items = crate::roster::host_groups::read_roster(
+            let items = crate::roster::shared_groups::read_roster(
                 storage,
                 owner.as_str(),
                 record.id,

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use eider_storage::{RosterItem, Subscription};
 use eider_xmpp::jid::BareJid;
 
-use super::host_groups::View;
-use super::shared_contacts::own_item;
+use super::legacy_shared_items::own_item;
+use super::shared_groups::View;
 use super::subscription::State;
 
 /// One contact with a bare JID.

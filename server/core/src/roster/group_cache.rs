@@ -7,7 +7,7 @@ use eider_storage::{AccountId, Error, Storage};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Notify, OnceCell};
 
-use super::host_groups::{HostGroups, View};
+use super::shared_groups::{HostGroups, View};
 use crate::peers::{FeatureLevel, Peers, messages};
 
 /// The current [`HostGroups`] of each host.

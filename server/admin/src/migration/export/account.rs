@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use eider_core::account::privacy::Lists;
-use eider_core::roster::host_groups::{HostGroups, merged_roster};
+use eider_core::roster::shared_groups::{HostGroups, merged_roster};
 use eider_storage::{
     AccountId, AccountSummary, ArchiveDefault, ArchivePreferences, Credentials, LoginRecord,
     RosterItem, ScramKeys, Subscription,

@@ -41,10 +41,12 @@ eider_core::push eider::account::push
 eider_core::spam eider::account::spam
 eider_gateways eider::gateways
 eider_muc eider::muc
+eider_muc::unloading eider::muc::closing
 eider_net eider
 eider_pages eider::web::pages
 eider_pubsub eider::pubsub
 eider_s2s eider::s2s
+eider_s2s::delivery eider::s2s::pair
 eider_services eider::services
 eider_services::ban_lists eider::ban_lists::subscriber
 eider_services::pubsub eider::pubsub::service

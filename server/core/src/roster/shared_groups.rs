@@ -12,7 +12,7 @@ use eider_storage::{
 use eider_xmpp::jid::BareJid;
 
 use super::contacts::{Contact, state_of};
-use super::shared_contacts::own_item;
+use super::legacy_shared_items::own_item;
 use super::stored_state;
 use super::subscription::State;
 use crate::account::user_search::name_on_card;

@@ -20,13 +20,13 @@ use eider_xmpp::payload::muc::Role;
 use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
 use futures_util::stream::{self, StreamExt};
 
-use crate::closing::StoredOccupants;
 use crate::creating::{initial_config, may_create};
 use crate::presence::not_joined_presence;
 use crate::read_position::{DeliveryState, ReadPosition};
 use crate::room::{Effect, Effects, Event, Incoming, Room};
 use crate::subscriptions::requests::subscribing_nick;
 use crate::task::{RoomState, Task};
+use crate::unloading::StoredOccupants;
 use crate::{delivery, history, nick};
 
 /// Number of occupants' accounts that are loaded concurrently.
