@@ -1,4 +1,4 @@
-//! The few AWS API calls that Eider makes without a service SDK, signed with this machine's credentials.
+//! The SDK for S3, and the few other AWS API calls, which Eider signs itself with this machine's credentials.
 //!
 //! No request is sent unless an option enables it. The usual environment variables override the endpoints of the services and
 //! of instance metadata (`AWS_ENDPOINT_URL`, `AWS_EC2_METADATA_SERVICE_ENDPOINT`).
@@ -6,6 +6,9 @@
 pub mod group;
 pub mod route53;
 pub mod secrets;
+
+// Depending on it here makes cargo compile it before `eider-core`. Side by side, the two need 3 GiB.
+pub use aws_sdk_s3 as s3;
 
 use std::time::Duration;
 

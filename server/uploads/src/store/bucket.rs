@@ -10,17 +10,17 @@ use std::time::{Duration, SystemTime};
 
 use async_trait::async_trait;
 use aws_credential_types::provider::{ProvideCredentials, future};
-use aws_sdk_s3::Client;
-use aws_sdk_s3::config::retry::RetryConfig;
-use aws_sdk_s3::config::{
+use eider_aws::MachineCredentials;
+use eider_aws::s3::Client;
+use eider_aws::s3::config::retry::RetryConfig;
+use eider_aws::s3::config::{
     BehaviorVersion, Config, Credentials, IdentityCache, Region, RequestChecksumCalculation,
     ResponseChecksumValidation,
 };
-use aws_sdk_s3::error::{ProvideErrorMetadata, SdkError};
-use aws_sdk_s3::presigning::{PresignedRequest, PresigningConfig};
-use aws_sdk_s3::primitives::ByteStream;
-use aws_sdk_s3::types::{BucketVersioningStatus, ExpirationStatus, Object};
-use eider_aws::MachineCredentials;
+use eider_aws::s3::error::{ProvideErrorMetadata, SdkError};
+use eider_aws::s3::presigning::{PresignedRequest, PresigningConfig};
+use eider_aws::s3::primitives::ByteStream;
+use eider_aws::s3::types::{BucketVersioningStatus, ExpirationStatus, Object};
 use eider_base::clock;
 use eider_base::errors::causes;
 use eider_config::{Addressing, Secret};
