@@ -27,7 +27,7 @@ pub fn prepare(ground: &Ground, place: Place, directory: &Path) -> Result<Comman
          [[listeners.c2s]]\naddress = '{starttls}'\nconnections_per_second_per_address = 0\n\
          [[listeners.s2s]]\naddress = '{starttls}'\n\
          [[listeners.s2s]]\naddress = '{direct}'\nport = 5270\ntls = 'direct'\n\
-         [federation]\nnetworks = ['127.0.0.0/8']\nauthorities = '{}'\n",
+         [federation]\npause_max_seconds = 10\nnetworks = ['127.0.0.0/8']\nauthorities = '{}'\n",
         hosts.join(", "),
         ground.authority.display()
     );

@@ -58,5 +58,11 @@ pub async fn meet(ground: &Ground, services: &mut [Service], pair: [Place; 2]) -
         })?;
         answers.write_all(b"done\n").await?;
     }
-    Ok(people.wait().await?.success())
+    let has_passed = people.wait().await?.success();
+    if !has_passed {
+        for service in services.iter().filter(|one| pair.contains(&one.place)) {
+            println!("-- log of {}\n{}", service.place.name(), service.log());
+        }
+    }
+    Ok(has_passed)
 }
