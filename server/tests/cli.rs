@@ -28,6 +28,7 @@ impl Place {
         let folder = directory::new_directory(&std::env::temp_dir(), &prefix).unwrap();
         let config = folder.join("eider.toml");
         let text = "data_directory = \"data\"\n[[listeners.c2s]]\naddress = \"127.0.0.1\"\nport = 0\n\
+                    [[listeners.web]]\naddress = \"127.0.0.1\"\nport = 0\n[[listeners.component]]\nport = 0\n\
                     [listeners.http]\nport = 0\n[federation]\nenabled = false\n[login]\niterations = 4096\n";
         std::fs::write(&config, text).unwrap();
         Self { folder, config }
@@ -307,7 +308,7 @@ fn a_reload_says_what_changed_and_keeps_the_old_one_where_it_is_wrong() {
     let (code, said) = place.failure(&["reload"], "");
     assert_eq!(code, 6);
     assert!(
-        said.contains("eider.toml:12: archive.retention = 30"),
+        said.contains("eider.toml:17: archive.retention = 30"),
         "{said}"
     );
     std::fs::write(&place.config, format!("{text}[not TOML\n")).unwrap();
