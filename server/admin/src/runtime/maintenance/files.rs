@@ -231,7 +231,7 @@ mod tests {
     use axum::Router;
     use axum::http::{StatusCode, Uri};
     use eider_config::Secret;
-    use eider_storage::{Upload, UploadLimits, UploadPurpose};
+    use eider_storage::{AccountId, Upload, UploadLimits, UploadPurpose};
     use eider_uploads::store::Folder;
     use tokio::net::TcpListener;
 
@@ -244,6 +244,21 @@ mod tests {
         lasting_bytes_max: 9,
         host_bytes_max: None,
     };
+
+    fn slot(account: AccountId, id: &str, made_at: Timestamp, expires_at: Timestamp) -> Upload {
+        Upload {
+            id: id.to_owned(),
+            account,
+            host: "localhost".to_owned(),
+            name: "a".to_owned(),
+            content_type: None,
+            size: 1,
+            purpose: UploadPurpose::Message,
+            made_at,
+            stored_at: None,
+            expires_at,
+        }
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn expired_and_orphaned_files_and_rows_are_deleted() {
@@ -258,18 +273,7 @@ mod tests {
             ("aa3", at(1), at(99)),
             ("aa4", at(30), at(99)),
         ] {
-            let upload = Upload {
-                id: id.to_owned(),
-                account: anna,
-                host: "localhost".to_owned(),
-                name: "a".to_owned(),
-                content_type: None,
-                size: 1,
-                purpose: UploadPurpose::Message,
-                made_at: at(1),
-                stored_at: None,
-                expires_at,
-            };
+            let upload = slot(anna, id, at(1), expires_at);
             storage.upload_reserve(&upload, LIMITS).await.unwrap();
             let stored = storage.upload_store(id, None, 9, stored_at).await;
             assert!(stored.unwrap());
@@ -341,18 +345,8 @@ mod tests {
         let (config, storage, anna) = with_an_account("eider-old-slots").await;
         let now = clock::timestamp();
         for (id, days) in [("aa1", 4), ("aa2", 3), ("aa3", 2)] {
-            let upload = Upload {
-                id: id.to_owned(),
-                account: anna,
-                host: "localhost".to_owned(),
-                name: "a".to_owned(),
-                content_type: None,
-                size: 1,
-                purpose: UploadPurpose::Message,
-                made_at: now.minus_seconds(days * DAY_SECONDS),
-                stored_at: None,
-                expires_at: Timestamp(i64::MAX),
-            };
+            let made_at = now.minus_seconds(days * DAY_SECONDS);
+            let upload = slot(anna, id, made_at, Timestamp(i64::MAX));
             storage.upload_reserve(&upload, LIMITS).await.unwrap();
         }
         let bucket = bucket_refusing("aa2").await;
