@@ -15,7 +15,7 @@ use eider_config::{ConfigWatch, Feature};
 use eider_core::account::changes::AccountChanges;
 pub use eider_core::account::groups::{GROUPS_MAX, MEMBERS_MAX, is_name};
 use eider_core::account::sourced::SourcedAccounts;
-use eider_core::account::user_search;
+use eider_core::account::{assigned_names, user_search};
 use eider_core::peers::messages;
 use eider_storage::{AccountId, Profile, SharedGroup, Storage};
 use eider_xep::avatar::Avatars;
@@ -116,7 +116,8 @@ impl SharedGroups {
     /// Applies changes and reads the directories, until it is dropped. Only the keeper runs this.
     pub fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
-            tokio::join!(self.apply_changes(), self.follow_directories());
+            let names = assigned_names::classify_old_names(&*self.storage);
+            tokio::join!(self.apply_changes(), self.follow_directories(), names);
         })
     }
 

@@ -1,5 +1,6 @@
 //! Local accounts: their cached data, changes to them, their clients, groups, invitations, privacy lists and account sources.
 
+pub mod assigned_names;
 pub mod cache;
 pub mod changes;
 pub mod clients;

@@ -26,6 +26,9 @@ const SPECIAL_LETTERS: [(char, &str); 8] = [
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Profile {
     pub name: Option<String>,
+    /// Whether the user chose the name. Otherwise an administrator or a source assigned it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_name_chosen: bool,
     pub email: Option<String>,
     pub phone: Option<String>,
     pub photo: Option<Vec<u8>>,
@@ -40,13 +43,37 @@ pub struct ProfileSummary {
     pub has_photo: bool,
 }
 
+/// A name that an older version stored without saying whether it was assigned or chosen.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UnclassifiedName {
+    pub account: AccountId,
+    pub name: Option<String>,
+    /// Whether the user created the account, and so has probably chosen the name.
+    pub is_self_registered: bool,
+}
+
 #[async_trait]
 pub trait Profiles {
     /// The profile, which is empty if none was stored.
     async fn profile_get(&self, account: AccountId) -> Result<Profile, Error>;
 
-    /// Replaces the profile, and makes the account [due](crate::Groups::group_due).
-    async fn profile_put(&self, account: AccountId, profile: &Profile) -> Result<(), Error>;
+    /// Replaces the profile, and makes the account [due](crate::Groups::group_due). `name_key` is the key under which
+    /// [`Profiles::profile_assigned`] finds it, and is empty unless it has an assigned name.
+    async fn profile_put(
+        &self,
+        account: AccountId,
+        profile: &Profile,
+        name_key: &str,
+    ) -> Result<(), Error>;
+
+    /// The bare JIDs of up to 10,000 accounts, on any host, whose assigned name has this key. The key must not be empty.
+    async fn profile_assigned(&self, name_key: &str) -> Result<Vec<String>, Error>;
+
+    /// Some of the profiles that have no name key yet.
+    async fn profile_unclassified(&self, limit: u32) -> Result<Vec<UnclassifiedName>, Error>;
+
+    /// Stores the key of such a profile, unless its name has changed meanwhile.
+    async fn profile_classify(&self, name: &UnclassifiedName, name_key: &str) -> Result<(), Error>;
 
     /// Records which name and photo have been published.
     async fn profile_published(&self, account: AccountId, published: &str) -> Result<(), Error>;
@@ -69,10 +96,21 @@ pub trait Profiles {
 
 // The statements of both engines. SQLite needs `?` in place of `$`.
 
-pub(crate) const GET: &str = "SELECT name, email, phone, photo FROM profile WHERE account = $1";
+pub(crate) const GET: &str =
+    "SELECT name, email, phone, photo, coalesce(name IS NOT NULL AND name_key = '', false)
+    FROM profile WHERE account = $1";
 pub(crate) const PUT: &str = "INSERT INTO profile (account, name, email, phone, photo, words)
     SELECT id, $2, $3, $4, $5, $6 FROM account WHERE id = $1
     ON CONFLICT (account) DO UPDATE SET name = $2, email = $3, phone = $4, photo = $5, words = $6";
+/// Follows [`PUT`], whose trigger clears the key of a changed name.
+pub(crate) const PUT_KEY: &str = "UPDATE profile SET name_key = $2 WHERE account = $1";
+pub(crate) const ASSIGNED: &str =
+    "SELECT a.localpart || '@' || a.host FROM profile p JOIN account a ON a.id = p.account
+    WHERE p.name_key = $1 LIMIT 10000";
+pub(crate) const UNCLASSIFIED: &str =
+    "SELECT p.account, p.name, a.source = 0 AND a.new_since IS NOT NULL
+    FROM profile p JOIN account a ON a.id = p.account WHERE p.name_key IS NULL LIMIT $1";
+pub(crate) const CLASSIFY: &str = "UPDATE profile SET name_key = $2 WHERE account = $1 AND name_key IS NULL AND coalesce(name, '') = $3";
 pub(crate) const PUBLISHED: &str = "UPDATE profile SET published = $2 WHERE account = $1";
 /// Each engine appends its test for membership in a list.
 pub(crate) const SUMMARIES: &str =

@@ -84,6 +84,7 @@ const ADDED_COLUMNS: &[(&str, &str, &str)] = &[
     ("account", "policy_exempt", "0"),
     ("archive", "unpacked_size", "NULL"),
     ("archive", "words", "NULL"),
+    ("profile", "name_key", "NULL"),
     ("pubsub_subscription", "since", "0"),
     ("pubsub_subscription", "ends_at", "NULL"),
     ("room_affiliation", "since", "0"),

@@ -18,6 +18,7 @@ pub mod error;
 pub mod framing;
 pub mod jid;
 pub mod limits;
+pub mod nick;
 pub mod ns;
 pub mod payload;
 pub mod sasl;

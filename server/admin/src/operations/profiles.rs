@@ -114,6 +114,7 @@ impl Operation for ProfileSet {
         let id = context.account_id(&account).await?;
         let old = context.storage().profile_get(id).await?;
         let new = Profile {
+            is_name_chosen: old.is_name_chosen && self.name.is_none(),
             name: self.name.or(old.name),
             email: self.email.or(old.email),
             phone: self.phone.or(old.phone),

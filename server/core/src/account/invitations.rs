@@ -409,7 +409,7 @@ impl Invitations {
         let id = changes::id(&*self.storage, &Account::of(account)).await?;
         if !display_name.is_empty() && self.storage.profile_get(id).await? == Profile::default() {
             self.changes
-                .set_profile(account, id, profile::named(display_name))
+                .set_profile(account, id, profile::chosen(display_name))
                 .await?;
         }
         Ok(self.changes.first_room(id).await?)

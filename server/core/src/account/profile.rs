@@ -9,6 +9,7 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::vcard::{self, Photo};
 
+use super::assigned_names;
 use super::changes::AccountChanges;
 
 /// The most characters in a name, an email address or a telephone number.
@@ -26,8 +27,10 @@ pub fn cleaned(profile: Profile) -> Profile {
             .collect();
         Some(line.trim().to_owned()).filter(|line| !line.is_empty())
     };
+    let name = clean(profile.name);
     Profile {
-        name: clean(profile.name),
+        is_name_chosen: profile.is_name_chosen && name.is_some(),
+        name,
         email: clean(profile.email),
         phone: clean(profile.phone),
         photo: profile
@@ -36,11 +39,19 @@ pub fn cleaned(profile: Profile) -> Profile {
     }
 }
 
-/// A profile with only a name.
+/// A profile with only an assigned name.
 pub fn named(name: &str) -> Profile {
     cleaned(Profile {
         name: Some(name.to_owned()),
         ..Profile::default()
+    })
+}
+
+/// A profile with only a name that its user chose.
+pub fn chosen(name: &str) -> Profile {
+    cleaned(Profile {
+        is_name_chosen: true,
+        ..named(name)
     })
 }
 
@@ -115,7 +126,7 @@ impl AccountChanges {
         if old.name.is_none() && new.name.is_some() {
             self.remove_public_name(account, id).await?;
         }
-        self.storage.profile_put(id, &new).await?;
+        assigned_names::store_profile(&*self.storage, id, &new).await?;
         self.groups().changed(account.domain());
         Ok(())
     }

@@ -49,6 +49,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/postgres/0037_room_subscriptions.sql"),
     include_str!("../../migrations/postgres/0038_conversation_cache.sql"),
     include_str!("../../migrations/postgres/0039_people.sql"),
+    include_str!("../../migrations/postgres/0040_assigned_names.sql"),
 ];
 
 /// The locks that migrations need on tables in use by older members, in the order in which those members take them.

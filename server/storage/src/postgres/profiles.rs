@@ -7,10 +7,18 @@ use sqlx::postgres::PgRow;
 use super::pool::Lease;
 use super::{Postgres, get};
 use crate::groups::MARK_ACCOUNT;
-use crate::profiles::{GET, PUBLISHED, PUT, SUMMARIES, search_query, words_of};
-use crate::{AccountFilter, AccountId, Error, Profile, ProfileSummary, Profiles};
+use crate::profiles::{
+    ASSIGNED, CLASSIFY, GET, PUBLISHED, PUT, PUT_KEY, SUMMARIES, UNCLASSIFIED, search_query,
+    words_of,
+};
+use crate::{AccountFilter, AccountId, Error, Profile, ProfileSummary, Profiles, UnclassifiedName};
 
-async fn put(lease: &mut Lease, account: AccountId, profile: &Profile) -> Result<(), Error> {
+async fn put(
+    lease: &mut Lease,
+    account: AccountId,
+    profile: &Profile,
+    name_key: &str,
+) -> Result<(), Error> {
     let statement = sqlx::query(PUT)
         .bind(account.0)
         .bind(&profile.name)
@@ -19,6 +27,9 @@ async fn put(lease: &mut Lease, account: AccountId, profile: &Profile) -> Result
         .bind(&profile.photo)
         .bind(words_of(profile));
     lease.execute(statement).await?;
+    lease
+        .execute(sqlx::query(PUT_KEY).bind(account.0).bind(name_key))
+        .await?;
     lease
         .execute(sqlx::query(MARK_ACCOUNT).bind(account.0))
         .await
@@ -36,13 +47,46 @@ impl Profiles for Postgres {
             email: get(&row, 1)?,
             phone: get(&row, 2)?,
             photo: get(&row, 3)?,
+            is_name_chosen: get(&row, 4)?,
         })
     }
 
-    async fn profile_put(&self, account: AccountId, profile: &Profile) -> Result<(), Error> {
+    async fn profile_put(
+        &self,
+        account: AccountId,
+        profile: &Profile,
+        name_key: &str,
+    ) -> Result<(), Error> {
         let mut lease = self.begin().await?;
-        let result = put(&mut lease, account, profile).await;
+        let result = put(&mut lease, account, profile, name_key).await;
         lease.end(result).await
+    }
+
+    async fn profile_assigned(&self, name_key: &str) -> Result<Vec<String>, Error> {
+        let rows = self.all(sqlx::query(ASSIGNED).bind(name_key)).await?;
+        rows.iter().map(|row| get(row, 0)).collect()
+    }
+
+    async fn profile_unclassified(&self, limit: u32) -> Result<Vec<UnclassifiedName>, Error> {
+        let rows = self
+            .all(sqlx::query(UNCLASSIFIED).bind(i64::from(limit)))
+            .await?;
+        let name = |row: &PgRow| {
+            Ok(UnclassifiedName {
+                account: AccountId(get(row, 0)?),
+                name: get(row, 1)?,
+                is_self_registered: get(row, 2)?,
+            })
+        };
+        rows.iter().map(name).collect()
+    }
+
+    async fn profile_classify(&self, name: &UnclassifiedName, name_key: &str) -> Result<(), Error> {
+        let statement = sqlx::query(CLASSIFY)
+            .bind(name.account.0)
+            .bind(name_key)
+            .bind(name.name.as_deref().unwrap_or_default());
+        self.write(statement).await.map(drop)
     }
 
     async fn profile_published(&self, account: AccountId, published: &str) -> Result<(), Error> {

@@ -6,8 +6,11 @@ use rusqlite::params;
 use super::groups::numbered;
 use super::{Sqlite, all, execute, optional};
 use crate::groups::MARK_ACCOUNT;
-use crate::profiles::{GET, PUBLISHED, PUT, SUMMARIES, search_query, words_of};
-use crate::{AccountFilter, AccountId, Error, Profile, ProfileSummary, Profiles};
+use crate::profiles::{
+    ASSIGNED, CLASSIFY, GET, PUBLISHED, PUT, PUT_KEY, SUMMARIES, UNCLASSIFIED, search_query,
+    words_of,
+};
+use crate::{AccountFilter, AccountId, Error, Profile, ProfileSummary, Profiles, UnclassifiedName};
 
 #[async_trait]
 impl Profiles for Sqlite {
@@ -19,18 +22,54 @@ impl Profiles for Sqlite {
                     email: row.get(1)?,
                     phone: row.get(2)?,
                     photo: row.get(3)?,
+                    is_name_chosen: row.get(4)?,
                 })
             })
         });
         Ok(found.await?.unwrap_or_default())
     }
 
-    async fn profile_put(&self, account: AccountId, profile: &Profile) -> Result<(), Error> {
+    async fn profile_put(
+        &self,
+        account: AccountId,
+        profile: &Profile,
+        name_key: &str,
+    ) -> Result<(), Error> {
         let (new, words) = (profile.clone(), words_of(profile));
+        let name_key = name_key.to_owned();
         self.write(move |c| {
             let values = params![account.0, new.name, new.email, new.phone, new.photo, words];
             execute(c, &numbered(PUT), values)?;
+            execute(c, &numbered(PUT_KEY), params![account.0, name_key])?;
             execute(c, &numbered(MARK_ACCOUNT), [account.0]).map(drop)
+        })
+        .await
+    }
+
+    async fn profile_assigned(&self, name_key: &str) -> Result<Vec<String>, Error> {
+        let name_key = name_key.to_owned();
+        self.read(move |c| all(c, &numbered(ASSIGNED), [name_key], |row| row.get(0)))
+            .await
+    }
+
+    async fn profile_unclassified(&self, limit: u32) -> Result<Vec<UnclassifiedName>, Error> {
+        self.read(move |c| {
+            all(c, &numbered(UNCLASSIFIED), [limit], |row| {
+                Ok(UnclassifiedName {
+                    account: AccountId(row.get(0)?),
+                    name: row.get(1)?,
+                    is_self_registered: row.get(2)?,
+                })
+            })
+        })
+        .await
+    }
+
+    async fn profile_classify(&self, name: &UnclassifiedName, name_key: &str) -> Result<(), Error> {
+        let (account, name_key) = (name.account.0, name_key.to_owned());
+        let name = name.name.clone().unwrap_or_default();
+        self.write(move |c| {
+            execute(c, &numbered(CLASSIFY), params![account, name_key, name]).map(drop)
         })
         .await
     }

@@ -150,6 +150,7 @@ pub(crate) const TABLES: &[Table] = &[
             ("photo", Bytes),
             ("words", Text),
             ("published", Text),
+            ("name_key", Text),
         ],
     },
     Table {

@@ -222,6 +222,7 @@ macro_rules! conformance {
             groups::a_search_finds_the_listed_and_fellow_members,
             groups::an_edit_keeps_invited_members_and_a_rename_keeps_references,
             groups::the_strictest_default_policy_applies, profiles::accounts_are_found_by_the_words_of_their_names,
+            profiles::assigned_names_are_found_by_their_key,
             accounts::enabled_accounts_that_lack_keys_are_counted,
             captchas::a_captcha_has_one_attempt_until_it_expires,
             reports::the_newest_reports_stay,

@@ -13,7 +13,7 @@ use eider_storage::{Config, PostgresConfig, PubsubKeep, PubsubRelation, PubsubTe
 pub const VERSION_5: &str = "DROP TABLE upload, outbox, abuse_report, session_record; DROP FUNCTION upload_of_removed CASCADE;
     DROP TABLE hook_event;
     DROP TABLE profile, host_policy, group_viewer, invitation_group, account_word;
-    DROP FUNCTION account_words, profile_words CASCADE;
+    DROP FUNCTION account_words, profile_words, profile_name_changed CASCADE;
     DROP TABLE shared_group, group_member, group_account, search_entry; ALTER TABLE roster DROP COLUMN shared;
     DROP TABLE stranger; DROP INDEX account_awaiting_approval;
     ALTER TABLE account DROP COLUMN source, DROP COLUMN subject, DROP COLUMN new_since, DROP COLUMN contact_policy, DROP COLUMN last_login, DROP COLUMN limited_at;

@@ -2,7 +2,7 @@
 
 use eider_base::clock;
 use eider_core::account::clients::DEVICE_PASSWORDS_MAX;
-use eider_core::account::{profile, user_search};
+use eider_core::account::{assigned_names, profile, user_search};
 use eider_muc::RoomConfig;
 use eider_storage::{
     AccountId, AccountSource, ContactPolicy, DevicePassword, Error, Profile, RoomAffiliation,
@@ -131,9 +131,8 @@ pub async fn put(
         DEVICE_PASSWORDS => return put_device_passwords(storage, id, decode(text)?).await,
         SEARCH_LISTED => return user_search::index(storage, owner, id, Some(decode(text)?)).await,
         PROFILE => {
-            return storage
-                .profile_put(id, &profile::cleaned(decode(text)?))
-                .await;
+            let profile = profile::cleaned(decode(text)?);
+            return assigned_names::store_profile(storage, id, &profile).await;
         }
         HATS => return put_hats(storage, owner.as_str(), id, text).await,
         _ => return Err(INVALID),

@@ -4,7 +4,7 @@ use eider_config::Config;
 use eider_storage::{AccountOrigin, AccountSource, Credentials, HOST_ACCOUNTS, HookEvent, Storage};
 
 use super::{Account, Error, NewAccount, credentials};
-use crate::account::profile;
+use crate::account::{assigned_names, profile};
 
 impl NewAccount {
     /// A trusted local account with this password.
@@ -45,7 +45,7 @@ pub(super) async fn create(
         other => other.into(),
     })?;
     if let Some(name) = &new.display_name
-        && let Err(error) = storage.profile_put(id, &profile::named(name)).await
+        && let Err(error) = assigned_names::store_profile(storage, id, &profile::named(name)).await
     {
         tracing::warn!(account = account.jid(), %error, "cannot store the display name of a new account");
     }

@@ -36,6 +36,7 @@ impl SourcedAccounts {
             let old = storage.profile_get(id).await?;
             let mut new = old.clone();
             // An administrator may name those for whom the source has no name.
+            new.is_name_chosen &= person.display_name.is_none();
             new.name = person.display_name.clone().or(new.name);
             if let Some(Details {
                 email,

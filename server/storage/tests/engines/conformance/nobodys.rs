@@ -13,6 +13,12 @@ pub const NOBODYS: &[(&str, &str)] = &[
     ("group_edit", "an administrator's"),
     ("host_policy", "an administrator's"),
     ("host_policy_put", "an administrator's"),
+    (
+        "profile_assigned",
+        "the server's, to protect assigned names",
+    ),
+    ("profile_classify", "the keeper's"),
+    ("profile_unclassified", "the keeper's"),
     ("profile_search", "an administrator's"),
     ("profile_summaries", "an administrator's"),
     ("group_hosts", "the server's own"),

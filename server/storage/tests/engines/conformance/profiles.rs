@@ -22,7 +22,7 @@ pub async fn accounts_are_found_by_the_words_of_their_names(bench: &mut Bench) {
         .unwrap();
     let pupil = account(s, "s1001").await;
     for name in ["Old Name", "Özlem Yılmaz O’Groß Stone-Berg"] {
-        s.profile_put(pupil, &named(name)).await.unwrap();
+        s.profile_put(pupil, &named(name), "").await.unwrap();
     }
     let summary = s.profile_summaries(&[pupil]).await.unwrap().remove(0);
     assert!(summary.has_photo && summary.name.is_some());
@@ -46,14 +46,38 @@ pub async fn accounts_are_found_by_the_words_of_their_names(bench: &mut Bench) {
     }
 }
 
+pub async fn assigned_names_are_found_by_their_key(bench: &mut Bench) {
+    let s = &bench.storage;
+    let (teacher, pupil) = (account(s, "t1").await, account(s, "s1").await);
+    let chosen = Profile {
+        is_name_chosen: true,
+        ..named("Ms Weber")
+    };
+    s.profile_put(pupil, &chosen, "").await.unwrap();
+    for (name, key) in [
+        ("王老师", "王老师"),
+        ("Ms Weber", "ms weber"),
+        ("MS WEBER", "ms weber"),
+    ] {
+        s.profile_put(teacher, &named(name), key).await.unwrap();
+        assert_eq!(s.profile_assigned(key).await.unwrap(), ["t1@example.org"]);
+    }
+    assert!(s.profile_assigned("王老师").await.unwrap().is_empty());
+    assert_eq!(s.profile_get(pupil).await.unwrap(), chosen);
+    assert!(!s.profile_get(teacher).await.unwrap().is_name_chosen);
+    assert!(s.profile_unclassified(9).await.unwrap().is_empty());
+}
+
 pub async fn calls_of_a_stranger(
     s: &Arc<dyn Storage>,
     alice: AccountId,
     eve: AccountId,
 ) -> [(&'static str, bool); 4] {
-    s.profile_put(alice, &named("Alice")).await.unwrap();
+    s.profile_put(alice, &named("Alice"), "alice")
+        .await
+        .unwrap();
     let (read, groups) = (s.profile_get(eve).await, s.group_memberships(eve).await);
-    s.profile_put(eve, &named("Eve")).await.unwrap();
+    s.profile_put(eve, &named("Eve"), "eve").await.unwrap();
     s.profile_published(eve, "/Eve").await.unwrap();
     let progress = s.group_progress(alice).await.unwrap().unwrap();
     let kept = s.profile_get(alice).await.unwrap();

@@ -1,4 +1,4 @@
-//! XEP-0045 §17.1: compares nicknames so that look-alikes count as the same, which prevents impersonation.
+//! XEP-0045 §17.1: compares nicknames and display names so that look-alikes count as the same, which prevents impersonation.
 
 use unicode_normalization::UnicodeNormalization;
 use unicode_security::confusable_detection::skeleton;

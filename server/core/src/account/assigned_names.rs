@@ -1,0 +1,148 @@
+//! A display name that an administrator or a source assigns is an identity: nobody else may choose it, or one that looks the same.
+//!
+//! Two accounts can still be assigned the same name. A name that a user chose is not protected.
+
+use std::time::Duration;
+
+use eider_base::errors::storage_error;
+use eider_storage::{AccountId, Error, Profile, Storage};
+use eider_xmpp::element::Element;
+use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::jid::BareJid;
+use eider_xmpp::{nick, ns};
+
+/// The most names in one profile. Each costs a query.
+const NAMES_MAX: usize = 32;
+/// The most characters of a key that are stored. Normalisation can make a name too long for an index.
+const KEY_CHARACTERS: usize = 400;
+const CLASSIFY_BATCH: u32 = 100;
+/// How often to look for names that a member of the previous release has written.
+const CLASSIFY_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The stored key of a name, which is empty if the name is invisible.
+fn key_of(name: &str) -> String {
+    let key = nick::key(name).unwrap_or_default();
+    key.chars().take(KEY_CHARACTERS).collect()
+}
+
+/// Stores a profile, with the key by which its name is found if it is assigned.
+///
+/// # Errors
+/// If the database fails.
+pub async fn store_profile(
+    storage: &dyn Storage,
+    id: AccountId,
+    profile: &Profile,
+) -> Result<(), Error> {
+    let assigned = profile.name.as_deref().filter(|_| !profile.is_name_chosen);
+    let key = assigned.map(key_of).unwrap_or_default();
+    storage.profile_put(id, profile, &key).await
+}
+
+/// The accounts, on any host, that have been assigned this name or one that looks the same.
+///
+/// # Errors
+/// If the database fails.
+pub async fn holders(storage: &dyn Storage, name: &str) -> Result<Vec<BareJid>, Error> {
+    let key = key_of(name);
+    if key.is_empty() {
+        return Ok(Vec::new());
+    }
+    let all = storage.profile_assigned(&key).await?;
+    Ok(all
+        .iter()
+        .filter_map(|jid| BareJid::parse(jid).ok())
+        .collect())
+}
+
+/// Whether a name is assigned to an account of `host`, and not also to `chooser`.
+///
+/// # Errors
+/// If the database fails.
+pub async fn is_taken(
+    storage: &dyn Storage,
+    host: &str,
+    chooser: Option<&BareJid>,
+    name: &str,
+) -> Result<bool, Error> {
+    let holders = holders(storage, name).await?;
+    Ok(holders.iter().any(|holder| holder.domain() == host)
+        && chooser.is_none_or(|own| !holders.contains(own)))
+}
+
+/// The names in a vCard (XEP-0054), a vCard4 (XEP-0292) or a nickname (XEP-0172).
+pub fn names_in(payload: &Element) -> Vec<String> {
+    if payload.is("nick", ns::NICK) {
+        return vec![payload.text()];
+    }
+    let mut names = Vec::new();
+    for field in payload.children() {
+        let part = |name: &str| {
+            let found = field
+                .children()
+                .find(|part| part.name().eq_ignore_ascii_case(name));
+            found.map(Element::text)
+        };
+        match field.name() {
+            "FN" | "NICKNAME" => names.push(field.text()),
+            "fn" | "nickname" => names.extend(field.children().map(Element::text)),
+            "N" | "n" => {
+                let parts = ["prefix", "given", "family", "surname"]
+                    .into_iter()
+                    .filter_map(part);
+                names.push(Vec::from_iter(parts).join(" "));
+            }
+            _ => {}
+        }
+    }
+    names
+}
+
+/// Checks the names that a user publishes about herself. The names in `kept` are hers already, so she may publish them again.
+///
+/// # Errors
+/// `conflict` if a name is assigned to somebody else on her host.
+pub async fn check_chosen(
+    storage: &dyn Storage,
+    account: &BareJid,
+    names: &[String],
+    kept: &[String],
+) -> Result<(), StanzaError> {
+    if names.len() > NAMES_MAX {
+        let text = format!("a profile can have at most {NAMES_MAX} names");
+        return Err(StanzaError::new(StanzaCondition::NotAcceptable).text(text));
+    }
+    for name in names.iter().filter(|name| !kept.contains(name)) {
+        let is_taken = is_taken(storage, account.domain(), Some(account), name).await;
+        if is_taken.map_err(|error| storage_error(&error))? {
+            let text =
+                "this name, or a similar one, is assigned to another user; choose a different one";
+            return Err(StanzaError::new(StanzaCondition::Conflict).text(text));
+        }
+    }
+    Ok(())
+}
+
+/// Decides whether the names that version 0.2 has stored were assigned or chosen. It runs until it is dropped.
+pub async fn classify_old_names(storage: &dyn Storage) {
+    loop {
+        if let Err(error) = classify_all(storage).await {
+            tracing::debug!(%error, "cannot classify the display names of an older version");
+        }
+        tokio::time::sleep(CLASSIFY_INTERVAL).await;
+    }
+}
+
+async fn classify_all(storage: &dyn Storage) -> Result<(), Error> {
+    loop {
+        let batch = storage.profile_unclassified(CLASSIFY_BATCH).await?;
+        for old in &batch {
+            let assigned = old.name.as_deref().filter(|_| !old.is_self_registered);
+            let key = assigned.map(key_of).unwrap_or_default();
+            storage.profile_classify(old, &key).await?;
+        }
+        if batch.len() < CLASSIFY_BATCH as usize {
+            return Ok(());
+        }
+    }
+}
