@@ -104,11 +104,8 @@ class Aws(Deployment):
         run("strip", "-o", self.directory / "released", os.environ["EIDER_OLDER"])
         self.remove_data()
         self.stage.variables = self.stage.inputs()
-        self.use_last_release()
-        self.apply(self.directory / "released")
-
-    def use_last_release(self) -> None:
         self.stage.use_modules(LAST_RELEASE)
+        self.apply(self.directory / "released")
 
     def upgrade(self) -> None:
         self.stage.variables = self.stage.inputs()
@@ -193,10 +190,8 @@ class Single(Aws):
 
     def apply(self, binary: Path) -> None:
         service = self.stage.service
-        # The last release has no check.
-        if (service.root / "../../modules/options").exists():
-            service.set_variables(self.stage.variables | {"binary": str(binary)})
-            service.apply("-target=module.options.terraform_data.check")
+        service.set_variables(self.stage.variables | {"binary": str(binary)})
+        service.apply("-target=module.options.terraform_data.check")
         self.stage.apply(binary)
         self.stage.follow_state()
         self.wait_for_server()
@@ -214,12 +209,6 @@ class Single(Aws):
 
     def remove_data(self) -> None:
         self.stage.service.tofu("state", "rm", "aws_ebs_volume.data")
-
-    def use_last_release(self) -> None:
-        """Its example has no input for options, so those that name the test's CA are written into the copy."""
-        super().use_last_release()
-        options = "".join(f'"{name}" = "{value}"\n' for name, value in self.stage.variables.pop("options").items())
-        self.stage.service.edit("main.tf", '"data_directory"', options + '"data_directory"')
 
 
 def main() -> None:

@@ -188,7 +188,7 @@ class Chart(Deployment):
         load_eider(image, Path(os.environ["EIDER_OLDER"]))
         self.release.helm("uninstall")
         self.begin_release("story-upgrade")
-        self.release.upgrade(f"--set=image={image}", chart=released_chart(self.release.directory, LAST_RELEASE))
+        self.release.upgrade(f"--set=image={image}", chart=released_chart(self.release.directory))
         self.release.settled()
         self.assign_address()
         until("the Ingress reaches the server", self.is_routed)

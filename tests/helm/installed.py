@@ -8,6 +8,7 @@ from pathlib import Path
 
 from chart import CHART, LEAST
 from chat import Chat
+from deployment import LAST_RELEASE
 from kubernetes import GATEWAY, Kubernetes, Object
 from steps import ROOT, run, step, until
 
@@ -33,7 +34,6 @@ CERTIFICATE_VALUES = """
 volumes: {/certificates/example.org: {secret: {secretName: certificate}}}
 config: {tls: {certificate_directory: /certificates}}
 """
-RELEASE = "5b4d526"
 # What the Prometheus operator would bring.
 SERVICE_MONITORS = {
     "metadata": {"name": "servicemonitors.monitoring.coreos.com"},
@@ -132,8 +132,8 @@ def condition(pod: Object, kind: str) -> bool:
     return any(one["type"] == kind and one["status"] == "True" for one in pod["status"].get("conditions", []))
 
 
-def released_chart(directory: Path, commit: str = RELEASE) -> Path:
-    archive = subprocess.run(["git", "-C", ROOT, "archive", commit, "helm"], check=True, capture_output=True)
+def released_chart(directory: Path) -> Path:
+    archive = subprocess.run(["git", "-C", ROOT, "archive", LAST_RELEASE, "helm"], check=True, capture_output=True)
     subprocess.run(["tar", "-x", "-C", directory], input=archive.stdout, check=True)
     return directory / "helm"
 
@@ -152,7 +152,7 @@ def check_upgrade(kubernetes: Kubernetes, released_image: str) -> Release:
     """One server with SQLite, installed by the last release's chart and then upgraded."""
     release = Release(kubernetes, "one")
     release.arguments.append("--set=volume.size=1.5Gi")
-    with step(f"the chart of {RELEASE} installs {released_image}, and two accounts chat through the Service"):
+    with step(f"the chart of {LAST_RELEASE} installs {released_image}, and two accounts chat through the Service"):
         release.upgrade(f"--set=image={released_image}", chart=released_chart(release.directory))
         release.settled()
         release.add_accounts()

@@ -44,7 +44,7 @@ def main() -> None:
             start_node(kubernetes)
             load_eider(IMAGE, eider)
         if not is_story:
-            check_releases(kubernetes, directory, is_short)
+            check_releases(kubernetes, eider, directory, is_short)
         if not is_short:
             story.tell(Chart(kubernetes))
     except BaseException:
@@ -52,11 +52,10 @@ def main() -> None:
         raise
 
 
-def check_releases(kubernetes: Kubernetes, directory: Path, is_short: bool) -> None:
-    released_image = IMAGE
-    if older := os.environ.get("EIDER_OLDER"):
-        released_image = "localhost/eider:older"
-        load_eider(released_image, Path(older))
+def check_releases(kubernetes: Kubernetes, eider: Path, directory: Path, is_short: bool) -> None:
+    # Even with the same binary, the image has its own name: an upgrade that changes only the chart's version replaces no pod.
+    released_image = "localhost/eider:older"
+    load_eider(released_image, Path(os.environ.get("EIDER_OLDER") or eider))
     zones.check_spread(kubernetes)
     one = installed.check_upgrade(kubernetes, released_image)
     if not is_short:

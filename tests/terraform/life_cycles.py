@@ -14,7 +14,7 @@ from plans import EVERYTHING, operations
 from rights import Request, listed, refused, unused
 from service import ARM64, CLUSTER, ONE_MACHINE, ROOT, Workspace, program
 
-RELEASE = "deedcc91"
+LAST_RELEASE = (ROOT / "tests/story/last-release").read_text().strip()
 
 
 def changes(plan: dict[str, Any]) -> dict[str, list[str]]:
@@ -285,7 +285,7 @@ class Upgrade(unittest.TestCase):
     def test_a_deployment_of_the_last_release_is_kept(self) -> None:
         workspace = self.enterContext(Workspace())
         shutil.rmtree(workspace.folder / "terraform")
-        released = subprocess.run(["git", "archive", RELEASE, "terraform"], cwd=ROOT, check=True, stdout=subprocess.PIPE)
+        released = subprocess.run(["git", "archive", LAST_RELEASE, "terraform"], cwd=ROOT, check=True, stdout=subprocess.PIPE)
         subprocess.run(["tar", "--extract"], cwd=workspace.folder, input=released.stdout, check=True)
         deployments = {"old": {}, "old-everything": EVERYTHING, "old-one": {"source": ONE_MACHINE}}
         workspace.deploy(deployments)
@@ -295,15 +295,13 @@ class Upgrade(unittest.TestCase):
         workspace.copy_modules()
         workspace.deploy(deployments)
         plan = workspace.plan()
-        # The example's instance is replaced, because its user data changes. Its volume is kept.
         deleted = [address for address, actions in changes(plan).items() if "delete" in actions]
-        self.assertCountEqual(deleted, ["module.old-one.aws_instance.main", "module.old-one.aws_volume_attachment.data"])
+        self.assertEqual(deleted, [], explain(plan))
         self.assertNotRegex(" ".join(changes(plan)), "security_group|aws_s3_bucket|aws_lb_listener|aws_route", explain(plan))
         before = {name: permissions(workspace, name) for name in deployments}
         workspace.apply("plan")
         for name, old in before.items():
-            changed = [action for action, _ in permissions(workspace, name) ^ old]
-            self.assertCountEqual(changed, ["logs:CreateLogStream", "logs:PutLogEvents"])
+            self.assertEqual(permissions(workspace, name), old)
         for name, values in outputs.items():
             self.assertEqual({key: workspace.output(name)[key] for key in values}, values)
         plan = workspace.plan()
