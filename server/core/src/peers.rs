@@ -245,7 +245,7 @@ impl Peers {
             talkers: Mutex::new(Talkers::new(Instant::now())),
             rejections: Mutex::default(),
             taker: OnceLock::new(),
-            common_level: AtomicU32::new(FeatureLevel::V0_1.0),
+            common_level: AtomicU32::new(FeatureLevel::V0_2.0),
             repeated: AtomicI64::new(0),
             inherited: Mutex::default(),
             ending: CancellationToken::new(),

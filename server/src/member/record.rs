@@ -103,7 +103,7 @@ fn all(store: &Store) -> impl Iterator<Item = About> {
 async fn poll_common_level(store: Store, peers: Peers) {
     let found = store.get(COMMON_LEVEL).ok().and_then(|(found, _)| found);
     let bytes = found.and_then(|found| found.value.first_chunk::<4>().copied());
-    let mut saved = bytes.map_or(FeatureLevel::V0_1, |b| FeatureLevel(u32::from_be_bytes(b)));
+    let mut saved = bytes.map_or(FeatureLevel::V0_2, |b| FeatureLevel(u32::from_be_bytes(b)));
     let mut common = saved;
     loop {
         if let Ok(status) = store.status() {
@@ -112,7 +112,8 @@ async fn poll_common_level(store: Store, peers: Peers) {
                 .iter()
                 .filter(|one| one.member != status.member);
             // A member without a record may be an older one that is restarting, so it keeps the level from rising.
-            let levels = others.map(|one| of(&store, one.member).map_or(common, level_of));
+            let published = |member| of(&store, member).and_then(level_of);
+            let levels = others.map(|one| published(one.member).unwrap_or(common));
             common = levels.fold(FeatureLevel::CURRENT, Ord::min);
             peers.set_common_level(common);
         }
@@ -128,9 +129,10 @@ async fn poll_common_level(store: Store, peers: Peers) {
     }
 }
 
-fn level_of(about: About) -> FeatureLevel {
-    let level = about.part.and_then(|part| part.level);
-    level.map_or(FeatureLevel::V0_1, FeatureLevel)
+/// A member's feature level. `None` if the member is too old to run beside this one.
+pub(super) fn level_of(about: About) -> Option<FeatureLevel> {
+    let level = FeatureLevel(about.part?.level?);
+    (level >= FeatureLevel::V0_2).then_some(level)
 }
 
 /// Ids of the members to which this one has had no link for a while. Members that are still starting have no record.
@@ -228,6 +230,7 @@ impl OwnRecord {
                 spreads: config.cluster.spread,
                 takes: self.settled <= Instant::now(),
                 domains: true,
+                // Version 0.2.0 fences a member that does not publish this.
                 sasl2: true,
                 takes_vote: true,
                 avoids_gaps: true,

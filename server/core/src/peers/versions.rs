@@ -9,11 +9,11 @@ use super::Peers;
 pub struct FeatureLevel(pub u32);
 
 impl FeatureLevel {
-    /// The last build of 0.1.0, which is the oldest that can run beside this one.
-    pub const V0_1: Self = Self(1);
+    /// The oldest version that can run beside this one.
     pub const V0_2: Self = Self(2);
+    pub const V0_3: Self = Self(3);
     /// The level of this binary.
-    pub const CURRENT: Self = Self::V0_2;
+    pub const CURRENT: Self = Self::V0_3;
 }
 
 impl Peers {

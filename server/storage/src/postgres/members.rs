@@ -23,8 +23,8 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 const LISTED_FOR: &str = "2 minutes";
 /// The number of most recent announcements that are read.
 const ANNOUNCEMENTS_MAX: i64 = 100;
-/// The schema of the oldest version that can run beside this one.
-const OLDEST_RUNNING_SCHEMA: i64 = 32;
+/// The schema of 0.2.0, the oldest version that can run beside this one.
+const OLDEST_RUNNING_SCHEMA: i64 = 39;
 
 /// The cluster's records in PostgreSQL: its live runs, its members' addresses, and the *founding record*, which names the cluster
 /// and the member that may create (*found*) it.

@@ -343,6 +343,20 @@ async fn an_old_schema_is_migrated_only_once_its_members_have_stopped() {
     new.register(SECOND).await.expect("the tables are new");
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_schema_of_0_1_0_is_not_migrated_beside_its_members() {
+    let server = server();
+    let old = open(&server, FIRST).await;
+    let downgrade = "DELETE FROM schema_migration WHERE version > 32";
+    server.sql("eider", downgrade).expect("is older");
+    let refused = Members::open(&config(&server, "eider")).await.err();
+    assert!(
+        matches!(refused, Some(Error::UnsupportedMember(_))),
+        "{refused:?}"
+    );
+    old.close().await;
+}
+
 /// Who reads tables for long, as a backup does, keeps a newer version waiting, and not the members that serve.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_serve_while_tables_change() {
