@@ -34,7 +34,7 @@ use eider_base::lifecycle::{Lifecycle, Readiness};
 use eider_base::{clock, lifecycle, tasks};
 use eider_c2s::mirrors::Mirrors;
 use eider_cluster::{KeeperElection, Rebalancer, WireEnd};
-use eider_core::peers::{FeatureLevel, Peers};
+use eider_core::peers::Peers;
 use eider_net::access::Attempts;
 use eider_net::listener;
 use eider_net::stream::{BeforeLogin, LoginKeys, Revocations, StreamParts};
@@ -478,9 +478,6 @@ impl Member {
 
     /// Has the leader move this member's vote to one that stays, so that several members can stop at once.
     async fn give_up_vote(&self) {
-        if !self.peers.all_support(FeatureLevel::V0_2) {
-            return;
-        }
         let deadline = tokio::time::Instant::now() + MOVE_VOTE_TIMEOUT;
         let is_moved = self.store.announce_stop(deadline).await.is_ok()
             && tokio::time::timeout_at(deadline, self.store.vote_moved())

@@ -131,10 +131,10 @@ impl SharedGroups {
     /// Runs a round whenever one is requested, an account becomes due, or `POLL_INTERVAL` has passed.
     async fn apply_changes(&self) {
         let mut requested = self.requested.subscribe();
-        let mut is_upgraded = false;
+        let mut has_marked_outdated = false;
         loop {
-            if !is_upgraded && !self.changes.has_old_members() {
-                is_upgraded = self.storage.group_mark_outdated().await.is_ok();
+            if !has_marked_outdated {
+                has_marked_outdated = self.storage.group_mark_outdated().await.is_ok();
             }
             let number = *requested.borrow_and_update();
             if let Err(error) = self.update_due_accounts().await {
@@ -178,9 +178,7 @@ impl SharedGroups {
             for host in hosts {
                 self.changes.refresh_groups(&host).await?;
             }
-            if !self.changes.has_old_members()
-                && let Err(error) = self.prepare_rooms(&accounts).await
-            {
+            if let Err(error) = self.prepare_rooms(&accounts).await {
                 tracing::warn!(%error, "cannot update the rooms of shared groups for several accounts at once");
             }
             for (_, account) in accounts {
@@ -224,7 +222,7 @@ impl SharedGroups {
         };
         let groups = storage.group_memberships(id).await?;
         let profile = storage.profile_get(id).await?;
-        self.changes.store_shared_contacts(account, id).await?;
+        self.changes.remove_stored_shared_contacts(id).await?;
         let is_indexed = storage.search_is_listed(id).await?.is_some();
         let has_profile = profile != Profile::default() || progress.published.is_some();
         if has_profile || (!is_indexed && !groups.is_empty()) {

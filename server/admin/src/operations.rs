@@ -82,7 +82,6 @@ pub mod invitations;
 pub mod mechanisms;
 pub mod messages;
 pub mod metrics;
-pub(crate) mod newer_arguments;
 pub mod notices;
 pub mod presence;
 pub mod profiles;

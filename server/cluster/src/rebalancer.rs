@@ -227,8 +227,8 @@ impl Rebalancer {
         }
     }
 
-    /// Applies the current snapshot to this member: opens the slots that it has gained, passes the new view on, and closes the
-    /// domain slots that it has lost. Exits the process if the other members have declared this run dead.
+    /// Applies the current snapshot to this member: opens the slots that it has gained, and passes the new view on. Exits the
+    /// process if the other members have declared this run dead.
     async fn refresh(&self) {
         let mut own = self.own.lock().await;
         let Some(snapshot) = self.snapshot() else {
@@ -268,25 +268,7 @@ impl Rebalancer {
             self.serving.clone().follow(view.clone(), opened).await;
             own.view = view;
         }
-        own.seen = self.close_lost(&mut own).await.then_some(snapshot);
-    }
-
-    /// Closes the domain slots that the table no longer assigns to this run, and returns whether all of them are closed. An older
-    /// version that does not know domain slots assigns them all to the keeper when it writes the table.
-    async fn close_lost(&self, own: &mut LocalState) -> bool {
-        let is_lost = |slot: &Slot| ![self.run, NOBODY].contains(&own.view.home(*slot));
-        let served = Slot::of_domains().filter(|slot| own.served.contains(slot));
-        let lost: Slots = served.filter(is_lost).collect();
-        if lost.is_empty() {
-            return true;
-        }
-        let closed = self
-            .serving
-            .clone()
-            .close(lost.clone(), Duration::ZERO)
-            .await;
-        own.served.retain(|slot| !closed.contains(slot));
-        closed == lost
+        own.seen = Some(snapshot);
     }
 
     /// Records the successors, but only for homes with a link. A home that has just failed still counts as alive for a while, but

@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_older_member_reads_and_writes_it_without_domains() {
+    fn a_table_that_was_stored_without_domains_is_read() {
         let (name, domain) = (Slot::of(1, "a@h"), Slot::of_domain(1, "far.example"));
         let mut table = Table::default();
         for slot in [name, domain] {

@@ -25,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{Member, record, requests};
 
-/// Wire kind (the first byte of a wire): the stream of an authenticated client.
+/// Wire kind (the first byte of a wire): the stream of an authenticated client. Only version 0.2.0 sends it.
 pub(super) const CLIENT: u8 = b'c';
 /// Like [`CLIENT`], followed by the slot table revision that names the receiver as the home. The sender takes the stream back if
 /// the slot moves.
@@ -122,7 +122,7 @@ impl Member {
         socket: Transport,
     ) -> Next {
         match self.handed_on(state, since, socket).await {
-            // Route it again: its slot may have moved meanwhile, or the sender may be a version without slots.
+            // Route it again: its slot may have moved meanwhile.
             Some(authenticated) => self.next(authenticated).await,
             None => Next::Disconnect,
         }
@@ -194,16 +194,12 @@ impl Member {
             return Next::Session(Box::pin(bind::send_on(authenticated, address)));
         }
         let (state, client) = authenticated.hand_on();
-        let since = || [&view.revision.to_be_bytes()[..], &state].concat();
+        let since = [&view.revision.to_be_bytes()[..], &state].concat();
         if goes_back {
-            let given = timeout(HOME_READY_TIMEOUT, give_back(since(), client));
+            let given = timeout(HOME_READY_TIMEOUT, give_back(since, client));
             return Next::Session(Box::pin(given.map(drop)));
         }
-        let purpose = if view.runs.contains(&link.peer.0) {
-            requests::purpose(CLIENT_SINCE, &since())
-        } else {
-            requests::purpose(CLIENT, &state)
-        };
+        let purpose = requests::purpose(CLIENT_SINCE, &since);
         // If the socket is on a third member, bytes must count as delivered only once that member has confirmed them.
         client.confirm_writes(true);
         Next::Relay(client, link.open(purpose))

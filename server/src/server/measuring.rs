@@ -10,7 +10,6 @@ use eider_base::metrics::Metrics;
 use eider_base::slots::Slot;
 use eider_base::{clock, tasks};
 use eider_config::Config;
-use eider_core::peers::FeatureLevel;
 use eider_tls::{TlsContext, acme};
 
 use super::Setup;
@@ -62,8 +61,7 @@ pub(super) fn start(setup: &Setup, core: &Core, tls: &Arc<TlsContext>) {
 /// Starts monitoring the archive databases. One member, the keeper, also moves messages to them.
 fn watch_archive_databases(setup: &Setup, core: &Core) {
     let peers = core.parts.sessions.peers.clone();
-    let may_move =
-        Box::new(move || peers.serves(Slot::KEEPER) && peers.all_support(FeatureLevel::V0_2));
+    let may_move = Box::new(move || peers.serves(Slot::KEEPER));
     let running = archive_databases::run(
         core.parts.storage.clone(),
         setup.reloader.watch(),

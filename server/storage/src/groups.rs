@@ -62,9 +62,6 @@ pub trait Groups {
         limit: u32,
     ) -> Result<Vec<SharedGroup>, Error>;
 
-    /// The groups of an account, in the order of their names.
-    async fn groups_of(&self, account: AccountId) -> Result<Vec<SharedGroup>, Error>;
-
     /// Replaces or removes a group, and makes its old and new members due, in one transaction. Names without an account are
     /// left out.
     async fn group_put(
@@ -74,7 +71,7 @@ pub trait Groups {
         group: Option<&SharedGroup>,
     ) -> Result<(), Error>;
 
-    /// Like [`Groups::groups_of`], but without the members.
+    /// The groups of an account, in the order of their names and without their members.
     async fn group_memberships(&self, account: AccountId) -> Result<Vec<SharedGroup>, Error>;
 
     /// Creates a group, or writes only the differences between `before` and `after`, so that members who have joined meanwhile
@@ -143,10 +140,6 @@ macro_rules! select_groups {
 
 pub(crate) const LIST: &str = select_groups!(
     "shared_group s WHERE host = $1 AND name >= $2 ORDER BY name LIMIT $3",
-    "m.account IS NOT NULL"
-);
-pub(crate) const OF_ACCOUNT: &str = select_groups!(
-    "group_member o JOIN shared_group s ON s.host = o.host AND s.name = o.name WHERE o.account = $1",
     "m.account IS NOT NULL"
 );
 pub(crate) const MEMBERSHIPS: &str = select_groups!(

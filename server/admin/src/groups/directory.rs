@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use eider_sources::{HostSource, SourceGroup, Steps};
-use eider_storage::{Error, SharedGroup};
+use eider_storage::SharedGroup;
 use tokio::time::{Instant, sleep};
 
 use super::{EDITING, GROUPS_MAX, MEMBERS_MAX, POLL_INTERVAL, SharedGroups, find, is_name, list};
@@ -170,7 +170,7 @@ impl SharedGroups {
             )));
         }
         for entry in found {
-            if name_problem(entry, found, &managed).is_none() && !self.changes.has_old_members() {
+            if name_problem(entry, found, &managed).is_none() {
                 self.follow_rename(host, entry, &mut stored).await?;
             }
         }
@@ -178,12 +178,12 @@ impl SharedGroups {
         let mut warnings = Vec::new();
         for entry in found {
             let (name, problem) = (&entry.name, name_problem(entry, found, &managed));
-            let mut problem = problem
+            let problem = problem
                 .map(str::to_owned)
                 .or_else(|| content_problem(entry, found, &stored));
             if problem.is_none() {
                 let known = stored.iter().find(|group| group.name == *name);
-                problem = self.copy_group(source, entry, known).await?;
+                self.copy_group(source, entry, known).await?;
             }
             warnings.extend(
                 problem.map(|why| format!("the group {name:?} was left unchanged, because {why}")),
@@ -247,14 +247,13 @@ impl SharedGroups {
         Ok(())
     }
 
-    /// Stores one group if it has changed, and creates the accounts of members who have never logged in. Returns why it was left
-    /// unchanged, if it was.
+    /// Stores one group if it has changed, and creates the accounts of members who have never logged in.
     async fn copy_group(
         &self,
         source: &HostSource,
         entry: &SourceGroup,
         known: Option<&SharedGroup>,
-    ) -> Result<Option<String>, Failure> {
+    ) -> Result<(), Failure> {
         let (host, name, mut members) =
             (source.host.as_str(), entry.name.as_str(), BTreeSet::new());
         let earlier = known.map_or(&[][..], |known| known.members.as_slice());
@@ -275,12 +274,12 @@ impl SharedGroups {
         }
         let members = Vec::from_iter(members);
         if known.is_some_and(|known| known.members == members && known.entry_id == entry.id) {
-            return Ok(None);
+            return Ok(());
         }
         let _editing = EDITING.lock().await;
         let before = find(&*self.storage, host, name).await?;
         if before.as_ref().is_some_and(|now| !now.from_directory) {
-            return Ok(None);
+            return Ok(());
         }
         let group = SharedGroup {
             name: name.to_owned(),
@@ -289,16 +288,15 @@ impl SharedGroups {
             members,
             ..before.clone().unwrap_or_default()
         };
-        match self.changes.save_group(host, before.as_ref(), &group).await {
-            Err(Error::Conflict(why)) => return Ok(Some(why.to_owned())),
-            other => other?,
-        }
+        self.changes
+            .save_group(host, before.as_ref(), &group)
+            .await?;
         tracing::info!(
             host,
             group = name,
             members = group.members.len(),
             "shared group read from the directory"
         );
-        Ok(None)
+        Ok(())
     }
 }

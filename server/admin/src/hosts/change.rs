@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use eider_config::{Config, Host, HostOptions};
 use eider_core::account::changes::Mark;
-use eider_core::peers::{FeatureLevel, messages};
+use eider_core::peers::messages;
 use eider_storage::{StoredHost, StoredHostState};
 use eider_tls::acme;
 use eider_xep::pep::token;
@@ -19,14 +19,6 @@ use crate::check;
 use crate::operations::{Context, FrontEnd, Limit};
 use crate::protocol::{Failure, FailureKind};
 
-/// The host options that older releases do not know, with the feature level that introduced each.
-const NEWER_OPTIONS: &[(&str, FeatureLevel)] = &[
-    ("erase_retracted", FeatureLevel::V0_2),
-    ("show_offline_after_seconds", FeatureLevel::V0_2),
-    ("rooms.lock_new", FeatureLevel::V0_2),
-    ("rooms.subscriptions", FeatureLevel::V0_2),
-    ("rooms.replay_messages", FeatureLevel::V0_2),
-];
 /// The maximum size of a host's stored options, as JSON.
 const OPTIONS_BYTES_MAX: usize = 128 * 1024;
 /// How often a change is tried while others change the list.
@@ -284,7 +276,6 @@ pub(super) async fn change(
         }
         let (row, version) = (edit(&before)?, token());
         let info = validate(&before, name, &row)?;
-        check_known_to_members(context, &row)?;
         let row = row
             .as_ref()
             .map(|(state, options)| (*state, options.as_str()));
@@ -295,22 +286,6 @@ pub(super) async fn change(
     }
     let what = "other commands are changing the hosts at the same time";
     Err(Failure::new(FailureKind::Failed, what).hint("try again"))
-}
-
-/// Refuses options that an older member does not know, because it would stop serving the host.
-fn check_known_to_members(context: &Context, row: &Row) -> Result<(), Failure> {
-    let (Some(live), Some((StoredHostState::Served, options))) = (&context.commands.live, row)
-    else {
-        return Ok(());
-    };
-    let options: HostOptions = serde_json::from_str(options).unwrap_or_default();
-    for &(key, level) in NEWER_OPTIONS {
-        if options.contains_key(key) && !live.accounts.sessions.peers.all_support(level) {
-            let what = format!("{key} can be set once all cluster members have been upgraded");
-            return Err(Failure::new(FailureKind::Failed, what).hint("eider cluster status"));
-        }
-    }
-    Ok(())
 }
 
 /// Checks the configuration that would result, and describes the host in it.

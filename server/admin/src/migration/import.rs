@@ -17,9 +17,6 @@ mod retractions;
 mod room;
 mod unwanted;
 
-use std::time::Duration;
-
-use eider_core::peers::FeatureLevel;
 use eider_import::record::Record;
 use eider_storage::Error;
 
@@ -34,10 +31,6 @@ use crate::protocol::{Failure, FailureKind};
 
 /// The limit on the records of one batch.
 const RECORDS_MAX: usize = 10_000;
-
-/// How often `start` checks the members' versions. A member that has just started takes a moment to learn them.
-const VERSION_ATTEMPTS: u32 = 10;
-const VERSION_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Why a record was not stored.
 enum Problem {
@@ -107,23 +100,6 @@ impl ImportOutcome {
         self.skipped.dedup_by_key(|one| one.index);
         self
     }
-}
-
-/// Checks that an import can start.
-///
-/// # Errors
-/// If a member may run version 0.1, which would delete the password of an account whose record has none.
-pub async fn start(context: &Context) -> Result<(), Failure> {
-    let accounts = context.accounts();
-    for _ in 0..VERSION_ATTEMPTS {
-        if accounts.sessions.peers.all_support(FeatureLevel::V0_2) {
-            return Ok(());
-        }
-        tokio::time::sleep(VERSION_INTERVAL).await;
-    }
-    let what = "nothing can be imported until all members of the cluster are upgraded";
-    Err(Failure::new(FailureKind::Failed, what)
-        .hint("`eider cluster status` lists them; start or remove those that are down"))
 }
 
 /// Stores a batch. This runs on the cluster member that serves the batch's account or room.

@@ -3,7 +3,7 @@
 use eider_storage::{ContactPolicy, SharedGroup};
 use serde::{Deserialize, Serialize};
 
-use super::groups::{existing, require_upgraded};
+use super::groups::existing;
 use super::{Context, Declaration, Entry, Needs, Operation, Placement};
 use crate::account_status::{parse_policy, policy_text};
 use crate::groups::EDITING;
@@ -64,7 +64,6 @@ impl Operation for ContactPolicySet {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (host, storage, accounts) = (self.host.as_str(), context.storage(), context.accounts());
         context.require_host(host)?;
-        require_upgraded(context)?;
         let mut policy = parse_policy(&self.talks_to, &context.config)?;
         if let Some(name) = &self.group {
             let _editing = EDITING.lock().await;

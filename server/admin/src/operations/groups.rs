@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use eider_core::account::changes::Account;
-use eider_core::account::groups::NEEDS_UPGRADE;
 use eider_core::roster::shared_groups::{HostGroups, VIEWERS_MAX};
 use eider_storage::SharedGroup;
 use eider_xmpp::jid::BareJid;
@@ -219,14 +218,6 @@ async fn require_account(context: &Context, account: &Account) -> Result<(), Fai
     context.account_id(account).await.map(drop)
 }
 
-/// Refuses a feature that an older cluster member would ignore.
-pub(super) fn require_upgraded(context: &Context) -> Result<(), Failure> {
-    if context.accounts().has_old_members() {
-        return Err(Failure::new(FailureKind::Failed, NEEDS_UPGRADE));
-    }
-    Ok(())
-}
-
 async fn change_members(
     context: &Context,
     host: &str,
@@ -346,11 +337,7 @@ async fn store(
         None if change.no_room => group.room = None,
         None => {}
     }
-    let saved = context.accounts().save_group(host, before, &group).await;
-    saved.map_err(|error| match error {
-        eider_storage::Error::Conflict(why) => Failure::new(FailureKind::Failed, why),
-        error => Failure::from(error),
-    })?;
+    context.accounts().save_group(host, before, &group).await?;
     tracing::info!(group = change.group, "shared group changed by command");
     Ok(())
 }

@@ -18,7 +18,7 @@ pub(super) const OPERATIONS: &[Entry] = &[
 ];
 
 inputs! {
-    /// Records the start of an import in the audit log, and checks that the server can accept it.
+    /// Records the start of an import in the audit log.
     pub struct ImportStart {
         /// The paths of the data, separated by commas.
         pub path: String,
@@ -79,8 +79,8 @@ impl Operation for ImportStart {
     concerns!(host);
     audit!(path, host, recreate);
 
-    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        import::start(context).await
+    async fn run(self, _: &Context) -> Result<Self::Output, Failure> {
+        Ok(())
     }
 }
 

@@ -3,7 +3,6 @@
 use eider_base::clock;
 use eider_base::text::is_printable;
 use eider_config::Config;
-use eider_core::peers::FeatureLevel;
 use eider_core::peers::messages::RetractMessage;
 use eider_muc::Rooms;
 use eider_storage::{RoomFound, Storage};
@@ -73,10 +72,6 @@ impl Operation for RoomModerate {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         check_reason(self.reason.as_deref())?;
         let (live, storage) = (context.live()?, context.storage());
-        if !live.accounts.sessions.peers.all_support(FeatureLevel::V0_2) {
-            let what = "a single message can be retracted only after all cluster members have been upgraded";
-            return Err(Failure::new(FailureKind::Failed, what));
-        }
         let room = super::rooms::named(&self.room, &context.config)?;
         let missing = || {
             Failure::new(

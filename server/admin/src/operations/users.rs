@@ -2,7 +2,7 @@
 
 use eider_core::account::changes::{Account, Change};
 use eider_core::spam::withdraw::withdraw;
-use eider_storage::{AccountFilter, ContactPolicy, StatusUpdate};
+use eider_storage::{AccountFilter, StatusUpdate};
 use serde_json::{Value, json};
 
 use super::archive::time;
@@ -208,14 +208,7 @@ impl Operation for UserSet {
         let policy = self
             .talks_to
             .map(|text| parse_policy(&text, &context.config));
-        let policy = policy.transpose()?.map(|policy| match policy {
-            // Older members do not understand `Exempt`. While they run there are no default policies, so `Everyone` is equivalent.
-            ContactPolicy::Exempt if context.accounts().has_old_members() => {
-                ContactPolicy::Everyone
-            }
-            policy => policy,
-        });
-        let policy = policy.map(StatusUpdate::ContactPolicy);
+        let policy = policy.transpose()?.map(StatusUpdate::ContactPolicy);
         let trust = self
             .trust
             .map(|level| StatusUpdate::Trust(level.stored(eider_base::clock::timestamp())));

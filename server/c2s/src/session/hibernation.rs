@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use eider_core::peers::FeatureLevel;
 use eider_storage::Timestamp;
 use tokio::time::Instant;
 
@@ -86,9 +85,7 @@ impl Session {
         let seconds = config
             .host(self.handle.bare.domain())?
             .show_offline_after_seconds;
-        // An older member that took over the session would not announce its return.
         let is_due = seconds > 0
-            && self.parts.sessions.peers.all_support(FeatureLevel::V0_2)
             && self
                 .handle
                 .privacy

@@ -8,19 +8,14 @@ use eider_xmpp::jid::BareJid;
 use futures_util::future::join;
 
 use super::changes::AccountChanges;
-use crate::peers::{FeatureLevel, messages};
+use crate::peers::messages;
 use crate::roster::group_cache::GroupCache;
-use crate::roster::legacy_shared_items::{Plan, Wanted};
+use crate::roster::legacy_shared_items::Cleanup;
 
 /// The maximum number of members in a group.
 pub const MEMBERS_MAX: usize = 2_000;
 /// The maximum number of groups on a host.
 pub const GROUPS_MAX: usize = 1_000;
-/// Why a feature is refused during a rolling upgrade.
-pub const NEEDS_UPGRADE: &str =
-    "this needs version 0.2 on all members of the cluster; finish the upgrade first";
-/// The largest group that versions before 0.2 can serve.
-const OLD_MEMBERS_MAX: usize = 500;
 /// The maximum length of a group's name.
 const NAME_BYTES: usize = 200;
 const ITEMS_PER_TRANSACTION: usize = 500;
@@ -41,36 +36,17 @@ impl AccountChanges {
         &self.presence.rosters.groups
     }
 
-    /// Whether a cluster member may still expect shared contacts in the stored rosters.
-    pub fn has_old_members(&self) -> bool {
-        !self.sessions.peers.all_support(FeatureLevel::V0_2)
-    }
-
     /// Creates a group, or stores how it differs from `before`. If the names differ, the group is renamed.
     ///
     /// # Errors
-    /// If the database fails, or an older cluster member could not serve the group.
+    /// If the database fails.
     pub async fn save_group(
         &self,
         host: &str,
         before: Option<&SharedGroup>,
         after: &SharedGroup,
     ) -> Result<(), Error> {
-        if self.has_old_members() {
-            let is_renamed = before.is_some_and(|before| before.name != after.name);
-            if is_renamed
-                || after.everybody
-                || !after.shown_to.is_empty()
-                || after.members.len() > OLD_MEMBERS_MAX
-            {
-                return Err(Error::Conflict(NEEDS_UPGRADE));
-            }
-            self.storage
-                .group_put(host, &after.name, Some(after))
-                .await?;
-        } else {
-            self.storage.group_edit(host, before, after).await?;
-        }
+        self.storage.group_edit(host, before, after).await?;
         self.groups().changed(host);
         Ok(())
     }
@@ -81,9 +57,6 @@ impl AccountChanges {
     /// If the database fails.
     pub async fn refresh_groups(&self, host: &str) -> Result<(), Error> {
         let own = self.presence.refresh_groups(host);
-        if self.has_old_members() {
-            return own.await;
-        }
         let message = messages::RefreshGroups {
             host: host.to_owned(),
         };
@@ -162,42 +135,22 @@ impl AccountChanges {
         Ok(Some(room))
     }
 
-    /// Stores an account's shared contacts in its roster while the cluster has older members, and removes them afterwards.
+    /// Removes the shared contacts that version 0.1 stored in an account's roster.
     ///
     /// # Errors
     /// If the database fails, or the roster changes meanwhile.
-    pub async fn store_shared_contacts(
-        &self,
-        account: &BareJid,
-        id: AccountId,
-    ) -> Result<(), Error> {
-        let mut wanted = Wanted::new();
-        if self.has_old_members() {
-            self.refresh_groups(account.domain()).await?;
-            for group in self.storage.groups_of(id).await? {
-                for member in &group.members {
-                    wanted
-                        .entry(format!("{member}@{}", account.domain()))
-                        .or_default()
-                        .push(group.name.clone());
-                }
-            }
-            wanted.remove(account.as_str());
-        }
-        let (rosters, items_max) = (
-            &self.presence.rosters,
-            self.presence.config.borrow().limits.roster_items as usize,
-        );
+    pub async fn remove_stored_shared_contacts(&self, id: AccountId) -> Result<(), Error> {
+        let rosters = &self.presence.rosters;
         loop {
             let _lock = rosters.lock(id).await;
             let stored = self.storage.roster_items(id).await?;
-            let plan = Plan::new(stored.items, &wanted, items_max, ITEMS_PER_TRANSACTION);
-            if plan.is_empty() {
+            let cleanup = Cleanup::new(stored.items, ITEMS_PER_TRANSACTION);
+            if cleanup.is_empty() {
                 return Ok(());
             }
             let written = self
                 .storage
-                .roster_write(id, stored.version, &plan.put, &plan.remove)
+                .roster_write(id, stored.version, &cleanup.put, &cleanup.remove)
                 .await;
             rosters.forget(id);
             written?;

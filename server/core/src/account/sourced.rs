@@ -13,7 +13,7 @@ use std::time::Instant;
 
 use eider_config::ConfigWatch;
 use eider_config::sources::SourceKind;
-use eider_net::stream::{Kick, NoAccount, SourceAccounts};
+use eider_net::stream::{NoAccount, SourceAccounts};
 use eider_sources::{AccountSources, Fault, Found, HostSource, Person, Sender};
 use eider_storage::{
     AccountOrigin, AccountSource, AccountStatus, DisabledBy, LoginRecord, StatusUpdate,
@@ -24,7 +24,6 @@ use futures_util::future::BoxFuture;
 
 use crate::account::cache::AccountCache;
 use crate::account::changes::{Account, AccountChanges, Change, Error, NewAccount};
-use crate::peers::FeatureLevel;
 
 /// Tells an administrator what to do about [`binding::Binding::Mismatch`].
 pub const MISMATCH: &str = "the account belongs to an earlier user of this name in the source; \
@@ -52,6 +51,17 @@ fn activation_updates(status: &AccountStatus, source: AccountSource) -> Vec<Stat
     updates
 }
 
+fn stored_kind(kind: SourceKind) -> AccountSource {
+    match kind {
+        SourceKind::Ldap => AccountSource::Ldap,
+        SourceKind::Sql => AccountSource::Sql,
+        SourceKind::Command => AccountSource::Command,
+        SourceKind::Oidc => AccountSource::Oidc,
+        SourceKind::Jwt => AccountSource::Jwt,
+        SourceKind::Http => AccountSource::Http,
+    }
+}
+
 impl SourcedAccounts {
     pub fn new(
         sources: Arc<AccountSources>,
@@ -64,19 +74,6 @@ impl SourcedAccounts {
             config,
             cache: changes.cache.clone(),
             changes,
-        }
-    }
-
-    fn stored_kind(&self, kind: SourceKind) -> AccountSource {
-        let peers = &self.changes.sessions.peers;
-        match kind {
-            SourceKind::Ldap => AccountSource::Ldap,
-            SourceKind::Sql => AccountSource::Sql,
-            SourceKind::Command => AccountSource::Command,
-            SourceKind::Oidc => AccountSource::Oidc,
-            SourceKind::Jwt if peers.all_support(FeatureLevel::V0_2) => AccountSource::Jwt,
-            // Older members cannot read an account of the kind JWT. A login after the upgrade corrects the kind.
-            SourceKind::Http | SourceKind::Jwt => AccountSource::Http,
         }
     }
 
@@ -200,7 +197,7 @@ impl SourcedAccounts {
         let new = NewAccount {
             password: None,
             origin: AccountOrigin {
-                source: self.stored_kind(source.kind),
+                source: stored_kind(source.kind),
                 subject: binding::subject(source.kind, person),
                 ..AccountOrigin::default()
             },
@@ -221,20 +218,9 @@ impl SourcedAccounts {
 
     async fn change(&self, account: &BareJid, change: Change) -> Result<(), Error> {
         let (config, what) = (self.config.borrow().clone(), change.done());
-        let changes = &self.changes;
-        if matches!(change, Change::Update(StatusUpdate::Suspend))
-            && !changes.sessions.peers.all_support(FeatureLevel::V0_2)
-        {
-            // A member of an older version cannot decode this change. Store it here, and only ask the account's home to close the
-            // sessions.
-            let changed = changes.change_for_member(config, account, change).await;
-            changes.kick(account.as_str(), Kick::Administrator).await;
-            changed?;
-        } else {
-            changes
-                .change(config, Account::of(account), change, None)
-                .await?;
-        }
+        self.changes
+            .change(config, Account::of(account), change, None)
+            .await?;
         tracing::info!(%account, "{what}");
         Ok(())
     }
@@ -273,7 +259,7 @@ impl SourcedAccounts {
             return Err(Error::Exists(account.to_string()));
         }
         self.copy_details(&source, account, login.id, &person).await;
-        let updates = activation_updates(&login.status, self.stored_kind(source.kind));
+        let updates = activation_updates(&login.status, stored_kind(source.kind));
         if updates.is_empty() {
             return Ok(login);
         }

@@ -41,7 +41,7 @@ pub enum Order {
     End(i64, Option<String>, Option<String>),
     /// Changes it: configuration fields, and affiliations.
     Set(Vec<(String, String)>, Vec<(String, String)>),
-    /// Like `Set`, with subscriptions. Only for `FeatureLevel::V0_2`.
+    /// Like `Set`, with subscriptions.
     Subscribe {
         fields: Vec<(String, String)>,
         affiliations: Vec<(String, String)>,

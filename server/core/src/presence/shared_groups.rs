@@ -17,7 +17,6 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use super::broadcast::Prelude;
 use super::{AccountData, Presence, unavailable_of};
 use crate::account::changes::AccountChanges;
-use crate::peers::FeatureLevel;
 use crate::roster::contacts::{Contacts, state_of};
 use crate::roster::pushes::shared_push;
 use crate::roster::shared_groups::{HostGroups, View, merged_item};
@@ -33,8 +32,6 @@ const ACCOUNTS_AT_ONCE: usize = 16;
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// How often all groups are read again, in case a notification was lost.
 const POLL_INTERVAL: Duration = Duration::from_secs(300);
-/// The same while the cluster has older members, which send no notifications.
-const UPGRADE_POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A change to the groups of a host.
 struct Change {
@@ -111,15 +108,10 @@ impl Presence {
             }
             // The pause combines a series of changes, such as those of an import.
             sleep((started.elapsed() * 4).min(RETRY_INTERVAL)).await;
-            let interval = if self.sessions.peers.all_support(FeatureLevel::V0_2) {
-                POLL_INTERVAL
-            } else {
-                UPGRADE_POLL_INTERVAL
-            };
             reads_all = tokio::select! {
                 () = groups.some_stale.notified() => false,
                 () = groups.all_stale.notified() => true,
-                () = sleep_until(polled_at + interval) => true,
+                () = sleep_until(polled_at + POLL_INTERVAL) => true,
             };
         }
     }

@@ -8,7 +8,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Notify, OnceCell};
 
 use super::shared_groups::{HostGroups, View};
-use crate::peers::{FeatureLevel, Peers, messages};
+use crate::peers::{Peers, messages};
 
 /// The current [`HostGroups`] of each host.
 #[derive(Default)]
@@ -79,13 +79,11 @@ impl GroupCache {
     /// Makes all members read a host's groups again soon.
     pub fn changed(&self, host: &str) {
         self.changed_locally(host);
-        if self.peers.all_support(FeatureLevel::V0_2) {
-            self.peers.tell_all(|| {
-                Some(messages::GroupsChanged {
-                    host: host.to_owned(),
-                })
-            });
-        }
+        self.peers.tell_all(|| {
+            Some(messages::GroupsChanged {
+                host: host.to_owned(),
+            })
+        });
     }
 
     /// Makes this member read a host's groups again soon.

@@ -72,11 +72,6 @@ impl Groups for Postgres {
         read(&self.all(statement.bind(i64::from(limit))).await?)
     }
 
-    async fn groups_of(&self, account: AccountId) -> Result<Vec<SharedGroup>, Error> {
-        let statement = sqlx::query(groups::OF_ACCOUNT).bind(account.0);
-        read(&self.all(statement).await?)
-    }
-
     async fn group_put(
         &self,
         host: &str,

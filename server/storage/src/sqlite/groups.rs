@@ -65,11 +65,6 @@ impl Groups for Sqlite {
             .await
     }
 
-    async fn groups_of(&self, account: AccountId) -> Result<Vec<SharedGroup>, Error> {
-        self.read(move |c| select(c, groups::OF_ACCOUNT, [account.0]))
-            .await
-    }
-
     async fn group_put(
         &self,
         host: &str,

@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 
 use super::{RoomInfo, RoomList, host_of, info};
 use crate::acting;
-use crate::operations::{Context, newer_arguments};
+use crate::operations::Context;
 use crate::paging::Page;
 use crate::protocol::{Failure, FailureKind};
 
@@ -34,14 +34,6 @@ pub(super) async fn prepare(
         let what = format!("subscriptions to rooms are disabled for {}", host.name);
         return Err(Failure::new(FailureKind::Failed, what)
             .hint("set the host's option rooms.subscriptions = true"));
-    }
-    if change
-        .fields
-        .iter()
-        .any(|(name, _)| name.ends_with("hidehistory"))
-        && !newer_arguments::is_upgraded(&context.commands)
-    {
-        return Err(newer_arguments::not_upgraded("hidehistory"));
     }
     let known: HashMap<&str, &RoomAffiliation> =
         known.iter().map(|one| (one.jid.as_str(), one)).collect();

@@ -88,7 +88,7 @@ impl SourcedAccounts {
             .look_up(&source, account, login.id, &login.status)
             .await?;
         let updates = match answer {
-            Answer::Allowed => activation_updates(&login.status, self.stored_kind(source.kind)),
+            Answer::Allowed => activation_updates(&login.status, super::stored_kind(source.kind)),
             _ if login.disabled => return Ok(()),
             Answer::Disabled => vec![StatusUpdate::DisabledBySource(true)],
             // A single answer does not prove that the source works, so only suspend the account, which keeps its devices.

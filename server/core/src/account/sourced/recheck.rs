@@ -226,7 +226,8 @@ impl SourcedAccounts {
                     Some(Ok(answer)) => {
                         has_answer = true;
                         faults.clear();
-                        let updates = pass.updates(self.stored_kind(source.kind), account, answer);
+                        let updates =
+                            pass.updates(super::stored_kind(source.kind), account, answer);
                         self.update(account, updates).await;
                     }
                     Some(Err(fault)) => faults.push(fault),

@@ -39,7 +39,7 @@ pub async fn members_stay_due_until_the_last_change_is_applied(bench: &mut Bench
         [first.clone(), empty.clone()]
     );
     assert_eq!(s.group_list(HOST, "B", 1).await.unwrap(), [empty]);
-    assert_eq!(s.groups_of(bob).await.unwrap(), [first]);
+    assert_eq!(s.group_memberships(bob).await.unwrap()[0].name, first.name);
     let read = s.group_progress(alice).await.unwrap().unwrap();
     put(s, "A", &["bob", "nobody"]).await;
     s.group_progress_put(alice, read.changed, "[1]")

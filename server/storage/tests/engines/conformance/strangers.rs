@@ -378,7 +378,6 @@ async fn roster_calls(s: &Arc<dyn Storage>, eve: AccountId, table: &mut Table) {
 }
 
 async fn group_calls(s: &Arc<dyn Storage>, eve: AccountId, table: &mut Table) {
-    table.cell("groups_of", s.groups_of(eve).await.unwrap().is_empty());
     s.group_progress_put(eve, 9, "[]").await.unwrap();
     let due = s.group_due(AccountId(0), 9).await.unwrap();
     table.cell("group_progress_put", !due.is_empty());
