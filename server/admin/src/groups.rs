@@ -7,7 +7,7 @@
 pub(crate) mod directory;
 pub(crate) mod rooms;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ use eider_xep::avatar::Avatars;
 use eider_xep::bookmarks::Bookmarks;
 use eider_xmpp::jid::BareJid;
 use futures_util::future::BoxFuture;
-use tokio::sync::{Mutex, watch};
+use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::protocol::{Failure, FailureKind};
@@ -34,8 +34,19 @@ const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a command waits for its change to be applied.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Held while a group is read and written back. Other members only add and remove single accounts.
-pub static EDITING: Mutex<()> = Mutex::const_new(());
+/// The locks of [`lock_editing`] that are in use, by host.
+static EDITING: parking_lot::Mutex<BTreeMap<String, Arc<Mutex<()>>>> =
+    parking_lot::Mutex::new(BTreeMap::new());
+
+/// Must be held while one of a host's groups is read and written back. Other members only add and remove single accounts.
+pub(crate) async fn lock_editing(host: &str) -> OwnedMutexGuard<()> {
+    let lock = {
+        let mut all = EDITING.lock();
+        all.retain(|_, lock| Arc::strong_count(lock) > 1);
+        all.entry(host.to_owned()).or_default().clone()
+    };
+    lock.lock_owned().await
+}
 
 /// Applies shared groups to accounts.
 pub struct SharedGroups {
@@ -152,7 +163,7 @@ impl SharedGroups {
     async fn update_due_accounts(&self) -> Result<(), Failure> {
         let storage = &*self.storage;
         for (host, name) in storage.groups_with_removed(GROUPS_PER_QUERY).await? {
-            let _editing = EDITING.lock().await;
+            let _editing = lock_editing(&host).await;
             match find(storage, &host, &name).await? {
                 Some(group) => self.changes.save_group(&host, Some(&group), &group).await?,
                 None => storage.group_put(&host, &name, None).await?,
@@ -285,5 +296,19 @@ impl SharedGroups {
             self.storage.profile_published(id, &published).await?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn editing_the_groups_of_one_host_holds_up_only_that_host() {
+        let _editing = lock_editing("one.example").await;
+        assert!(lock_editing("one.example").now_or_never().is_none());
+        assert!(lock_editing("two.example").now_or_never().is_some());
     }
 }

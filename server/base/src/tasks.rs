@@ -54,16 +54,25 @@ impl BackgroundTask {
 pub fn run_to_completion<T: Send + 'static>(
     work: impl Future<Output = T> + Send + 'static,
 ) -> impl Future<Output = T> + Send {
-    let task = spawn(work);
-    async move {
-        match task.await {
-            Ok(done) => done,
-            Err(error) => match error.try_into_panic() {
-                Ok(panic) => std::panic::resume_unwind(panic),
-                // The runtime is shutting down, and will drop the caller too.
-                Err(_) => std::future::pending().await,
-            },
-        }
+    result_of(spawn(work))
+}
+
+/// Runs a long computation on its own thread. On one of the few threads that serve sessions, it would delay all hosts.
+pub fn compute<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> impl Future<Output = T> + Send {
+    result_of(tokio::task::spawn_blocking(work))
+}
+
+/// Waits for a task, and passes its panic on.
+async fn result_of<T>(task: JoinHandle<T>) -> T {
+    match task.await {
+        Ok(done) => done,
+        Err(error) => match error.try_into_panic() {
+            Ok(panic) => std::panic::resume_unwind(panic),
+            // The runtime is shutting down, and will drop the caller too.
+            Err(_) => std::future::pending().await,
+        },
     }
 }
 

@@ -1,5 +1,7 @@
 //! One control of a form, with its label.
 
+use std::collections::HashSet;
+
 use askama::Template;
 
 use crate::cell::{Prose, Text};
@@ -95,8 +97,9 @@ impl Field {
         if !matches!(self.control, "password" | "file") {
             self.value = entered.join("\n");
         }
+        let entered: HashSet<&str> = entered.iter().copied().collect();
         for choice in &mut self.choices {
-            choice.is_selected = entered.contains(&choice.value.as_str());
+            choice.is_selected = entered.contains(choice.value.as_str());
         }
     }
 

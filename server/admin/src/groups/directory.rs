@@ -8,7 +8,9 @@ use eider_sources::{HostSource, SourceGroup, Steps};
 use eider_storage::SharedGroup;
 use tokio::time::{Instant, sleep};
 
-use super::{EDITING, GROUPS_MAX, MEMBERS_MAX, POLL_INTERVAL, SharedGroups, find, is_name, list};
+use super::{
+    GROUPS_MAX, MEMBERS_MAX, POLL_INTERVAL, SharedGroups, find, is_name, list, lock_editing,
+};
 use crate::protocol::{Failure, FailureKind};
 
 /// The longest time between two reads. A shorter `recheck_seconds` applies too.
@@ -159,7 +161,7 @@ impl SharedGroups {
         found: &[SourceGroup],
     ) -> Result<Vec<String>, Failure> {
         let host = source.host.as_str();
-        let editing = EDITING.lock().await;
+        let editing = lock_editing(host).await;
         let stored = list(&*self.storage, host, "", usize::MAX).await?;
         let (mut stored, managed): (Vec<_>, Vec<_>) =
             stored.into_iter().partition(|group| group.from_directory);
@@ -194,7 +196,7 @@ impl SharedGroups {
             if entry_of(group, found).is_none()
                 && found.iter().all(|entry| entry.name != group.name)
             {
-                let _editing = EDITING.lock().await;
+                let _editing = lock_editing(host).await;
                 self.storage.group_put(host, &group.name, None).await?;
                 self.changes.groups().changed(host);
                 tracing::info!(
@@ -276,7 +278,7 @@ impl SharedGroups {
         if known.is_some_and(|known| known.members == members && known.entry_id == entry.id) {
             return Ok(());
         }
-        let _editing = EDITING.lock().await;
+        let _editing = lock_editing(host).await;
         let before = find(&*self.storage, host, name).await?;
         if before.as_ref().is_some_and(|now| !now.from_directory) {
             return Ok(());

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::groups::existing;
 use super::{Context, Declaration, Entry, Needs, Operation, Placement};
 use crate::account_status::{parse_policy, policy_text};
-use crate::groups::EDITING;
+use crate::groups::lock_editing;
 use crate::protocol::Failure;
 
 pub(super) const OPERATIONS: &[Entry] = &[
@@ -66,7 +66,7 @@ impl Operation for ContactPolicySet {
         context.require_host(host)?;
         let mut policy = parse_policy(&self.talks_to, &context.config)?;
         if let Some(name) = &self.group {
-            let _editing = EDITING.lock().await;
+            let _editing = lock_editing(host).await;
             let before = existing(context, &format!("{name}@{host}")).await?.1;
             let talks_to = Some(policy).filter(|policy| *policy != ContactPolicy::Everyone);
             let after = SharedGroup {

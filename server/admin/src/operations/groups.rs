@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement, host_of};
 use crate::account_status::policy_text;
 use crate::groups;
-use crate::groups::{EDITING, GROUPS_MAX, MEMBERS_MAX, rooms};
+use crate::groups::{GROUPS_MAX, MEMBERS_MAX, lock_editing, rooms};
 use crate::paging::Page;
 use crate::protocol::{Failure, FailureKind};
 
@@ -427,7 +427,7 @@ impl Operation for GroupAdd {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (host, name) = parse_group(context, &self.group)?;
-        let editing = EDITING.lock().await;
+        let editing = lock_editing(host).await;
         let others = groups::list(context.storage(), host, "", GROUPS_MAX).await?;
         if others.iter().any(|other| other.name == name) {
             let what = format!("the group {} exists already", self.group);
@@ -470,8 +470,9 @@ impl Operation for GroupSet {
     );
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let editing = EDITING.lock().await;
-        let (host, group) = existing(context, &self.group).await?;
+        let (host, _) = parse_group(context, &self.group)?;
+        let editing = lock_editing(host).await;
+        let (_, group) = existing(context, &self.group).await?;
         store(context, host, Some(&group), group.clone(), &self).await?;
         drop(editing);
         wait_until_applied(context).await;
@@ -495,8 +496,9 @@ impl Operation for GroupRemove {
     }
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let editing = EDITING.lock().await;
-        let (host, group) = existing(context, &self.group).await?;
+        let (host, _) = parse_group(context, &self.group)?;
+        let editing = lock_editing(host).await;
+        let (_, group) = existing(context, &self.group).await?;
         context.storage().group_put(host, &group.name, None).await?;
         drop(editing);
         tracing::info!(group = self.group, "shared group removed by command");

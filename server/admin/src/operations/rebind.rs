@@ -116,7 +116,7 @@ impl Rebinding<'_> {
             }
         }
         // Unbind the groups that have rooms. The next read of the directory binds them to their current entries.
-        let _editing = groups::EDITING.lock().await;
+        let _editing = groups::lock_editing(host).await;
         for mut group in groups::list(storage, host, "", usize::MAX).await? {
             if group.room.is_some() && group.entry_id.take().is_some() {
                 storage.group_put(host, &group.name, Some(&group)).await?;

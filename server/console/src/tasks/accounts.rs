@@ -1,5 +1,7 @@
 //! Adds an account, and changes its name, groups, limits and password.
 
+use std::collections::HashSet;
+
 use eider_admin::operations::groups::GroupSet;
 use eider_admin::operations::profiles::{ProfileSet, ProfileShow};
 use eider_admin::operations::users::{UserAdd, UserFind, UserPasswd, UserSet};
@@ -58,9 +60,9 @@ async fn save_profile(
         let profile = json!({ "account": account, "name": name, "email": email, "phone": phone });
         visit.call_untimed::<ProfileSet>(profile).await?;
     }
-    let selected = entered.values.all("groups");
+    let selected: HashSet<&str> = entered.values.all("groups").into_iter().collect();
     for group in groups::editable(visit).await? {
-        let is_selected = selected.contains(&group.as_str());
+        let is_selected = selected.contains(group.as_str());
         if is_selected != current.contains(&group) {
             let change = if is_selected { "add" } else { "remove" };
             visit

@@ -3,7 +3,6 @@
 use std::collections::HashSet;
 
 use askama::Template;
-use eider_admin::operations::groups::GroupShow;
 use eider_admin::operations::invitations::InvitationReset;
 use eider_admin::operations::users::{UserFind, UserList};
 use eider_admin::protocol::{AccountInfo, Failure};
@@ -66,25 +65,24 @@ async fn sheets(
     visit: &Visit,
     entered: &Entered,
 ) -> Result<Vec<(String, Vec<AccountInfo>)>, Failure> {
-    let selected = entered.values.all("groups");
+    let selected: HashSet<&str> = entered.values.all("groups").into_iter().collect();
     let (mut sheets, mut grouped, mut printed) = (Vec::new(), HashSet::new(), HashSet::new());
-    for name in groups::names(visit, true).await? {
-        let is_selected = selected.contains(&name.as_str());
+    // Opening the form has checked that the caller may read the groups. `group-show` would read all of them once per group.
+    let host = visit.host();
+    let groups = eider_admin::groups::list(&*visit.commands.storage, &host, "", usize::MAX).await?;
+    for group in groups {
+        let is_selected = selected.contains(group.name.as_str());
         if !is_selected && !entered.is_on("ungrouped") {
             continue;
         }
         let mut people = Vec::new();
-        for member in visit
-            .call::<GroupShow>(json!({ "group": visit.address(&name) }))
-            .await?
-            .members
-        {
+        for member in group.members.iter().map(|name| format!("{name}@{host}")) {
             if is_selected && printed.insert(member.clone()) {
                 people.push(visit.call::<UserFind>(json!({ "account": member })).await?);
             }
             grouped.insert(member);
         }
-        sheets.push((name, people));
+        sheets.push((group.name, people));
     }
     if entered.is_on("ungrouped") {
         let mut people = visit

@@ -140,7 +140,8 @@ impl Presence {
             let read = HostGroups::load(storage, &host).await;
             let new = read.inspect_err(|_| _ = groups.stale.lock().insert(host.clone()))?;
             let old = groups.replace(&host, &new);
-            let people = old.differences(&new);
+            let compared = [old.clone(), new.clone()];
+            let people = tasks::compute(move || compared[0].differences(&compared[1])).await;
             if !people.is_empty() || old.policy != new.policy {
                 self.announce(&host, &Change { old, new, people }).await;
             }
@@ -196,6 +197,8 @@ impl Presence {
 
     async fn announce_to(self: &Arc<Self>, account: &BareJid, change: &Change) {
         let contacts = change.contacts_of(account.as_str());
+        // A change that needs no pushes would otherwise keep this thread until all accounts have been compared.
+        tokio::task::yield_now().await;
         for batch in contacts.chunks(BATCH) {
             while let Err(error) = self.push_shared(account, change, batch).await {
                 tracing::debug!(%account, %error, "cannot send the changes of shared groups");

@@ -2,10 +2,11 @@
 //!
 //! These contacts are not stored in rosters, which would take a row for each pair. They are added whenever a roster is read.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, OnceLock};
 
+use eider_base::tasks;
 use eider_storage::{
     AccountId, ContactPolicy, Error, GroupPerson, RosterItem, SharedGroup, Storage, Subscription,
 };
@@ -25,6 +26,8 @@ pub const VIEWERS_MAX: u32 = 20_000;
 pub struct HostGroups {
     /// The host's default contact policy.
     pub(crate) policy: ContactPolicy,
+    /// The groups, without their members.
+    groups: Vec<Arc<SharedGroup>>,
     /// In the order of their JIDs.
     people: Vec<Person>,
     circles: Vec<Circle>,
@@ -41,10 +44,13 @@ struct Person {
 }
 
 /// A *circle*: the people who are in exactly the same groups, and therefore have the same contacts.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Circle {
-    /// The groups, without their members.
     groups: Vec<Arc<SharedGroup>>,
+    /// The same groups, as a set.
+    own: GroupSet,
+    /// The groups whose members this circle sees.
+    visible: GroupSet,
     /// The index of each contact in `people`, and the subscriptions with it.
     links: OnceLock<Box<[(u32, State)]>>,
     digest: OnceLock<u64>,
@@ -53,21 +59,91 @@ struct Circle {
 impl Circle {
     /// The names of the groups of `other` that this circle sees.
     fn sees<'a>(&'a self, other: &'a Circle) -> impl Iterator<Item = &'a String> {
-        let is_shown = move |group: &&Arc<SharedGroup>| {
-            let mut own = self.groups.iter();
-            group.everybody
-                || own.any(|own| own.name == group.name || group.shown_to.contains(&own.name))
-        };
-        other
-            .groups
-            .iter()
-            .filter(is_shown)
-            .map(|group| &group.name)
+        let all = other.own.indexes().zip(&other.groups);
+        all.filter(|(index, _)| self.visible.contains(*index))
+            .map(|(_, group)| &group.name)
     }
 
     fn state_with(&self, other: &Circle) -> State {
-        let (to, from) = (self.sees(other).next(), other.sees(self).next());
-        State::new(to.is_some(), from.is_some(), false, false)
+        let to = self.visible.overlaps(&other.own);
+        let from = other.visible.overlaps(&self.own);
+        State::new(to, from, false, false)
+    }
+}
+
+/// Groups of one host, with a bit for each index in [`HostGroups::groups`]. A person can be in a thousand groups, each shown to a
+/// thousand others, so comparing lists of names would take too long.
+#[derive(Debug, Clone, Default)]
+struct GroupSet(Vec<u64>);
+
+impl GroupSet {
+    fn insert(&mut self, index: usize) {
+        self.0.resize(self.0.len().max(index / 64 + 1), 0);
+        self.0[index / 64] |= 1 << (index % 64);
+    }
+
+    fn add_all(&mut self, other: &GroupSet) {
+        self.0.resize(self.0.len().max(other.0.len()), 0);
+        for (word, added) in self.0.iter_mut().zip(&other.0) {
+            *word |= added;
+        }
+    }
+
+    fn contains(&self, index: usize) -> bool {
+        let word = self.0.get(index / 64);
+        word.is_some_and(|word| word & (1 << (index % 64)) != 0)
+    }
+
+    fn overlaps(&self, other: &GroupSet) -> bool {
+        self.0.iter().zip(&other.0).any(|(a, b)| a & b != 0)
+    }
+
+    /// In ascending order.
+    fn indexes(&self) -> impl Iterator<Item = usize> {
+        let words = self.0.iter().enumerate().filter(|(_, word)| **word != 0);
+        let candidates = words.flat_map(|(at, _)| at * 64..(at + 1) * 64);
+        candidates.filter(|index| self.contains(*index))
+    }
+}
+
+/// Which groups the members of each group see.
+struct Visibility {
+    for_everybody: GroupSet,
+    for_members_of: Vec<GroupSet>,
+}
+
+impl Visibility {
+    fn new(groups: &[Arc<SharedGroup>]) -> Visibility {
+        let indexes: HashMap<&String, usize> =
+            groups.iter().map(|group| &group.name).zip(0..).collect();
+        let mut visibility = Visibility {
+            for_everybody: GroupSet::default(),
+            for_members_of: vec![GroupSet::default(); groups.len()],
+        };
+        for (index, group) in groups.iter().enumerate() {
+            if group.everybody {
+                visibility.for_everybody.insert(index);
+            }
+            visibility.for_members_of[index].insert(index);
+            for viewer in group.shown_to.iter().filter_map(|name| indexes.get(name)) {
+                visibility.for_members_of[*viewer].insert(index);
+            }
+        }
+        visibility
+    }
+
+    /// The circle of the people who are in the groups with these ascending indexes.
+    fn circle(&self, indexes: &[usize], groups: &[Arc<SharedGroup>]) -> Circle {
+        let mut circle = Circle {
+            visible: self.for_everybody.clone(),
+            ..Circle::default()
+        };
+        for &index in indexes {
+            circle.groups.push(groups[index].clone());
+            circle.own.insert(index);
+            circle.visible.add_all(&self.for_members_of[index]);
+        }
+        circle
     }
 }
 
@@ -85,10 +161,9 @@ impl HostGroups {
         };
         let people = storage.group_people(host, others_max).await?;
         let policy = storage.host_policy(host).await?;
-        Ok(Arc::new(HostGroups {
-            policy,
-            ..HostGroups::new(host, groups, people)
-        }))
+        let host = host.to_owned();
+        let all = tasks::compute(move || HostGroups::new(&host, groups, people)).await;
+        Ok(Arc::new(HostGroups { policy, ..all }))
     }
 
     fn new(host: &str, mut groups: Vec<SharedGroup>, people: Vec<GroupPerson>) -> HostGroups {
@@ -100,7 +175,12 @@ impl HostGroups {
             }
         }
         let groups = Vec::from_iter(groups.into_iter().map(Arc::new));
-        let (mut all, mut circles) = (HostGroups::default(), HashMap::<Vec<usize>, usize>::new());
+        let visibility = Visibility::new(&groups);
+        let mut circles = HashMap::<Vec<usize>, usize>::new();
+        let mut all = HostGroups {
+            groups,
+            ..HostGroups::default()
+        };
         for GroupPerson {
             id,
             localpart,
@@ -113,11 +193,7 @@ impl HostGroups {
             };
             let own = memberships.remove(&localpart).unwrap_or_default();
             let circle = *circles.entry(own).or_insert_with_key(|own| {
-                all.circles.push(Circle {
-                    groups: own.iter().map(|index| groups[*index].clone()).collect(),
-                    links: OnceLock::new(),
-                    digest: OnceLock::new(),
-                });
+                all.circles.push(visibility.circle(own, &all.groups));
                 all.circles.len() - 1
             });
             let states = [State::Both, State::To, State::From, State::FromPendingOut];
@@ -181,22 +257,30 @@ impl HostGroups {
     }
 
     pub(super) fn has_group_for_everybody(&self) -> bool {
-        self.circles
-            .iter()
-            .flat_map(|circle| &circle.groups)
-            .any(|group| group.everybody)
+        self.groups.iter().any(|group| group.everybody)
     }
 
     /// The JIDs of the people whose name or groups are different in `other`.
     pub(crate) fn differences(&self, other: &HostGroups) -> BTreeSet<String> {
-        let all = self
-            .people
+        let theirs: HashMap<&String, &Arc<SharedGroup>> =
+            other.groups.iter().map(|one| (&one.name, one)).collect();
+        let unchanged: HashSet<&String> = self
+            .groups
             .iter()
-            .chain(&other.people)
-            .map(|one| one.jid.as_str());
-        let differs = |jid: &&str| {
-            self.name_of(jid) != other.name_of(jid) || self.groups_of(jid) != other.groups_of(jid)
+            .filter(|one| theirs.get(&one.name) == Some(one))
+            .map(|one| &one.name)
+            .collect();
+        let is_same =
+            |a: &SharedGroup, b: &SharedGroup| a.name == b.name && unchanged.contains(&a.name);
+        let differs = |jid: &&str| match self.groups_of(jid).zip(other.groups_of(jid)) {
+            Some((own, their)) if own.len() == their.len() => {
+                self.name_of(jid) != other.name_of(jid)
+                    || !own.iter().zip(their).all(|(a, b)| is_same(a, b))
+            }
+            _ => true,
         };
+        let people = self.people.iter().chain(&other.people);
+        let all = people.map(|one| one.jid.as_str());
         all.filter(differs).map(str::to_owned).collect()
     }
 }
@@ -325,8 +409,9 @@ pub(crate) fn merged_item(
     (item.subscription, item.ask) = (stored_state(state), state.pending_out());
     item.hidden &= !shared.to();
     item.name = item.name.or_else(|| person.name.clone());
+    let own_groups = item.groups.len();
     for label in view.circle().sees(&view.host.circles[person.circle]) {
-        if !item.groups.contains(label) {
+        if !item.groups[..own_groups].contains(label) {
             item.groups.push(label.clone());
         }
     }
@@ -382,4 +467,42 @@ pub(super) fn keep_own_part(view: &View, before: Option<RosterItem>, item: &mut 
     let is_empty =
         item.name.is_none() && item.groups.is_empty() && item.subscription == Subscription::None;
     item.hidden = is_empty && own.hidden && !shared.hidden;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A thousand groups that are each shown to a thousand others. Person N is in all groups but group N.
+    fn crowded_host() -> Arc<HostGroups> {
+        let people = Vec::from_iter((0..300).map(|number| GroupPerson {
+            id: AccountId(number),
+            localpart: format!("p{number}"),
+            name: None,
+            card: Vec::new(),
+        }));
+        let others = Vec::from_iter((0..1_000).map(|number| format!("other{number}")));
+        let group = |number: i64| SharedGroup {
+            name: format!("g{number}"),
+            shown_to: others.clone(),
+            members: people
+                .iter()
+                .filter(|one| one.id.0 != number)
+                .map(|one| one.localpart.clone())
+                .collect(),
+            ..SharedGroup::default()
+        };
+        let groups = (0..1_000).map(group).collect();
+        Arc::new(HostGroups::new("h", groups, people))
+    }
+
+    /// Comparing the groups' names would take 10^11 steps.
+    #[test]
+    fn a_roster_is_computed_with_the_most_groups_and_viewers() {
+        let host = crowded_host();
+        let roster = merged_roster(host.view("p0@h").as_ref(), Vec::new(), 1_000);
+        assert_eq!(roster.len(), 299);
+        assert!(roster.iter().all(|item| item.groups.len() == 998));
+        assert!(host.differences(&crowded_host()).is_empty());
+    }
 }
