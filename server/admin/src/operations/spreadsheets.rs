@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use aws_lc_rs::rand::SystemRandom;
 use eider_base::random;
+use eider_base::text::is_printable;
 use eider_config::sources::SourceKind;
 use eider_config::{Feature, Host};
 use eider_core::account::profile;
@@ -193,13 +194,14 @@ impl Plan {
                 json!({ "account": account, "password": password }),
             )?);
         }
-        let name = profile::named(&person.name).name;
-        if name.as_deref().unwrap_or_default() != person.name {
+        if person.name.chars().count() > profile::TEXT_MAX || !person.name.chars().all(is_printable)
+        {
             return Err(Failure::usage(format!(
                 "the name {:?} is too long, or contains control characters",
                 person.name
             )));
         }
+        let name = profile::named(&person.name).name;
         let name = name.filter(|name| current_name.as_ref() != Some(name));
         if name.is_some() {
             self.requests.push(request::<ProfileSet>(

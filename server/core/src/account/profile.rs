@@ -16,15 +16,20 @@ use super::changes::AccountChanges;
 pub const TEXT_MAX: usize = 200;
 const PHOTO_BYTES: usize = 128 * 1024;
 
+/// Removes the bidirectional embeddings, overrides and isolates, with which a name could look like another or reverse the text
+/// after it. The marks that right-to-left names need stay.
+pub(crate) fn without_bidi_controls(mut text: String) -> String {
+    text.retain(|c| !matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}'));
+    text
+}
+
 /// Cuts a profile's texts to printable, single-spaced lines, and drops a photo that is too large.
 pub fn cleaned(profile: Profile) -> Profile {
     let clean = |text: Option<String>| {
-        let line = Vec::from_iter(text?.split_whitespace()).join(" ");
-        let line: String = line
-            .chars()
-            .filter(|c| is_printable(*c))
-            .take(TEXT_MAX)
-            .collect();
+        let mut text = without_bidi_controls(text?);
+        text.retain(|c| c.is_whitespace() || is_printable(c));
+        let line = Vec::from_iter(text.split_whitespace()).join(" ");
+        let line: String = line.chars().take(TEXT_MAX).collect();
         Some(line.trim().to_owned()).filter(|line| !line.is_empty())
     };
     let name = clean(profile.name);
@@ -148,5 +153,22 @@ impl AccountChanges {
             self.storage.vcard_set(id, None).await?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_loses_bidirectional_overrides_but_keeps_marks() {
+        for (given, kept) in [
+            ("\u{202e}greB annA\u{202c}", Some("greB annA")),
+            ("Anna \u{2067} \u{7} Berg", Some("Anna Berg")),
+            ("\u{5d3}\u{5df}\u{200f}", Some("\u{5d3}\u{5df}\u{200f}")),
+            ("\u{202e}", None),
+        ] {
+            assert_eq!(named(given).name.as_deref(), kept);
+        }
     }
 }

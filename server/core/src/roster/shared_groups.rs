@@ -16,6 +16,7 @@ use super::contacts::{Contact, state_of};
 use super::legacy_shared_items::own_item;
 use super::stored_state;
 use super::subscription::State;
+use crate::account::profile::without_bidi_controls;
 use crate::account::user_search::name_on_card;
 
 /// The most accounts outside all groups that see a group which is shown to everybody.
@@ -205,7 +206,9 @@ impl HostGroups {
             all.people.push(Person {
                 id,
                 jid,
-                name: name.or_else(|| name_on_card(&card)),
+                name: name
+                    .or_else(|| name_on_card(&card))
+                    .map(without_bidi_controls),
                 circle,
                 contacts,
             });
