@@ -64,6 +64,14 @@ pub(crate) struct Person {
     pub password: String,
 }
 
+/// The meaning of a file's columns. A file can have very many, so a row must not look at more of them than it has cells.
+struct Layout {
+    columns: Vec<Option<Column>>,
+    /// The number of cells that a row needs to reach the last known column.
+    cells_needed: usize,
+    has_user: bool,
+}
+
 pub(crate) struct Sheet {
     pub people: Vec<Person>,
     pub ignored_columns: Vec<String>,
@@ -228,6 +236,12 @@ pub(crate) fn read(text: &str, host: &str) -> Result<Sheet, Failure> {
     let columns: Vec<Option<Column>> = header.cells.iter().map(|cell| Column::of(cell)).collect();
     check_header(&header.cells, &columns)
         .map_err(|what| Failure::usage(format!("line {}: {what}", header.line)))?;
+    let last_known = columns.iter().rposition(Option::is_some);
+    let layout = Layout {
+        cells_needed: last_known.map_or(0, |last| last + 1),
+        has_user: columns.contains(&Some(Column::User)),
+        columns,
+    };
     let mut rows = rows(&text, delimiter, usize::MAX);
     rows.retain(|row| row.line > header.line && row.cells != header.cells);
     if !(1..=ROWS_MAX).contains(&rows.len()) {
@@ -238,7 +252,7 @@ pub(crate) fn read(text: &str, host: &str) -> Result<Sheet, Failure> {
     }
     let (mut people, mut problems, mut lines) = (Vec::new(), Problems::default(), HashMap::new());
     for row in rows {
-        match person(&row, &columns, host) {
+        match person(&row, &layout, host) {
             Ok(person) => {
                 if let Some(other) = lines.insert(person.account.clone(), row.line) {
                     let what = format!(
@@ -261,14 +275,12 @@ pub(crate) fn read(text: &str, host: &str) -> Result<Sheet, Failure> {
     })
 }
 
-fn person(row: &Row, columns: &[Option<Column>], host: &str) -> Result<Person, String> {
+fn person(row: &Row, layout: &Layout, host: &str) -> Result<Person, String> {
     if row.is_unclosed {
         return Err("a quotation mark is not closed".to_owned());
     }
-    let (found, expected) = (row.cells.len(), columns.len());
-    if row.cells.iter().skip(expected).any(|cell| !cell.is_empty())
-        || columns.iter().skip(found).any(Option::is_some)
-    {
+    let (found, expected) = (row.cells.len(), layout.columns.len());
+    if row.cells.iter().skip(expected).any(|cell| !cell.is_empty()) || found < layout.cells_needed {
         return Err(format!(
             "the header has {expected} columns, but this row has {found}"
         ));
@@ -278,7 +290,7 @@ fn person(row: &Row, columns: &[Option<Column>], host: &str) -> Result<Person, S
         ..Person::default()
     };
     let (mut user, mut first, mut last) = (String::new(), String::new(), String::new());
-    for (cell, column) in row.cells.iter().zip(columns) {
+    for (cell, column) in row.cells.iter().zip(&layout.columns) {
         match column {
             Some(Column::User) => user = value(cell)?,
             Some(Column::Name) => person.name = value(cell)?,
@@ -298,7 +310,7 @@ fn person(row: &Row, columns: &[Option<Column>], host: &str) -> Result<Person, S
     if person.name.is_empty() {
         person.name = format!("{first} {last}").trim().to_owned();
     }
-    if !columns.contains(&Some(Column::User)) {
+    if !layout.has_user {
         user = localpart_from_name(&person.name);
     }
     person.account = account(&user, host)?;
@@ -375,4 +387,17 @@ pub(crate) fn write(people: &[Person]) -> Result<String, Failure> {
     }
     let bytes = writer.into_inner().map_err(|e| failed(e.to_string()))?;
     Ok(format!("\u{feff}{}", String::from_utf8_lossy(&bytes)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Looking at each column for each row would take 10^10 steps.
+    #[test]
+    fn the_widest_and_longest_file_is_read() {
+        let rows = String::from_iter((0..ROWS_MAX).map(|number| format!("u{number}\n")));
+        let text = format!("Name{}\n{rows}", ",".repeat(800_000));
+        assert_eq!(read(&text, "h").unwrap().people.len(), ROWS_MAX);
+    }
 }

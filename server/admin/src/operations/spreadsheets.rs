@@ -3,11 +3,11 @@
 //! Both operations run other operations with the caller's rights, so each change is authorized, forwarded and audited as usual. An
 //! import makes only the changes that are still missing, and can therefore be repeated after an interruption.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use aws_lc_rs::rand::SystemRandom;
-use eider_base::random;
 use eider_base::text::is_printable;
+use eider_base::{random, tasks};
 use eider_config::sources::SourceKind;
 use eider_config::{Feature, Host};
 use eider_core::account::profile;
@@ -144,7 +144,7 @@ struct Group {
     name: String,
     exists: bool,
     from_directory: bool,
-    members: Vec<String>,
+    members: HashSet<String>,
     joining: Vec<String>,
 }
 
@@ -153,6 +153,7 @@ async fn existing_groups(context: &Context, host: &str) -> Result<Vec<Group>, Fa
     request::<GroupList>(context, json!({ "host": host }))?;
     let mut all = Vec::new();
     for group in groups::list(context.storage(), host, "", usize::MAX).await? {
+        tokio::task::yield_now().await;
         all.push(Group {
             name: group.name,
             exists: true,
@@ -243,7 +244,7 @@ impl Plan {
         });
         let exact = similar.iter().position(|group| group.name == name);
         let group = &mut similar[exact.unwrap_or(0)];
-        if group.members.iter().any(|member| member == account) {
+        if group.members.contains(account) {
             return Ok(None);
         }
         if group.from_directory {
@@ -256,7 +257,7 @@ impl Plan {
                 "the group {name} can have at most {MEMBERS_MAX} members"
             ));
         }
-        group.members.push(account.to_owned());
+        group.members.insert(account.to_owned());
         group.joining.push(account.to_owned());
         Ok(Some(group.name.clone()))
     }
@@ -330,7 +331,9 @@ impl UserImport {
     async fn plan(&self, context: &Context) -> Result<Plan, Failure> {
         context.require_host(&self.host)?;
         let host = context.config.host(&self.host).cloned().unwrap_or_default();
-        let sheet = spreadsheet::read(&self.text, &host.name)?;
+        let text = self.text.clone();
+        let domain = host.name.clone();
+        let sheet = tasks::compute(move || spreadsheet::read(&text, &domain)).await?;
         let (mut plan, mut problems) = (Plan::default(), Problems::default());
         if sheet.people.iter().any(|person| !person.groups.is_empty()) {
             for group in existing_groups(context, &host.name).await? {
@@ -420,6 +423,7 @@ impl Operation for UserExport {
         let mut memberships = HashMap::<String, Vec<String>>::new();
         if context.caller.has_scope("groups:read") {
             for group in existing_groups(context, &self.host).await? {
+                tokio::task::yield_now().await;
                 for member in group.members {
                     memberships
                         .entry(member)
@@ -434,7 +438,8 @@ impl Operation for UserExport {
             name: info.name.unwrap_or_default(),
             ..Person::default()
         });
-        let text = spreadsheet::write(&Vec::from_iter(people))?;
+        let people = Vec::from_iter(people);
+        let text = tasks::compute(move || spreadsheet::write(&people)).await?;
         Ok(ExportedUsers { text })
     }
 }
