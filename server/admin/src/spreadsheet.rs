@@ -317,18 +317,23 @@ fn person(row: &Row, layout: &Layout, host: &str) -> Result<Person, String> {
     Ok(person)
 }
 
-/// Cleans a cell: collapses whitespace, and removes the apostrophes that [`escape_formulas`] adds. Rejects values that a spreadsheet program
-/// has damaged.
-fn value(cell: &str) -> Result<String, String> {
-    // Spreadsheet programs write errors such as `#N/A`, and round long numbers to `1.2E+11`.
+/// Whether a cell looks like a value that a spreadsheet program has damaged: an error such as `#N/A`, or a long number that was
+/// rounded to `1.2E+11`.
+fn looks_damaged(cell: &str) -> bool {
     let is_error = cell == "#N/A" || (cell.starts_with('#') && cell.ends_with(['!', '?', '#']));
-    let is_rounded = cell.contains("E+") && cell.replace(',', ".").parse::<f64>().is_ok();
-    if is_error || is_rounded {
+    is_error || (cell.contains("E+") && cell.replace(',', ".").parse::<f64>().is_ok())
+}
+
+/// Cleans a cell: collapses whitespace, and removes the apostrophes that [`escape`] adds. Rejects damaged values.
+fn value(cell: &str) -> Result<String, String> {
+    if looks_damaged(cell) {
         return Err(format!(
             "the spreadsheet has replaced a value with {cell:?}; format its column as text"
         ));
     }
-    let mut text = Vec::from_iter(cell.split_whitespace()).join(" ");
+    let unmarked = cell.strip_prefix('\'');
+    let unmarked = unmarked.filter(|rest| looks_damaged(rest.trim_start_matches('\'')));
+    let mut text = Vec::from_iter(unmarked.unwrap_or(cell).split_whitespace()).join(" ");
     for start in FORMULA_STARTS {
         text = text.replace(&format!("'{start}"), &String::from(start));
     }
@@ -350,8 +355,8 @@ fn account(user: &str, host: &str) -> Result<String, String> {
 }
 
 /// Prevents formula injection: puts an apostrophe wherever a formula could start, even if the file is opened with another
-/// delimiter.
-fn escape_formulas(cell: &str) -> String {
+/// delimiter. A text that only looks damaged gets one too, so that it can be imported again.
+fn escape(cell: &str) -> String {
     let (mut text, mut may_start) = (String::new(), true);
     for c in cell.chars() {
         if may_start && FORMULA_STARTS.contains(&c) {
@@ -359,6 +364,9 @@ fn escape_formulas(cell: &str) -> String {
         }
         may_start = ",;\t\r\n".contains(c) || (may_start && (c == '"' || c.is_whitespace()));
         text.push(c);
+    }
+    if looks_damaged(text.trim_start_matches('\'')) {
+        text.insert(0, '\'');
     }
     text
 }
@@ -378,8 +386,8 @@ pub(crate) fn write(people: &[Person]) -> Result<String, Failure> {
         .map_err(|e| failed(e.to_string()))?;
     for person in people {
         let user = person.account.split('@').next().unwrap_or_default();
-        let mut cells = vec![escape_formulas(user), escape_formulas(&person.name)];
-        cells.extend(person.groups.iter().map(|group| escape_formulas(group)));
+        let mut cells = vec![escape(user), escape(&person.name)];
+        cells.extend(person.groups.iter().map(|group| escape(group)));
         cells.resize(width, String::new());
         writer
             .write_record(cells)
@@ -392,6 +400,19 @@ pub(crate) fn write(people: &[Person]) -> Result<String, Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_exported_name_that_looks_damaged_is_imported_unchanged() {
+        for name in ["#REF!", "'#REF!", "#N/A", "1.2E+11", "-1E+5"] {
+            let person = Person {
+                account: "anna@h".to_owned(),
+                name: name.to_owned(),
+                ..Person::default()
+            };
+            let text = write(&[person]).unwrap();
+            assert_eq!(read(&text, "h").unwrap().people[0].name, name);
+        }
+    }
 
     /// Looking at each column for each row would take 10^10 steps.
     #[test]
