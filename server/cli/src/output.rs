@@ -111,6 +111,9 @@ pub fn table(heading: &[&str], rows: &[Vec<String>], if_empty: &str) {
     text(table_text(heading, rows));
 }
 
+/// A longer cell, such as a text that a user has chosen, shifts the rest of its own row instead of widening its column.
+const COLUMN_WIDTH_MAX: usize = 200;
+
 fn table_text(heading: &[&str], rows: &[Vec<String>]) -> String {
     let escape = |row: &Vec<String>| Vec::from_iter(row.iter().map(|cell| escaped(cell, &[])));
     let rows: Vec<Vec<String>> = rows.iter().map(escape).collect();
@@ -118,7 +121,8 @@ fn table_text(heading: &[&str], rows: &[Vec<String>]) -> String {
         let cells = rows
             .iter()
             .filter_map(|row| row.get(i))
-            .map(|cell| cell.chars().count());
+            .map(|cell| cell.chars().count())
+            .filter(|width| *width <= COLUMN_WIDTH_MAX);
         cells.chain([heading[i].len()]).max().unwrap_or(0)
     };
     let widths: Vec<_> = (0..heading.len()).map(width).collect();
@@ -222,6 +226,17 @@ mod tests {
         assert_eq!(seconds(59), "59s");
         assert_eq!(seconds(310), "5m 10s");
         assert_eq!(seconds(3 * 86_400 + 4 * 3_600), "3d 4h");
+    }
+
+    #[test]
+    fn a_very_long_cell_does_not_widen_its_column() {
+        let long = "x".repeat(100_000);
+        let rows = [
+            vec![long.clone(), "1".to_owned()],
+            vec!["b".to_owned(), "2".to_owned()],
+        ];
+        let text = table_text(&["nick", "n"], &rows);
+        assert_eq!(text, format!("nick  n\n{long}  1\nb     2\n"));
     }
 
     #[test]
