@@ -1,6 +1,6 @@
 //! Accounts from a product's own JSON Web Tokens. A valid token is the only proof of a user, so nothing is looked up or polled.
 
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -16,6 +16,9 @@ use crate::tokens::keys::Key;
 use crate::tokens::{self, Rejected, Token};
 use crate::usability::Usability;
 use crate::{Checked, Fault, Found, Person, Source, Steps};
+
+/// An `exp` above this is in milliseconds. In seconds, it would be after the year 5000.
+const EXPIRY_MAX: f64 = 1e11;
 
 /// The result of checking a token.
 pub enum Verdict {
@@ -34,6 +37,7 @@ pub struct Jwt {
     listed: Vec<Key>,
     issuer: Option<Arc<Issuer>>,
     usability: Usability,
+    expiry_warning: Once,
 }
 
 impl Jwt {
@@ -55,6 +59,7 @@ impl Jwt {
             listed,
             issuer: issuer.transpose()?,
             usability: Usability::default(),
+            expiry_warning: Once::new(),
         })
     }
 
@@ -127,6 +132,14 @@ impl Jwt {
         let account = account?;
         if name.is_some() && name != account.localpart() {
             return Err(Rejected::Invalid(format!("the token is for {account}")));
+        }
+        if claims["exp"].as_f64().is_some_and(|end| end > EXPIRY_MAX) {
+            self.expiry_warning.call_once(|| {
+                tracing::warn!(
+                    %account,
+                    "accepted a JWT that never expires, because its `exp` seems to be in milliseconds; sign it in seconds"
+                );
+            });
         }
         let person = Person {
             id: claims

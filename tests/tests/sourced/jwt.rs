@@ -122,6 +122,16 @@ async fn a_backend_welcomes_a_user_who_then_logs_in_with_its_token() -> Result<(
 }
 
 #[tokio::test]
+async fn an_expiry_in_milliseconds_is_accepted_with_a_warning() -> Result<()> {
+    let server = Server::start(Kind::Eider, &config(&format!("secret = '{SECRET}'")))?;
+    let hmac = format!("-sha256 -hmac {SECRET}");
+    let claims = json!({ "sub": "anna", "exp": 1_800_000_000_000_u64 });
+    log_in(&server, "anna", &sign(&server, "HS256", &hmac, &claims)?).await?;
+    let is_logged = async || Ok(server.log_of_run().contains("in milliseconds"));
+    crate::waiting::until("the warning is logged", is_logged).await
+}
+
+#[tokio::test]
 async fn a_token_needs_the_right_name_key_and_claims() -> Result<()> {
     let server = Server::start(Kind::Eider, &config(&format!("secret = '{SECRET}'")))?;
     let hmac = format!("-sha256 -hmac {SECRET}");
