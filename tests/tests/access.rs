@@ -2,6 +2,7 @@
 
 mod audit;
 mod console;
+mod creators;
 mod faults;
 mod names;
 mod tokens;

@@ -98,6 +98,8 @@ impl Eraser {
         self.delete_leftovers(account).await?;
         let existed = self.change(config, account, Change::Remove).await?;
         self.delete_leftovers(account).await?;
+        let hooks = &self.changes.sessions.hooks;
+        hooks.forget_creator(&*self.storage, &account.jid()).await?;
         Ok((existed, messages))
     }
 

@@ -6,12 +6,14 @@ use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use eider_config::Config;
-use eider_storage::Timestamp;
+use eider_core::account::changes::Account;
+use eider_storage::{ApiToken, Creator, Timestamp};
+use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
 
 use crate::operations::invitations::served_host;
 use crate::operations::{
-    ALL_READ_SCOPES, ALL_SCOPES, ARCHIVE_SCOPE, Caller, FrontEnd, Identity, Limit, table,
+    ALL_READ_SCOPES, ALL_SCOPES, ARCHIVE_SCOPE, Caller, Context, FrontEnd, Identity, Limit, table,
 };
 use crate::protocol::{Failure, FailureKind};
 
@@ -79,6 +81,43 @@ impl Grant {
             },
             peer: None,
         }
+    }
+}
+
+/// The token from which the caller has its rights. A console session whose login link came from a token counts as that token.
+/// Otherwise a token could escape its expiry and its revocation through a link.
+pub(crate) async fn own_token(context: &Context) -> Result<Option<ApiToken>, Failure> {
+    let (Identity::Token { id, .. }
+    | Identity::Console {
+        token: Some(id), ..
+    }) = &context.caller.identity
+    else {
+        return Ok(None);
+    };
+    let token = context.storage().token_get(id).await?;
+    let revoked = || Failure::new(FailureKind::Unauthenticated, "your token has been revoked");
+    token.map(Some).ok_or_else(revoked)
+}
+
+/// The caller, as the creator of a link or a hook. The operation must run on the member that received the request, because a
+/// forwarded request does not carry its caller.
+pub(crate) async fn creator(context: &Context) -> Result<Creator, Failure> {
+    if let Some(token) = own_token(context).await? {
+        return Ok(Creator::token(&token));
+    }
+    let Some(jid) = own_account(&context.caller) else {
+        return Ok(Creator::named(&context.caller.name()));
+    };
+    let id = context.account_id(&Account::of(&jid)).await?;
+    Ok(Creator::account(jid.as_str(), id))
+}
+
+/// The account with which the caller has logged in, if any.
+pub(crate) fn own_account(caller: &Caller) -> Option<BareJid> {
+    match &caller.identity {
+        Identity::Account(session) => Some(session.bare.clone()),
+        Identity::Console { account, .. } => BareJid::parse(account.as_deref()?).ok(),
+        Identity::SystemUser | Identity::Member | Identity::Token { .. } => None,
     }
 }
 

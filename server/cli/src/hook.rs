@@ -1,8 +1,8 @@
-//! `eider hook`: lists, adds, removes and tests hooks.
+//! `eider hook`: lists, adds, adopts, removes and tests hooks.
 
 use clap::{Args, Subcommand};
 use eider_admin::operations::hooks::registry::HookInfo;
-use eider_admin::operations::hooks::{HookAdd, HookList, HookRemove, HookTest};
+use eider_admin::operations::hooks::{HookAdd, HookAdopt, HookList, HookRemove, HookTest};
 use eider_admin::protocol::Failure;
 use eider_config::{HookEventKind, HookFallback, HookFilter};
 use serde::de::DeserializeOwned;
@@ -24,6 +24,8 @@ pub enum Hook {
     },
     /// Add a hook; prints the secret that signs its requests
     Add(Add),
+    /// Take over a hook that somebody else added; a paused hook resumes
+    Adopt(Named),
     /// Remove a hook that was added by command, and delete its pending events
     Remove(Named),
     /// Send the event "test" to a hook
@@ -87,6 +89,11 @@ pub async fn run(global: &Global, command: Hook) -> Result<(), Failure> {
             }
         }
         Hook::Add(new) => add(global, new).await?,
+        Hook::Adopt(Named { name, host }) => {
+            let done = format!("the hook {name} is now yours");
+            ask(global, HookAdopt { name, host }).await?;
+            output::remark(global, done);
+        }
         Hook::Remove(Named { name, host }) => {
             let done = format!("the hook {name} was removed");
             ask(global, HookRemove { name, host }).await?;
@@ -138,6 +145,11 @@ fn list(hooks: &[HookInfo]) {
         let events = hook.events.iter().map(ToString::to_string);
         let filters = hook.filters.iter().map(|filter| format!("filter.{filter}"));
         let error = hook.last_error_at.as_ref().zip(hook.last_error.as_ref());
+        let state = match hook.paused {
+            Some(_) => "paused",
+            None if hook.failing => "failing",
+            None => "ok",
+        };
         vec![
             hook.name.clone(),
             hook.target.clone(),
@@ -149,7 +161,8 @@ fn list(hooks: &[HookInfo]) {
             events.chain(filters).collect::<Vec<_>>().join(","),
             hook.pending
                 .map_or("unknown".to_owned(), |pending| pending.to_string()),
-            if hook.failing { "failing" } else { "ok" }.to_owned(),
+            state.to_owned(),
+            hook.created_by.clone().unwrap_or_default(),
             error
                 .map(|(at, error)| format!("{at} {error}"))
                 .unwrap_or_default(),
@@ -163,6 +176,7 @@ fn list(hooks: &[HookInfo]) {
         "events",
         "pending",
         "state",
+        "created by",
         "last error",
     ];
     output::table(&head, &rows, "no hooks");

@@ -179,12 +179,25 @@ async fn list(global: &Global, host: Option<String>, page: Page) -> Result<(), F
             info.expires,
             info.uses.to_string(),
             info.groups.join(", "),
+            info.created_by.unwrap_or_default(),
+            info.paused
+                .map_or_else(|| "ok".to_owned(), |why| format!("paused: {why}")),
             info.note.unwrap_or_default(),
         ]
     };
     let rows: Vec<_> = all.into_iter().map(row).collect();
     let heading = [
-        "id", "kind", "host", "name", "inviter", "expires", "uses", "groups", "note",
+        "id",
+        "kind",
+        "host",
+        "name",
+        "inviter",
+        "expires",
+        "uses",
+        "groups",
+        "created by",
+        "state",
+        "note",
     ];
     output::table(&heading, &rows, "no unused invitations");
     Ok(())

@@ -39,7 +39,7 @@ pub use self::running::{Definition, Running};
 pub use self::webhook::is_address_outside;
 use crate::peers::Peers;
 
-/// How often a member reads the added hooks, in case it has missed the message about a change.
+/// How often the added hooks and their creators' rights are read, in case a member has missed a change.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The hooks of this server. The default has none. Cheap to clone.
@@ -156,7 +156,8 @@ impl Shared {
 
     async fn reload(self: &Arc<Self>) -> Result<(), eider_storage::Error> {
         let _guard = self.update_lock.lock().await;
-        let added = added::read_or_none(&*self.storage).await?;
+        let mut added = added::read_or_none(&*self.storage).await?;
+        added::read_rights(&*self.storage, &mut added).await?;
         *self.added.lock() = added;
         self.apply();
         Ok(())
@@ -204,10 +205,13 @@ impl Shared {
     }
 
     async fn follow_database(self: &Arc<Self>) {
-        while self.peers.is_member() {
+        loop {
             tokio::time::sleep(RELOAD_INTERVAL).await;
-            // The health check reports a database outage, and the last list stays in force meanwhile.
-            let _ = self.reload().await;
+            let can_lapse = self.added.lock().iter().any(Added::can_lapse);
+            if can_lapse || self.peers.is_member() {
+                // The health check reports a database outage, and the last list stays in force meanwhile.
+                let _ = self.reload().await;
+            }
         }
     }
 

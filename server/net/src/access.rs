@@ -6,6 +6,7 @@
 mod admission;
 mod attempts;
 mod gate;
+pub mod grants;
 mod isolation;
 mod rules;
 mod traffic;

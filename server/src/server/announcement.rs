@@ -98,6 +98,7 @@ async fn first_link(config: &Config, core: Core) -> Option<String> {
         host: &host.name,
         name: admin.as_ref().and_then(BareJid::localpart),
         inviter: None,
+        creator: eider_storage::Creator::named("system user"),
         valid_for: Some(FIRST_LINK_VALID_FOR),
     };
     let created = core.extensions.invitations.create(new).await;

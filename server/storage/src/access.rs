@@ -1,8 +1,45 @@
 //! Access for administrators: API tokens, and console sessions that have been ended.
 
 use async_trait::async_trait;
+use serde::{Deserialize, Serialize};
 
-use crate::{Error, Timestamp};
+use crate::{AccountId, Error, Timestamp};
+
+/// Who created a link or a hook. Names can be reused, so an administrator's right is tied to an id.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Creator {
+    /// The name for people, as in the audit log. For an account, it is the bare JID.
+    pub name: String,
+    pub account: Option<AccountId>,
+    /// The id of an API token.
+    pub token: Option<String>,
+}
+
+impl Creator {
+    /// A creator with no administrator's right that could end: the operator, or a user who invites a contact.
+    pub fn named(name: &str) -> Creator {
+        Creator {
+            name: name.to_owned(),
+            account: None,
+            token: None,
+        }
+    }
+
+    pub fn account(jid: &str, id: AccountId) -> Creator {
+        Creator {
+            account: Some(id),
+            ..Creator::named(jid)
+        }
+    }
+
+    pub fn token(token: &ApiToken) -> Creator {
+        Creator {
+            name: format!("token {}", token.name),
+            account: None,
+            token: Some(token.id.clone()),
+        }
+    }
+}
 
 /// An API token, without its secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,7 +73,8 @@ pub trait AdminAccess {
     ) -> Result<Vec<ApiToken>, Error>;
 
     /// Deletes a token, and returns whether it existed. With `host`, the token must be for that host alone. Tokens that were
-    /// created with it (their `created_by` is `token NAME`) are deleted too, recursively.
+    /// created with it (their `created_by` is `token NAME`) are deleted too, recursively, and so are the links that any of them
+    /// created.
     async fn token_remove(&self, host: Option<&str>, name: &str) -> Result<bool, Error>;
 
     /// Revokes the rights tied to the name of an account that is being removed: the tokens that it created (recursively), unused

@@ -132,17 +132,28 @@ pub struct AccountStatus {
     pub limited_at: Option<Timestamp>,
 }
 
+/// The strictest contact policy of the groups of the account `a`.
+macro_rules! group_policy {
+    () => {
+        "(SELECT sg.contact_policy FROM group_member gm JOIN shared_group sg ON sg.host = gm.host AND sg.name = gm.name
+          WHERE gm.account = a.id AND sg.contact_policy IS NOT NULL
+          ORDER BY CASE sg.contact_policy WHEN 'host' THEN 0 WHEN 'server' THEN 1 WHEN 'everyone' THEN 3 ELSE 2 END, sg.name
+          LIMIT 1)"
+    };
+}
+pub(crate) use group_policy;
+
 /// The columns of an [`AccountStatus`], for a table with the alias `a`.
 ///
 /// An account without a contact policy gets the strictest of its groups, or else that of its host, with the prefix `*`.
 macro_rules! status_columns {
     () => {
-        "a.source, a.subject, a.disabled, a.new_since,
-         coalesce(a.contact_policy, CASE a.policy_exempt WHEN 1 THEN 'everyone' END, '*' || coalesce(
-         (SELECT sg.contact_policy FROM group_member gm JOIN shared_group sg ON sg.host = gm.host AND sg.name = gm.name
-          WHERE gm.account = a.id AND sg.contact_policy IS NOT NULL
-          ORDER BY CASE sg.contact_policy WHEN 'host' THEN 0 WHEN 'server' THEN 1 WHEN 'everyone' THEN 3 ELSE 2 END, sg.name
-          LIMIT 1), (SELECT hp.contact_policy FROM host_policy hp WHERE hp.host = a.host))), a.last_login, a.limited_at"
+        concat!(
+            "a.source, a.subject, a.disabled, a.new_since,
+             coalesce(a.contact_policy, CASE a.policy_exempt WHEN 1 THEN 'everyone' END, '*' || coalesce(",
+            $crate::account_status::group_policy!(),
+            ", (SELECT hp.contact_policy FROM host_policy hp WHERE hp.host = a.host))), a.last_login, a.limited_at"
+        )
     };
 }
 pub(crate) use status_columns;

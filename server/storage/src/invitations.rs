@@ -2,7 +2,8 @@
 
 use async_trait::async_trait;
 
-use crate::{AccountId, Credentials, Error, HookEvent, Timestamp};
+use crate::account_status::group_policy;
+use crate::{AccountId, Creator, Credentials, Error, HookEvent, Timestamp};
 
 /// What an invitation's token allows. The numbers are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,6 +41,8 @@ pub struct InvitationRecord {
     pub account: Option<AccountId>,
     /// The bare JID of the inviter, who becomes a contact of the invitee.
     pub inviter: Option<String>,
+    /// `None` if an older version created it. It is deleted with the creator's account or token.
+    pub creator: Option<Creator>,
     pub created_at: Timestamp,
     pub expires_at: Timestamp,
     pub terms: InvitationTerms,
@@ -61,6 +64,17 @@ pub(crate) const ADD_GROUP: &str = "INSERT INTO invitation_group (invitation, na
 pub(crate) const JOIN_GROUPS: &str = "INSERT INTO group_member (host, name, localpart, account)
     SELECT host, name, $2, $3 FROM invitation_group WHERE invitation = $1
     ON CONFLICT (host, name, localpart) DO UPDATE SET account = excluded.account";
+
+/// Gives the new account `$2` the contact policy of the user who created the invitation `$1`, who could otherwise escape that
+/// policy by inviting herself. The host's default applies anyway, and is not replaced if it is the strictest policy.
+pub(crate) const INHERIT_POLICY: &str = concat!(
+    "UPDATE account SET contact_policy = (
+     SELECT nullif(coalesce(a.contact_policy, CASE a.policy_exempt WHEN 1 THEN 'everyone' END, ",
+    group_policy!(),
+    "), 'everyone') FROM invitation i JOIN account a ON a.id = i.account
+     WHERE i.id = $1 AND i.kind = 1 AND coalesce(i.created_by, i.inviter) = i.inviter
+     AND NOT EXISTS (SELECT 1 FROM host_policy hp WHERE hp.host = a.host AND hp.contact_policy = 'host')) WHERE id = $2"
+);
 
 /// A used invitation whose inviter and invitee are not contacts yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -127,7 +141,8 @@ pub trait Invitations {
 
     /// Uses up an invitation and creates the account, in one transaction. Returns false if the invitation is not usable for this
     /// account. The result is `Conflict` if the account exists, and `Full` if the host has `accounts_max` accounts. The
-    /// invitation then stays unused. The account has the trust of its inviter, or is trusted if there is none.
+    /// invitation then stays unused. The account has the trust of its inviter, or is trusted if there is none. If the
+    /// inviter has created the invitation, the account also gets the inviter's contact policy.
     async fn invitation_register(
         &self,
         id: &str,

@@ -62,7 +62,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 
-pub use access::{AdminAccess, ApiToken};
+pub use access::{AdminAccess, ApiToken, Creator};
 pub use account_status::{
     AccountFilter, AccountOrigin, AccountSource, AccountStatus, ContactPolicy, DisabledBy,
     StatusUpdate, Trust,

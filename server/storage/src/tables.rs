@@ -96,6 +96,9 @@ const ADDED_COLUMNS: &[(&str, &str, &str)] = &[
     ("shared_group", "contact_policy", "NULL"),
     ("invitation", "extra_uses", "0"),
     ("invitation", "note", "NULL"),
+    ("invitation", "created_by", "NULL"),
+    ("invitation", "creator_account", "NULL"),
+    ("invitation", "creator_token", "NULL"),
 ];
 
 /// The SELECT list for a table that has only the given columns, as in an older schema. `bytes` is the engine's binary type.

@@ -3,7 +3,9 @@
 use std::fmt;
 
 /// An account's id. It is never reused, even after the account is removed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize,
+)]
 pub struct AccountId(pub i64);
 
 impl fmt::Display for AccountId {

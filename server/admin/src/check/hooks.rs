@@ -23,6 +23,23 @@ const REFUSING: Kind = Kind {
     remedy: "fix its target, then run `eider hook test {hook}`",
 };
 
+const PAUSED: Kind = Kind {
+    id: "hook-paused",
+    severity: Severity::Warning,
+    symptom: Symptom::Messages,
+    what: "the hook {hook} is paused: {reason}",
+    effect: "its events wait, and the oldest are dropped when its backlog is full; its filters allow everything",
+    remedy: "if you trust its target, run `eider hook adopt {hook}`; otherwise run `eider hook remove {hook}`",
+};
+
+const PAUSED_FILTER: Kind = Kind {
+    id: "hook-paused-refusing",
+    severity: Severity::Error,
+    what: "the filter {hook} is paused: {reason}",
+    effect: REFUSING.effect,
+    ..PAUSED
+};
+
 const NO_ALERT_RECIPIENT: Kind = Kind {
     id: "no-alert-recipient",
     severity: Severity::Note,
@@ -32,7 +49,13 @@ const NO_ALERT_RECIPIENT: Kind = Kind {
     remedy: "add your account to `alerts.recipients`, then run `eider reload`",
 };
 
-pub const KINDS: &[&Kind] = &[&FAILING, &REFUSING, &NO_ALERT_RECIPIENT];
+pub const KINDS: &[&Kind] = &[
+    &FAILING,
+    &REFUSING,
+    &PAUSED,
+    &PAUSED_FILTER,
+    &NO_ALERT_RECIPIENT,
+];
 
 /// Reports a server whose alerts reach nobody, unless it only serves `localhost`.
 pub fn check_alerts(config: &Config, hooks: &[HookInfo]) -> Option<Finding> {
@@ -44,12 +67,18 @@ pub fn check_alerts(config: &Config, hooks: &[HookInfo]) -> Option<Finding> {
         .then(|| NO_ALERT_RECIPIENT.found(&[]))
 }
 
-/// Reports each hook whose last call failed.
+/// Reports each hook that is paused, or whose last call failed.
 pub fn check(hooks: &[HookInfo]) -> Vec<Finding> {
     let finding = |hook: &HookInfo| {
         let refuses = !hook.filters.is_empty() && hook.on_failure == Some(HookFallback::Refuse);
-        let kind = if refuses { &REFUSING } else { &FAILING };
-        let reason = hook.last_error.as_deref().unwrap_or_default();
+        let kind = match (&hook.paused, refuses) {
+            (Some(_), true) => &PAUSED_FILTER,
+            (Some(_), false) => &PAUSED,
+            (None, true) => &REFUSING,
+            (None, false) => &FAILING,
+        };
+        let reason = hook.paused.as_deref().or(hook.last_error.as_deref());
+        let reason = reason.unwrap_or_default();
         kind.found(&[("hook", &hook.name), ("reason", &reason)])
     };
     hooks

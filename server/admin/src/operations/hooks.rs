@@ -15,6 +15,7 @@ use crate::protocol::{Failure, FailureKind};
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<HookList>(),
     Entry::of::<HookAdd>(),
+    Entry::of::<HookAdopt>(),
     Entry::of::<HookRemove>(),
     Entry::of::<HookTest>(),
 ];
@@ -52,6 +53,14 @@ inputs! {
         pub timeout_ms: Option<u32>,
     }
 
+    /// Makes the caller the creator of a hook that was added at run time. A paused hook then gets its waiting events.
+    pub struct HookAdopt {
+        /// Its name.
+        pub name: String,
+        /// The host for which it was added. The administrator of one host must give it.
+        pub host: Option<String>,
+    }
+
     /// Removes a hook that was added at run time, and deletes its waiting events.
     pub struct HookRemove {
         /// Its name.
@@ -85,8 +94,7 @@ impl Operation for HookList {
 
 impl Operation for HookAdd {
     type Output = HookAdded;
-    const DECLARATION: Declaration =
-        Declaration::changes("hooks", "hook-add").on(Placement::Keeper);
+    const DECLARATION: Declaration = Declaration::changes("hooks", "hook-add");
     concerns!(host);
 
     fn audit(&self) -> Value {
@@ -108,6 +116,17 @@ impl Operation for HookAdd {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         registry::add(context, self).await
+    }
+}
+
+impl Operation for HookAdopt {
+    type Output = ();
+    const DECLARATION: Declaration = Declaration::changes("hooks", "hook-adopt");
+    concerns!(host);
+    audit!(name, host);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        registry::adopt(context, &self.name, self.host.as_deref()).await
     }
 }
 

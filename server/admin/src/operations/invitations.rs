@@ -1,5 +1,6 @@
 //! Operations on invitations, password reset links and the names that new users may have.
 
+use std::collections::{HashMap, hash_map};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,16 +10,18 @@ use eider_config::invitations::VALID_HOURS_MAX;
 use eider_core::account::changes::{Account, Mark};
 use eider_core::account::invitations::{Error, Invitations, Kind, NewInvitation};
 use eider_net::access::Policy;
+use eider_net::access::grants::{Lapse, Rights};
 use eider_storage::{InvitationRecord, InvitationTerms};
 use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use super::groups::{existing, require_upgraded};
+use super::groups::existing;
 use super::{Context, Declaration, Entry, Needs, Operation, Paging};
 use crate::accounts;
 use crate::accounts::date;
 use crate::commands::Commands;
+use crate::grant::creator;
 use crate::groups::MEMBERS_MAX;
 use crate::paging::{cursor, parse_cursor};
 use crate::protocol::{Count, Failure, FailureKind};
@@ -146,9 +149,6 @@ impl InvitationCreate {
             let what = "an invitation with groups requires the scope groups:write";
             return Err(Failure::new(FailureKind::Forbidden, what));
         }
-        if uses > 1 || !self.groups.is_empty() {
-            require_upgraded(context)?;
-        }
         self.check_group_sizes(context, host, uses).await?;
         Ok(InvitationTerms {
             groups: self.groups.clone(),
@@ -199,6 +199,7 @@ impl Operation for InvitationCreate {
             host: &host,
             name: self.name.as_deref(),
             inviter: inviter.as_ref(),
+            creator: creator(context).await?,
             valid_for: validity(self.valid_seconds)?,
         };
         commands.create_invitation(config.clone(), new, terms).await
@@ -221,6 +222,7 @@ impl Operation for InvitationReset {
             host: account.domain(),
             name: account.localpart(),
             inviter: None,
+            creator: creator(context).await?,
             valid_for: validity(self.valid_seconds)?,
         };
         commands
@@ -248,7 +250,18 @@ impl Operation for InvitationList {
         let found = storage
             .invitation_list(host.as_deref(), after, now, self.limit)
             .await?;
-        Ok(found.into_iter().map(info).collect())
+        let mut by_creator = HashMap::new();
+        let mut infos = Vec::new();
+        for record in found {
+            let creator = record.creator.as_ref();
+            let rights = match by_creator.entry(creator.cloned()) {
+                hash_map::Entry::Occupied(known) => known.into_mut(),
+                hash_map::Entry::Vacant(new) => new.insert(Rights::of(storage, creator).await?),
+            };
+            let lapse = rights.check_link(&context.config, &record, now);
+            infos.push(info(record, lapse.err()));
+        }
+        Ok(infos)
     }
 }
 
@@ -310,6 +323,10 @@ pub struct InvitationInfo {
     pub name: Option<String>,
     /// The account that becomes a contact of the invitee.
     pub inviter: Option<String>,
+    /// Who created it, as in the audit log. Null if an older version did not record that.
+    pub created_by: Option<String>,
+    /// Why it does not work at present, if its creator has lost the right to it.
+    pub paused: Option<String>,
     /// When it expires: `2026-03-01T12:00:00Z`.
     pub expires: String,
     /// The names of the shared groups that new accounts join.
@@ -371,6 +388,8 @@ impl Commands {
                 host: created.host,
                 name: created.name,
                 inviter: created.inviter.map(|inviter| inviter.as_str().to_owned()),
+                created_by: created.creator.map(|creator| creator.name),
+                paused: None,
                 expires: date(created.expires),
                 groups: created.terms.groups,
                 uses: created.terms.extra_uses + 1,
@@ -438,7 +457,7 @@ fn kind_name(kind: Kind) -> String {
     name.to_owned()
 }
 
-fn info(record: InvitationRecord) -> InvitationInfo {
+fn info(record: InvitationRecord, lapse: Option<Lapse>) -> InvitationInfo {
     InvitationInfo {
         cursor: Some(cursor(record.created_at, &record.id)),
         id: record.id,
@@ -446,6 +465,8 @@ fn info(record: InvitationRecord) -> InvitationInfo {
         host: record.host,
         name: record.localpart,
         inviter: record.inviter,
+        created_by: record.creator.map(|creator| creator.name),
+        paused: lapse.map(|lapse| lapse.to_string()),
         expires: date(record.expires_at),
         groups: record.terms.groups,
         uses: record.terms.extra_uses + 1,

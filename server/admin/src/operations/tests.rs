@@ -118,6 +118,7 @@ host-set {"request":"host-set","host":"one.example","options":{"registration":tr
 host-remove {"request":"host-remove","host":"new.example","erase":true}
 hook-list {"request":"hook-list","host":"one.example","after":"a","limit":5}
 hook-add {"request":"hook-add","name":"a","host":"one.example","events":["login"],"filters":["message"],"on_failure":"allow","url":"https://u:hunter2@x/hunter2","timeout_ms":5}
+hook-adopt {"request":"hook-adopt","name":"a","host":"one.example"}
 hook-remove {"request":"hook-remove","name":"a","host":"one.example"}
 hook-test {"request":"hook-test","name":"a","host":"one.example"}
 command-list {"request":"command-list","host":"one.example","after":"a","limit":5}

@@ -4,8 +4,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use aws_lc_rs::rand::SystemRandom;
 use eider_base::{clock, random};
-use eider_core::peers::FeatureLevel;
-use eider_storage::{ApiToken, Error, Timestamp};
+use eider_storage::{ApiToken, Creator, Error, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -16,7 +15,7 @@ use super::{
 };
 use crate::accounts::date;
 use crate::console_links::{Link, VALID_SECONDS};
-use crate::grant::{Grant, hash, later};
+use crate::grant::{Grant, hash, later, own_token};
 use crate::namespace;
 use crate::namespace::Name;
 use crate::paging::slice;
@@ -62,7 +61,7 @@ inputs! {
         pub limit: Option<u32>,
     }
 
-    /// Revokes an API token on all members, with the tokens that it has created.
+    /// Revokes an API token on all members, with the tokens and links that it has created. Its hooks are paused.
     pub struct TokenRemove {
         /// Its name.
         pub name: String,
@@ -178,16 +177,8 @@ async fn admit(context: &Context, name: &str, hosts: &[String]) -> Result<String
     {
         return Err(too_many(TOKENS_MAX));
     }
-    // An older member could not revoke a token whose stored name includes the host.
-    let is_upgraded = context
-        .accounts()
-        .sessions
-        .peers
-        .all_support(FeatureLevel::V0_2);
     let unique = Name::new(name, hosts).unique_among(&names(&all));
-    unique
-        .filter(|unique| is_upgraded || unique == name)
-        .ok_or_else(|| name_taken(name))
+    unique.ok_or_else(|| name_taken(name))
 }
 
 /// When a new token expires, given that its creator's rights end at `own`.
@@ -215,24 +206,6 @@ fn expiry(
     Ok(later(now, seconds))
 }
 
-/// The name of a new token's creator, and when the creator's own rights expire. A console session whose login link came from a
-/// token counts as that token. Otherwise a token could escape its expiry and its revocation through a link.
-async fn creator(context: &Context) -> Result<(String, Option<Timestamp>), Failure> {
-    let caller = &context.caller;
-    let (Identity::Token { id, .. }
-    | Identity::Console {
-        token: Some(id), ..
-    }) = &caller.identity
-    else {
-        return Ok((caller.name(), None));
-    };
-    let Some(token) = context.storage().token_get(id).await? else {
-        let what = "your token has been revoked";
-        return Err(Failure::new(FailureKind::Unauthenticated, what));
-    };
-    Ok((format!("token {}", token.name), Some(token.expires_at)))
-}
-
 impl Operation for TokenAdd {
     type Output = NewToken;
     const DECLARATION: Declaration =
@@ -245,7 +218,9 @@ impl Operation for TokenAdd {
         let (caller, now) = (&context.caller, clock::timestamp());
         let Grant { scopes, hosts } =
             Grant::new(caller, self.scopes, &self.hosts, &context.config)?;
-        let (created_by, own_expiry) = creator(context).await?;
+        let own = own_token(context).await?;
+        let own_expiry = own.as_ref().map(|own| own.expires_at);
+        let created_by = own.map_or_else(|| caller.name(), |own| Creator::token(&own).name);
         let token = format!(
             "{TOKEN_PREFIX}{}",
             random::token::<32>(&SystemRandom::new())
@@ -325,6 +300,8 @@ impl Operation for TokenRemove {
         if let Some(at) = found
             && storage.token_remove(host, &tokens[at].name).await?
         {
+            let sessions = context.accounts().sessions;
+            sessions.hooks.recheck(|by| by.token.is_some()).await;
             return Ok(Count { count: 1 });
         }
         let what = format!("there is no token with the name {}", self.name);

@@ -16,7 +16,10 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let mut hooks = visit.call::<HookList>(arguments).await?;
     let pages = visit.pages(&mut hooks, |one| one.name.clone());
     let rows = hooks.into_iter().map(|one| {
-        let state = if one.failing {
+        let is_paused = one.paused.is_some();
+        let state = if let Some(reason) = one.paused {
+            cell::badge(Tone::Bad, "Paused").note(reason)
+        } else if one.failing {
             cell::badge(Tone::Bad, "Failing").note(one.last_error.unwrap_or_default())
         } else {
             cell::badge(Tone::Good, "Working")
@@ -24,6 +27,8 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
         let host = host.as_deref().unwrap_or_default();
         let fixed = [("name", one.name.as_str()), ("host", host)];
         let test = visit.action("Test", "hook-test", &fixed);
+        let adopt = visit.action("Adopt", "hook-adopt", &fixed);
+        let adopt = adopt.filter(|_| is_paused);
         let remove = visit.action("Remove", "hook-remove", &fixed);
         let hosts = if one.hosts.is_empty() {
             "All".to_owned()
@@ -36,11 +41,21 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
             text(plain(&json!(one.events))),
             text(plain(&json!(one.filters))),
             text(hosts),
+            cell::optional(one.created_by),
             one.pending.map_or_else(|| text("Unknown"), cell::number),
-            cell::buttons(&one.name, [test, remove.filter(|_| !one.configured)]),
+            cell::buttons(&one.name, [test, adopt, remove.filter(|_| !one.configured)]),
         ]
     });
-    let columns = ["Hook", "State", "Events", "Filters", "Hosts", "Waiting", ""];
+    let columns = [
+        "Hook",
+        "State",
+        "Events",
+        "Filters",
+        "Hosts",
+        "Created by",
+        "Waiting",
+        "",
+    ];
     let empty = "There are no hooks. To add one here, allow its target under `[hook_api]` in the configuration.";
     let table = Table::new(&columns, rows, empty).pages(pages);
     let summary = "Webhooks, programs and JIDs that are notified of events, or that allow and refuse actions.";

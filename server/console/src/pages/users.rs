@@ -5,7 +5,7 @@ use eider_admin::operations::notices::NoticeShow;
 use eider_admin::protocol::Failure;
 use serde_json::json;
 
-use crate::cell::{Action, text};
+use crate::cell::{Action, Tone, text};
 use crate::view::{Details, Page, Section, Table};
 use crate::visit::{LIMIT, Visit};
 use crate::{cell, format};
@@ -23,10 +23,14 @@ pub async fn invitations(visit: Visit) -> Result<Page, Failure> {
         let fixed = [("id", one.id.as_str()), ("host", one.host.as_str())];
         [
             text(invitee).note(one.note.as_ref().unwrap_or(&one.id)),
-            text(format::label(&one.kind)),
+            match &one.paused {
+                Some(reason) => cell::badge(Tone::Bad, "Paused").note(reason),
+                None => text(format::label(&one.kind)),
+            },
             text(one.groups.join(", ")),
             cell::number(one.uses),
             cell::optional(one.inviter.clone()),
+            cell::optional(one.created_by.clone()),
             cell::time(&one.expires),
             cell::buttons(
                 &one.id,
@@ -40,6 +44,7 @@ pub async fn invitations(visit: Visit) -> Result<Page, Failure> {
         "Groups",
         "Uses left",
         "Invited by",
+        "Created by",
         "Expires",
         "",
     ];

@@ -342,7 +342,9 @@ impl AccountChanges {
         let this = self.clone();
         run_to_completion(async move {
             let ended = this.apply_change(&config, &account, &change, requester.as_deref(), None);
-            let ended = ended.await?;
+            let ended = ended.await;
+            this.recheck_hooks(&account).await;
+            let ended = ended?;
             if matches!(change, Change::Remove) {
                 this.forget(account.jid(), requester).await;
             }

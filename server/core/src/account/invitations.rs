@@ -12,10 +12,11 @@ use eider_base::fault::Point;
 use eider_base::tasks::run_to_completion;
 use eider_base::{clock, fault};
 use eider_config::{Config, ConfigWatch, Inviters};
+use eider_net::access::grants::{Lapse, Rights};
 use eider_net::access::{Policy, Subject};
 pub use eider_storage::InvitationKind as Kind;
 use eider_storage::{
-    InvitationRecord, InvitationTerms, PendingContact, Profile, Storage, Timestamp,
+    Creator, InvitationRecord, InvitationTerms, PendingContact, Profile, Storage, Timestamp,
 };
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::BareJid;
@@ -43,6 +44,7 @@ pub struct Invitation {
     pub inviter: Option<BareJid>,
     /// The user name, unless the invitee may choose it.
     pub name: Option<String>,
+    pub creator: Option<Creator>,
     pub expires: Timestamp,
     /// The secret in its links.
     pub token: String,
@@ -62,6 +64,8 @@ pub struct NewInvitation<'a> {
     pub name: Option<&'a str>,
     /// The account that becomes a contact of the invitee.
     pub inviter: Option<&'a BareJid>,
+    /// The invitation works only while its creator has the right to create it.
+    pub creator: Creator,
     /// Overrides the configured validity.
     pub valid_for: Option<Duration>,
 }
@@ -168,7 +172,15 @@ impl Invitations {
         } else {
             self.config().invitations.per_account
         };
+        // Every invitation ends with its inviter's account. Unless all accounts may invite, it also needs an administrator.
+        let creator = if inviters(&self.config(), inviter.domain()) == Inviters::Accounts {
+            Creator::named(inviter.as_str())
+        } else {
+            let id = changes::id(&*self.storage, &Account::of(inviter)).await?;
+            Creator::account(inviter.as_str(), id)
+        };
         let new = NewInvitation {
+            creator,
             kind: Kind::Contact,
             host: inviter.domain(),
             name: None,
@@ -220,33 +232,34 @@ impl Invitations {
             Some(owner) => Some(changes::id(&*self.storage, &Account::of(owner)).await?),
             None => None,
         };
-        match (new.kind, account, &named) {
-            (Kind::Reset, Some(account), _) => {
-                self.storage.invitation_revoke_resets(account).await?
-            }
-            (_, _, Some(named)) if self.exists(named).await? => return Err(Error::NameTaken),
-            (_, _, Some(named))
-                if Account::of(named)
-                    .would_inherit(&*self.storage, &config)
-                    .await? =>
-            {
-                return Err(Error::NameHasRights);
-            }
-            _ => {}
-        }
+        let rights = Rights::of(&*self.storage, Some(&new.creator)).await?;
         let valid_for = new.valid_for.unwrap_or(Duration::from_hours(hours.into()));
         let (token, now) = (token::generate(), clock::timestamp());
+        let expires_at = Timestamp::from_system(now.to_system() + valid_for);
         let record = InvitationRecord {
             id: token::id_of(&token).expect("a generated token is well-formed"),
             kind: new.kind,
             host: new.host.to_owned(),
-            localpart: named.map(|named| Account::of(&named).localpart),
+            localpart: named.as_ref().map(|named| Account::of(named).localpart),
             account,
             inviter: new.inviter.map(|inviter| inviter.as_str().to_owned()),
+            creator: Some(new.creator),
             terms,
             created_at: now,
-            expires_at: Timestamp::from_system(now.to_system() + valid_for),
+            expires_at: expires_at.min(rights.links_end(new.kind).unwrap_or(expires_at)),
         };
+        match rights.check_link(&config, &record, now) {
+            Ok(()) => {}
+            Err(Lapse::Outranked) if named.is_some() => return Err(Error::NameTaken),
+            Err(_) => return Err(Error::NotAllowed),
+        }
+        match (new.kind, account, &named) {
+            (Kind::Reset, Some(account), _) => {
+                self.storage.invitation_revoke_resets(account).await?
+            }
+            (_, _, Some(named)) => self.check_is_new(&config, named).await?,
+            _ => {}
+        }
         if !self.storage.invitation_add(&record, limit).await? {
             return Err(Error::TooMany(limit));
         }
@@ -255,16 +268,29 @@ impl Invitations {
         Ok(with_token(&config, record, &token))
     }
 
+    /// Checks the name that an administrator has chosen for an invitee.
+    async fn check_is_new(&self, config: &Config, named: &BareJid) -> Result<(), Error> {
+        if self.exists(named).await? {
+            return Err(Error::NameTaken);
+        }
+        if Account::of(named)
+            .would_inherit(&*self.storage, config)
+            .await?
+        {
+            return Err(Error::NameHasRights);
+        }
+        Ok(())
+    }
+
     /// Looks up a token, and changes nothing.
     ///
     /// # Errors
     /// If the token cannot be used, or the database fails.
     pub async fn find(&self, token: &str) -> Result<Invitation, Error> {
         let id = token::id_of(token).ok_or(Error::Invalid)?;
-        let (config, found) = (self.config(), self.storage.invitation_get(&id).await?);
-        let is_valid = |record: &InvitationRecord| {
-            record.expires_at > clock::timestamp() && is_enabled(&config, &record.host, record.kind)
-        };
+        let config = self.config();
+        let found = usable(&*self.storage, &config, &id).await?;
+        let is_valid = |record: &InvitationRecord| record.expires_at > clock::timestamp();
         let record = found.filter(is_valid).ok_or(Error::Invalid)?;
         Ok(with_token(&config, record, token))
     }
@@ -327,6 +353,13 @@ impl Invitations {
                     Change::Add(password.to_owned())
                 }
             };
+            // A client can keep its stream open after it has presented the token.
+            if usable(&*self.storage, &config, &invitation.id)
+                .await?
+                .is_none()
+            {
+                return Err(Error::Invalid);
+            }
             let (this, invitation) = (self.clone(), invitation.clone());
             run_to_completion(async move { this.apply(config, invitation, jid, change).await })
                 .await
@@ -470,8 +503,25 @@ fn inviters(config: &Config, host: &str) -> Inviters {
     host.map_or(Inviters::Off, |host| host.invitations)
 }
 
+/// The unused invitation with this id, if its host accepts it and its creator still has the right to it. It may have expired.
+pub(crate) async fn usable(
+    storage: &dyn Storage,
+    config: &Config,
+    id: &str,
+) -> Result<Option<InvitationRecord>, eider_storage::Error> {
+    let Some(record) = storage.invitation_get(id).await? else {
+        return Ok(None);
+    };
+    let rights = Rights::of(storage, record.creator.as_ref()).await?;
+    let is_usable = is_enabled(config, &record.host, record.kind)
+        && rights
+            .check_link(config, &record, clock::timestamp())
+            .is_ok();
+    Ok(is_usable.then_some(record))
+}
+
 /// Whether a host accepts tokens of this kind. Password reset links do not depend on the `invitations` option.
-pub fn is_enabled(config: &Config, host: &str, kind: Kind) -> bool {
+fn is_enabled(config: &Config, host: &str, kind: Kind) -> bool {
     config.host(host).is_some() && (kind == Kind::Reset || inviters(config, host) != Inviters::Off)
 }
 
@@ -489,6 +539,7 @@ fn with_token(config: &Config, record: InvitationRecord, token: &str) -> Invitat
         kind: record.kind,
         host: record.host,
         name: record.localpart,
+        creator: record.creator,
         expires: record.expires_at,
         terms: record.terms,
     }

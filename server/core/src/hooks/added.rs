@@ -1,7 +1,8 @@
 //! Hooks that were added at run time. They are stored as one list in the database.
 
 use eider_config::{Hook, HookEventKind, HookFallback, HookFilter, Secret};
-use eider_storage::{Error, Storage};
+use eider_net::access::grants::Rights;
+use eider_storage::{Creator, Error, Storage};
 use serde::{Deserialize, Serialize};
 
 use super::{Hooks, discard};
@@ -9,6 +10,8 @@ use crate::peers::messages;
 
 /// The database entry with the list.
 const KEY: &str = "hooks";
+/// The most attempts to write the list while other members change it too.
+const ATTEMPTS: usize = 8;
 
 /// A stored hook. It has no field for a command, so not even a forged entry can start a program.
 #[derive(Clone, Serialize, Deserialize)]
@@ -24,9 +27,21 @@ pub struct Added {
     pub secret: Option<String>,
     pub jid: Option<String>,
     pub timeout_ms: u32,
+    /// `None` if an older version added it.
+    #[serde(default)]
+    pub creator: Option<Creator>,
+    /// The creator's rights when this member last read them.
+    #[serde(skip)]
+    pub rights: Rights,
 }
 
 impl Added {
+    /// Whether its creator's right to it can end.
+    pub(super) fn can_lapse(&self) -> bool {
+        let creator = self.creator.as_ref();
+        creator.is_some_and(|creator| creator.account.is_some() || creator.token.is_some())
+    }
+
     /// Converts it to the form of a configured hook.
     pub fn hook(&self) -> Hook {
         Hook {
@@ -70,33 +85,77 @@ pub(super) async fn read_or_none(storage: &dyn Storage) -> Result<Vec<Added>, Er
     }
 }
 
+pub(super) async fn read_rights(storage: &dyn Storage, all: &mut [Added]) -> Result<(), Error> {
+    for added in all {
+        added.rights = Rights::of(storage, added.creator.as_ref()).await?;
+    }
+    Ok(())
+}
+
 impl Hooks {
-    /// Changes the stored list and applies it on this cluster member.
+    /// Changes the stored list and applies it on this cluster member. `edit` runs again if another member was faster.
     ///
     /// # Errors
     /// If `edit` or the database fails.
     pub async fn change<T, E: From<Error>>(
         &self,
         storage: &dyn Storage,
-        edit: impl FnOnce(&mut Vec<Added>) -> Result<T, E>,
+        mut edit: impl FnMut(&mut Vec<Added>) -> Result<T, E>,
     ) -> Result<T, E> {
         let _guard = match &self.0 {
             Some(shared) => Some(shared.update_lock.lock().await),
             None => None,
         };
-        let before = storage.meta_init(KEY, b"[]").await?;
-        let mut added = parse(&before)?;
-        let result = edit(&mut added)?;
-        let bytes = serde_json::to_vec(&added).expect("texts and numbers");
-        if !storage.meta_swap(KEY, &before, &bytes).await? {
-            let why = "another member is changing the hooks at the same time; try again";
-            return Err(Error::Unavailable(why.into()).into());
+        for _ in 0..ATTEMPTS {
+            let before = storage.meta_init(KEY, b"[]").await?;
+            let mut added = parse(&before)?;
+            let result = edit(&mut added)?;
+            let bytes = serde_json::to_vec(&added).expect("texts and numbers");
+            read_rights(storage, &mut added).await?;
+            if !storage.meta_swap(KEY, &before, &bytes).await? {
+                continue;
+            }
+            if let Some(shared) = &self.0 {
+                *shared.added.lock() = added;
+                shared.apply();
+            }
+            return Ok(result);
         }
-        if let Some(shared) = &self.0 {
-            *shared.added.lock() = added;
-            shared.apply();
+        let why = "another member is changing the hooks at the same time; try again";
+        Err(Error::Unavailable(why.into()).into())
+    }
+
+    /// Makes all members read the creators' rights now, if a creator is affected by a change. Otherwise they notice within seconds.
+    pub async fn recheck(&self, is_affected: impl Fn(&Creator) -> bool) {
+        let Some(shared) = &self.0 else { return };
+        let has_changed = |one: &Added| one.creator.as_ref().is_some_and(&is_affected);
+        if !shared.added.lock().iter().any(has_changed) {
+            return;
         }
-        Ok(result)
+        // After a failure, the next periodic reload reads them.
+        let _ = shared.reload().await;
+        let message = messages::HookStates { reload: true };
+        shared.peers.ask_all_by_run(&message).await;
+    }
+
+    /// Deletes an erased account's address from the hooks that it added. They stay paused.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn forget_creator(&self, storage: &dyn Storage, account: &str) -> Result<(), Error> {
+        let forget = |all: &mut Vec<Added>| {
+            let creators = all.iter_mut().filter_map(|one| one.creator.as_mut());
+            let mut is_found = false;
+            for creator in creators.filter(|creator| creator.name == account) {
+                "an erased account".clone_into(&mut creator.name);
+                is_found = true;
+            }
+            Ok::<bool, Error>(is_found)
+        };
+        if forget(&mut read_or_none(storage).await?)? {
+            self.change(storage, forget).await?;
+        }
+        Ok(())
     }
 
     /// Removes the added hooks that send to an account, so that a later account of that name does not get their events.

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use eider_base::metrics::Metrics;
 use eider_base::tasks;
 use eider_config::{Config, Hook, HookApi, HookEventKind};
+use eider_net::access::grants::Lapse;
 use eider_storage::HookEvent;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
@@ -30,6 +31,10 @@ pub struct Definition {
     pub queue: String,
     /// The restrictions on its target. Only hooks that were added at run time have any.
     pub limits: Option<HookApi>,
+    /// The name of whoever added it, if that is known.
+    pub created_by: Option<String>,
+    /// Set while its creator has no right to it. Its events then wait, and its target is not called.
+    pub paused: Option<Lapse>,
 }
 
 impl Definition {
@@ -39,6 +44,8 @@ impl Definition {
             hook: hook.clone(),
             queue: hook.name.clone(),
             limits: None,
+            created_by: None,
+            paused: None,
         });
         let added = added.iter().filter_map(|added| {
             let (mut hook, name) = (added.hook(), added.name.trim_end_matches('@'));
@@ -46,7 +53,10 @@ impl Definition {
                 // Metrics and the log need unique names.
                 hook.name = format!("{name}@{}", added.hosts.first()?);
             }
+            let host = added.hosts.first().map(String::as_str);
             Some(Definition {
+                created_by: added.creator.as_ref().map(|creator| creator.name.clone()),
+                paused: added.rights.check(config, host).err(),
                 hook,
                 queue: added.queue.clone(),
                 limits: Some(config.hook_api.clone()),
@@ -127,6 +137,10 @@ impl Running {
             is_failing: AtomicBool::new(false),
             last_error: Mutex::default(),
         });
+        if let Some(problem) = running.pause() {
+            tracing::warn!(hook = running.definition.hook.name, "{problem}");
+            return running;
+        }
         let stored = running
             .definition
             .has_stored_events()
@@ -138,8 +152,17 @@ impl Running {
         running
     }
 
+    /// Describes why it is paused, if it is.
+    fn pause(&self) -> Option<String> {
+        let lapse = self.definition.paused?;
+        Some(format!("the hook is paused, because {lapse}"))
+    }
+
     /// Sends an event and returns the answer. The caller reports the result with [`Running::succeeded`] or [`Running::failed`].
     pub(super) async fn call(&self, event: &HookEvent) -> Result<Bytes, String> {
+        if let Some(problem) = self.pause() {
+            return Err(problem);
+        }
         let milliseconds = self.definition.hook.timeout_ms;
         let call = async {
             let _permit = self.calls.acquire().await;
@@ -186,7 +209,7 @@ impl Running {
 
     /// Its state on this member.
     pub fn state(&self) -> HookState {
-        let problem = self.target.problem();
+        let problem = self.pause().or_else(|| self.target.problem());
         HookState {
             queue: self.definition.queue.clone(),
             waiting: self.state.memory.lock().count() as u64,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use eider_base::{clock, tasks};
 use eider_config::Config;
-use eider_storage::{AccountId, InvitationKind, PendingContact, Subscription};
+use eider_storage::{AccountId, PendingContact, Subscription};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::stanza::Stanza;
@@ -17,7 +17,7 @@ use futures_util::future::BoxFuture;
 use super::subscriptions::subscription_stanza;
 use super::{Presence, roster_limits};
 use crate::account::changes::AccountChanges;
-use crate::account::invitations::{is_enabled, token};
+use crate::account::invitations::{token, usable};
 use crate::peers::messages;
 use crate::roster::Error;
 use crate::roster::subscription::Request;
@@ -48,9 +48,8 @@ impl Presence {
         let Some(id) = preauth.and_then(|preauth| token::id_of(preauth.attr("token")?)) else {
             return Ok(false);
         };
-        let found = self.storage.invitation_get(&id).await?;
-        let is_valid = found.is_some_and(|found| found.expires_at > clock::timestamp())
-            && is_enabled(config, to.domain(), InvitationKind::Contact);
+        let found = usable(&*self.storage, config, &id).await?;
+        let is_valid = found.is_some_and(|found| found.expires_at > clock::timestamp());
         let (storage, invitee) = (&self.storage, from.as_str());
         if !is_valid || !storage.invitation_subscribe(&id, inviter, invitee).await? {
             return Ok(false);

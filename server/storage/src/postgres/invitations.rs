@@ -7,17 +7,18 @@ use super::accounts::{create, create_within, set_keys};
 use super::pool::Lease;
 use super::{Postgres, get, hooks};
 use crate::groups::{MARK_ACCOUNT, split_names};
-use crate::invitations::{ADD_GROUP, JOIN_GROUPS, inherited_trust, usable};
+use crate::invitations::{ADD_GROUP, INHERIT_POLICY, JOIN_GROUPS, inherited_trust, usable};
 use crate::{
-    AccountId, AccountOrigin, Credentials, Error, HookEvent, InvitationKind, InvitationRecord,
-    InvitationTerms, Invitations, PendingContact, Timestamp, Trust,
+    AccountId, AccountOrigin, Creator, Credentials, Error, HookEvent, InvitationKind,
+    InvitationRecord, InvitationTerms, Invitations, PendingContact, Timestamp, Trust,
 };
 
 macro_rules! select {
     ($($condition:expr),+) => {
         concat!(
             "SELECT id, kind, host, localpart, account, inviter, created_at, expires_at, extra_uses, note,
-             (SELECT string_agg(g.name, '@') FROM invitation_group g WHERE g.invitation = id) FROM invitation WHERE ",
+             (SELECT string_agg(g.name, '@') FROM invitation_group g WHERE g.invitation = id),
+             created_by, creator_account, creator_token FROM invitation WHERE ",
             $($condition),+
         )
     };
@@ -31,6 +32,14 @@ fn record(row: &PgRow) -> Result<InvitationRecord, Error> {
         localpart: get(row, 3)?,
         account: get::<Option<i64>>(row, 4)?.map(AccountId),
         inviter: get(row, 5)?,
+        creator: match get::<Option<String>>(row, 11)? {
+            Some(name) => Some(Creator {
+                name,
+                account: get::<Option<i64>>(row, 12)?.map(AccountId),
+                token: get(row, 13)?,
+            }),
+            None => None,
+        },
         created_at: Timestamp(get(row, 6)?),
         expires_at: Timestamp(get(row, 7)?),
         terms: InvitationTerms {
@@ -52,10 +61,12 @@ async fn add(lease: &mut Lease, new: &InvitationRecord, limit: u32) -> Result<bo
     if let Some(account) = new.account {
         lock(lease, account).await?;
     }
-    let sql = "INSERT INTO invitation (id, kind, host, localpart, account, inviter, created_at, expires_at, extra_uses, note)
-               SELECT $1, $2, $3, $4, $5, $6, $7, $8, $10, $11
+    let sql = "INSERT INTO invitation (id, kind, host, localpart, account, inviter, created_at, expires_at, extra_uses, note,
+                   created_by, creator_account, creator_token)
+               SELECT $1, $2, $3, $4, $5, $6, $7, $8, $10, $11, $12, $13, $14
                WHERE (SELECT count(*) FROM invitation WHERE account = $5 AND kind <> 2 AND expires_at > $7) < $9
                RETURNING id";
+    let creator = new.creator.as_ref();
     let statement = sqlx::query(sql)
         .bind(&new.id)
         .bind(new.kind as i16)
@@ -67,7 +78,10 @@ async fn add(lease: &mut Lease, new: &InvitationRecord, limit: u32) -> Result<bo
         .bind(new.expires_at.0)
         .bind(i64::from(limit))
         .bind(i64::from(new.terms.extra_uses))
-        .bind(&new.terms.note);
+        .bind(&new.terms.note)
+        .bind(creator.map(|creator| creator.name.as_str()))
+        .bind(creator.and_then(|creator| creator.account).map(|id| id.0))
+        .bind(creator.and_then(|creator| creator.token.as_deref()));
     if lease.optional(statement).await?.is_none() {
         return Ok(false);
     }
@@ -107,6 +121,8 @@ async fn register(
     };
     let statement = create(host, localpart, credentials, &origin, now);
     let account = create_within(lease, statement, host, accounts_max).await?;
+    let inherit = sqlx::query(INHERIT_POLICY).bind(id).bind(account.0);
+    lease.execute(inherit).await?;
     // The lock keeps the groups from being renamed or removed meanwhile.
     let groups = "SELECT 1 FROM invitation_group WHERE invitation = $1 FOR SHARE";
     if !lease.all(sqlx::query(groups).bind(id)).await?.is_empty() {

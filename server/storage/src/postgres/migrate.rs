@@ -50,6 +50,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/postgres/0038_conversation_cache.sql"),
     include_str!("../../migrations/postgres/0039_people.sql"),
     include_str!("../../migrations/postgres/0040_assigned_names.sql"),
+    include_str!("../../migrations/postgres/0041_creators.sql"),
 ];
 
 /// The locks that migrations need on tables in use by older members, in the order in which those members take them.
@@ -100,6 +101,11 @@ const LOCKS: &[(i64, &str)] = &[
         "LOCK TABLE invitation IN ACCESS EXCLUSIVE MODE;
          LOCK TABLE account IN SHARE ROW EXCLUSIVE MODE;
          LOCK TABLE shared_group IN ACCESS EXCLUSIVE MODE;",
+    ),
+    (
+        41,
+        "LOCK TABLE invitation IN ACCESS EXCLUSIVE MODE;
+         LOCK TABLE account, api_token IN SHARE ROW EXCLUSIVE MODE;",
     ),
 ];
 

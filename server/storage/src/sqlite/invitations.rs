@@ -8,10 +8,10 @@ use super::groups::numbered;
 use super::{Sqlite, all, execute, hooks, optional};
 use crate::codec::encode_credentials;
 use crate::groups::{MARK_ACCOUNT, split_names};
-use crate::invitations::{ADD_GROUP, JOIN_GROUPS, inherited_trust, usable};
+use crate::invitations::{ADD_GROUP, INHERIT_POLICY, JOIN_GROUPS, inherited_trust, usable};
 use crate::{
-    AccountId, AccountOrigin, Credentials, Error, HookEvent, InvitationKind, InvitationRecord,
-    InvitationTerms, Invitations, PendingContact, Timestamp, Trust,
+    AccountId, AccountOrigin, Creator, Credentials, Error, HookEvent, InvitationKind,
+    InvitationRecord, InvitationTerms, Invitations, PendingContact, Timestamp, Trust,
 };
 
 fn select(
@@ -21,7 +21,8 @@ fn select(
 ) -> Result<Vec<InvitationRecord>, Error> {
     let sql = format!(
         "SELECT id, kind, host, localpart, account, inviter, created_at, expires_at, extra_uses, note,
-             (SELECT string_agg(g.name, '@') FROM invitation_group g WHERE g.invitation = id) FROM invitation WHERE {condition}"
+             (SELECT string_agg(g.name, '@') FROM invitation_group g WHERE g.invitation = id),
+             created_by, creator_account, creator_token FROM invitation WHERE {condition}"
     );
     let records = all(connection, &sql, values, |row| {
         let kind = match InvitationKind::decode(row.get(1)?) {
@@ -35,6 +36,14 @@ fn select(
             localpart: row.get(3)?,
             account: row.get::<_, Option<i64>>(4)?.map(AccountId),
             inviter: row.get(5)?,
+            creator: match row.get::<_, Option<String>>(11)? {
+                Some(name) => Some(Creator {
+                    name,
+                    account: row.get::<_, Option<i64>>(12)?.map(AccountId),
+                    token: row.get(13)?,
+                }),
+                None => None,
+            },
             created_at: Timestamp(row.get(6)?),
             expires_at: Timestamp(row.get(7)?),
             terms: InvitationTerms {
@@ -51,10 +60,12 @@ fn select(
 impl Invitations for Sqlite {
     async fn invitation_add(&self, new: &InvitationRecord, limit: u32) -> Result<bool, Error> {
         let new = new.clone();
-        let sql = "INSERT INTO invitation (id, kind, host, localpart, account, inviter, created_at, expires_at, extra_uses, note)
-                   SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?10, ?11
+        let sql = "INSERT INTO invitation (id, kind, host, localpart, account, inviter, created_at, expires_at, extra_uses, note,
+                       created_by, creator_account, creator_token)
+                   SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?10, ?11, ?12, ?13, ?14
                    WHERE (SELECT count(*) FROM invitation WHERE account = ?5 AND kind <> 2 AND expires_at > ?7) < ?9";
         self.write(move |connection| {
+            let creator = new.creator.as_ref();
             let values = params![
                 new.id,
                 new.kind as i16,
@@ -66,7 +77,10 @@ impl Invitations for Sqlite {
                 new.expires_at.0,
                 limit,
                 new.terms.extra_uses,
-                new.terms.note
+                new.terms.note,
+                creator.map(|creator| &creator.name),
+                creator.and_then(|creator| creator.account).map(|id| id.0),
+                creator.and_then(|creator| creator.token.as_ref())
             ];
             if execute(connection, sql, values)? == 0 {
                 return Ok(false);
@@ -168,6 +182,11 @@ impl Invitations for Sqlite {
                 &origin,
                 now,
                 accounts_max,
+            )?;
+            execute(
+                connection,
+                &numbered(INHERIT_POLICY),
+                params![id, account.0],
             )?;
             if execute(
                 connection,

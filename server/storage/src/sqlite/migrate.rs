@@ -46,6 +46,7 @@ const MIGRATIONS: &[&str] = &[
     include_str!("../../migrations/sqlite/0038_conversation_cache.sql"),
     include_str!("../../migrations/sqlite/0039_people.sql"),
     include_str!("../../migrations/sqlite/0040_assigned_names.sql"),
+    include_str!("../../migrations/sqlite/0041_creators.sql"),
 ];
 
 pub(crate) const NEWEST: i64 = MIGRATIONS.len() as i64;

@@ -238,6 +238,9 @@ pub(crate) const TABLES: &[Table] = &[
             ("contact", Text),
             ("extra_uses", Integer),
             ("note", Text),
+            ("created_by", Text),
+            ("creator_account", Integer),
+            ("creator_token", Text),
         ],
     },
     Table {

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use eider_config::Feature;
 use eider_core::account::invitations::{Error, Invitation, Invitations, Kind, NewInvitation};
 use eider_core::sessions::SessionHandle;
+use eider_storage::Creator;
 use eider_xmpp::datetime;
-use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
 use futures_util::future::BoxFuture;
 
@@ -125,18 +125,11 @@ impl Command for CreateAccount {
                 return Outcome::Done("No invitation was created.".to_owned());
             }
             let (inviter, name) = (request.from.bare(), form.value(USERNAME).map(str::trim));
-            // Otherwise the administrator of one host could become one of the whole server.
-            if let Ok(invitee) = BareJid::new(name, request.to.domain())
-                && request
-                    .config
-                    .admin
-                    .accounts
-                    .iter()
-                    .any(|admin| admin == invitee.as_str())
-            {
-                return outcome(Err(Error::NameTaken));
-            }
+            let Some(id) = user(request).and_then(|user| user.account) else {
+                return outcome(Err(Error::NotAllowed));
+            };
             let new = NewInvitation {
+                creator: Creator::account(inviter.as_str(), id),
                 kind: Kind::Account,
                 host: request.to.domain(),
                 name: name.filter(|name| !name.is_empty()),

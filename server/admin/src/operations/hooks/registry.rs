@@ -11,11 +11,13 @@ use eider_core::hooks::added::Added;
 use eider_core::hooks::{Running, discard, is_address_outside};
 use eider_core::peers::messages;
 use eider_core::peers::payload::HookState;
-use eider_storage::{HookBacklog, Timestamp};
+use eider_net::access::grants::Rights;
+use eider_storage::{Creator, HookBacklog, Timestamp};
 use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
 
 use crate::accounts::date;
+use crate::grant::creator;
 use crate::namespace;
 use crate::namespace::Name;
 use crate::operations::Context;
@@ -34,6 +36,10 @@ pub struct HookInfo {
     pub name: String,
     /// Whether the configuration file defines it. If not, it was added at run time and can be removed.
     pub configured: bool,
+    /// Who added or adopted it, as in the audit log. Null if it is configured, or if an older version did not record that.
+    pub created_by: Option<String>,
+    /// Why it is paused, if its creator has lost the right to it. `hook-adopt` resumes it.
+    pub paused: Option<String>,
     /// Its URL without the path and query, the name of its program, or `xmpp:` and its JID.
     pub target: String,
     /// The hosts whose events it gets. If empty, it gets all events.
@@ -48,7 +54,7 @@ pub struct HookInfo {
     pub pending: Option<u64>,
     /// When the oldest stored event among them happened.
     pub oldest_pending: Option<String>,
-    /// Whether the last call from any member failed, or its program is not running.
+    /// Whether the last call from any member failed, its program is not running, or it is paused.
     pub failing: bool,
     /// The cause of the last failure since the server started.
     pub last_error: Option<String>,
@@ -158,6 +164,8 @@ fn info(
     HookInfo {
         name,
         configured: running.definition.limits.is_none(),
+        created_by: running.definition.created_by.clone(),
+        paused: running.definition.paused.map(|lapse| lapse.to_string()),
         target: target.unwrap_or_default(),
         hosts: hook.hosts.clone(),
         events: hook.events.clone(),
@@ -178,7 +186,7 @@ fn unique<T: Ord>(mut all: Vec<T>) -> Vec<T> {
 }
 
 /// Checks a request, and builds the hook with a new secret.
-fn prepare(context: &Context, new: HookAdd) -> Result<Added, Failure> {
+fn prepare(context: &Context, new: HookAdd, creator: Creator) -> Result<Added, Failure> {
     if let Some(host) = &new.host {
         context.require_host(host)?;
     }
@@ -196,6 +204,8 @@ fn prepare(context: &Context, new: HookAdd) -> Result<Added, Failure> {
         url: new.url,
         jid: new.jid.map(normalised),
         timeout_ms: new.timeout_ms.unwrap_or(Hook::default().timeout_ms),
+        creator: Some(creator),
+        rights: Rights::default(),
     };
     if added.url.is_some() == added.jid.is_some() {
         return Err(Failure::new(
@@ -226,7 +236,8 @@ fn prepare(context: &Context, new: HookAdd) -> Result<Added, Failure> {
 }
 
 pub(crate) async fn add(context: &Context, new: HookAdd) -> Result<HookAdded, Failure> {
-    let (live, mut added) = (context.live()?, prepare(context, new)?);
+    let live = context.live()?;
+    let mut added = prepare(context, new, creator(context).await?)?;
     let (name, secret) = (added.name.clone(), added.secret.clone().map(Password));
     let stored = live.hooks.change(context.storage(), |all| {
         let configured = context
@@ -251,7 +262,7 @@ pub(crate) async fn add(context: &Context, new: HookAdd) -> Result<HookAdded, Fa
             );
             return Err(Failure::new(FailureKind::Usage, what).hint("eider hook remove NAME"));
         }
-        all.push(added);
+        all.push(added.clone());
         Ok(())
     });
     propagate(context, stored.await).await?;
@@ -259,34 +270,59 @@ pub(crate) async fn add(context: &Context, new: HookAdd) -> Result<HookAdded, Fa
     Ok(HookAdded { name, secret })
 }
 
+/// The index in the stored list of the hook that a command names.
+fn position(
+    context: &Context,
+    all: &[Added],
+    name: &str,
+    host: Option<&str>,
+) -> Result<usize, Failure> {
+    let is_configured = host.is_none() && context.config.hooks.iter().any(|hook| hook.name == name);
+    // If a configured hook and a host's added hook have the same name, the name alone means the configured one.
+    let is_meant = |one: &Added| {
+        host.is_none_or(|host| one.hosts == [host]) && (!is_configured || one.hosts.is_empty())
+    };
+    let indexes = Vec::from_iter((0..all.len()).filter(|at| is_meant(&all[*at])));
+    let names = Vec::from_iter(
+        indexes
+            .iter()
+            .map(|at| Name::new(&all[*at].name, &all[*at].hosts)),
+    );
+    match namespace::find(&names, name)? {
+        Some(at) => Ok(indexes[at]),
+        None if is_configured => {
+            let what = format!("the hook {name} is defined in the configuration");
+            Err(Failure::new(FailureKind::Usage, what)
+                .hint("change or remove it there, then run `eider reload`"))
+        }
+        None => Err(missing(name)),
+    }
+}
+
+pub(crate) async fn adopt(
+    context: &Context,
+    name: &str,
+    host: Option<&str>,
+) -> Result<(), Failure> {
+    let creator = creator(context).await?;
+    let adopted = context.live()?.hooks.change(context.storage(), |all| {
+        let at = position(context, all, name, host)?;
+        all[at].creator = Some(creator.clone());
+        Ok(())
+    });
+    propagate(context, adopted.await).await?;
+    tracing::info!(name, by = creator.name, "hook adopted by command");
+    Ok(())
+}
+
 pub(crate) async fn remove(
     context: &Context,
     name: &str,
     host: Option<&str>,
 ) -> Result<(), Failure> {
-    let hooks = &context.live()?.hooks;
-    let removed = hooks.change(context.storage(), |all| {
-        let is_configured =
-            host.is_none() && context.config.hooks.iter().any(|hook| hook.name == name);
-        // If a configured hook and a host's added hook have the same name, the name alone means the configured one.
-        let is_meant = |one: &Added| {
-            host.is_none_or(|host| one.hosts == [host]) && (!is_configured || one.hosts.is_empty())
-        };
-        let indexes = Vec::from_iter((0..all.len()).filter(|at| is_meant(&all[*at])));
-        let names = Vec::from_iter(
-            indexes
-                .iter()
-                .map(|at| Name::new(&all[*at].name, &all[*at].hosts)),
-        );
-        match namespace::find(&names, name)? {
-            Some(at) => Ok(all.remove(indexes[at]).queue),
-            None if is_configured => {
-                let what = format!("the hook {name} is defined in the configuration");
-                Err(Failure::new(FailureKind::Usage, what)
-                    .hint("remove it there, then run `eider reload`"))
-            }
-            None => Err(missing(name)),
-        }
+    let removed = context.live()?.hooks.change(context.storage(), |all| {
+        let at = position(context, all, name, host)?;
+        Ok(all.remove(at).queue)
     });
     let queue = propagate(context, removed.await).await?;
     discard(context.storage(), &queue).await;

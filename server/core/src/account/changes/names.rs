@@ -131,7 +131,11 @@ impl AccountChanges {
             Mark::Held(account).set(storage).await?;
         }
         let jid = account.jid();
-        for token in storage.access_revoke(host, name).await? {
+        let tokens = storage.access_revoke(host, name).await?;
+        if !tokens.is_empty() {
+            self.sessions.hooks.recheck(|by| by.token.is_some()).await;
+        }
+        for token in tokens {
             tracing::warn!(
                 token,
                 account = jid,
@@ -140,6 +144,12 @@ impl AccountChanges {
         }
         self.sessions.hooks.remove_target(storage, &jid).await?;
         Mark::Disabled(account).clear(storage).await.map(drop)
+    }
+
+    /// Pauses or resumes the hooks that an account has added, after a change of the account.
+    pub(super) async fn recheck_hooks(&self, account: &Account) {
+        let jid = account.jid();
+        self.sessions.hooks.recheck(|by| by.name == jid).await;
     }
 
     /// Ends the rights that other hosts' rooms and nodes give to an erased host's domain, or to its addresses without an account.

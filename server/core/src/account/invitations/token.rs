@@ -83,6 +83,7 @@ mod tests {
     fn names_cannot_add_parameters_to_a_uri() {
         let record = InvitationRecord {
             terms: Default::default(),
+            creator: None,
             id: String::new(),
             kind: InvitationKind::Contact,
             host: "localhost".to_owned(),

@@ -1,6 +1,9 @@
 //! Invitations on either engine.
 
-use eider_storage::{Error, InvitationKind, InvitationRecord, PendingContact};
+use eider_storage::{
+    ApiToken, ContactPolicy, Creator, Error, InvitationKind, InvitationRecord, PendingContact,
+    StatusUpdate,
+};
 
 use super::*;
 
@@ -11,6 +14,7 @@ const ALICE: &str = "alice@example.org";
 pub fn invitation(id: &str, alice: AccountId) -> InvitationRecord {
     InvitationRecord {
         terms: Default::default(),
+        creator: None,
         id: id.into(),
         kind: InvitationKind::Contact,
         host: HOST.into(),
@@ -212,4 +216,61 @@ pub async fn calls_of_a_stranger(
         ("invitation_subscribe", !is_used),
         ("invitation_revoke_resets", is_left),
     ]
+}
+
+pub async fn a_link_is_deleted_with_its_creator(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    let root = account(s, "root").await;
+    let token = ApiToken {
+        id: "hash".into(),
+        name: "app".into(),
+        scopes: vec!["all".into()],
+        hosts: Vec::new(),
+        created_by: "system user".into(),
+        created_at: NOW,
+        expires_at: at(60),
+    };
+    s.token_add(&token, 9).await.unwrap();
+    for (id, creator) in [
+        ("account", Creator::account("root@example.org", root)),
+        ("token", Creator::token(&token)),
+        ("operator", Creator::named("system user")),
+    ] {
+        let link = InvitationRecord {
+            creator: Some(creator),
+            ..invitation(id, alice)
+        };
+        add(s, &link).await;
+        assert_eq!(s.invitation_get(id).await.unwrap(), Some(link));
+    }
+    assert!(s.account_remove(root, &[]).await.unwrap());
+    assert!(s.token_remove(None, "app").await.unwrap());
+    let left = s.invitation_list(None, None, NOW, 9).await.unwrap();
+    assert!(left.len() == 1 && left[0].id == "operator", "{left:?}");
+}
+
+pub async fn an_invitee_inherits_the_contact_policy(bench: &mut Bench) {
+    use ContactPolicy::{Everyone, Exempt, Host, Server};
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    for (name, creator, own, of_host, expected) in [
+        ("restricted", ALICE, Host, Everyone, Host),
+        ("stricter", ALICE, Host, Server, Host),
+        ("looser", ALICE, Server, Host, Host),
+        ("exempt", ALICE, Exempt, Server, Server),
+        ("by-operator", "system user", Host, Everyone, Everyone),
+    ] {
+        let update = StatusUpdate::ContactPolicy(own);
+        s.account_update(alice, &update, &[]).await.unwrap();
+        s.host_policy_put(HOST, &of_host).await.unwrap();
+        let link = InvitationRecord {
+            creator: Some(Creator::named(creator)),
+            ..invitation(name, alice)
+        };
+        add(s, &link).await;
+        assert!(register(s, name, name).await.unwrap());
+        let shown = s.account_show(HOST, name).await.unwrap().unwrap();
+        assert_eq!(shown.status.contact_policy, expected, "{name}");
+    }
 }

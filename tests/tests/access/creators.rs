@@ -1,0 +1,211 @@
+//! Links and hooks end with their creator's right, and one host cannot take over the administrator of another.
+
+use anyhow::{Context as _, Result, ensure};
+use eider_tests::harness::{Cluster, Kind, Server, Webhook};
+use serde_json::{Value, json};
+
+use super::{eider, expect, until};
+use crate::pages::get;
+
+const LOOPBACK: &str = "hook_api.networks = ['127.0.0.1/32']\n";
+
+/// Two hosts with these `admins`.
+fn hosts(first: &str, second: &str) -> String {
+    format!(
+        "hosts = [{{ name = 'localhost', admins = [{first}], console_login = true }},
+                  {{ name = 'other.localhost', admins = [{second}] }}]\n"
+    )
+}
+
+/// Starts a server that root administers, and on which anna has an account.
+async fn start() -> Result<Server> {
+    let config = hosts("'root@localhost'", "") + LOOPBACK;
+    let server = Server::start(Kind::Eider, &config)?;
+    eider(&server, "user add root@localhost").await?;
+    eider(&server, "user add anna@localhost").await?;
+    Ok(server)
+}
+
+async fn set_admins(server: &Server, first: &str, second: &str) -> Result<()> {
+    server.change_config(&hosts(first, second))?;
+    eider(server, "reload").await.map(drop)
+}
+
+/// Runs an operation in the console as root, and returns the page.
+async fn as_root(server: &Server, operation: &str, form: &str) -> Result<String> {
+    let login = "account=root@localhost&password=pencil";
+    let answer = server.http("POST", "/console/login", &[], login).await?;
+    let cookie = answer.cookie()?;
+    let path = format!("/console/run/{operation}");
+    let headers = [("cookie", cookie.as_str())];
+    let answer = server.http("POST", &path, &headers, form).await?;
+    expect(&answer, 200, "")?;
+    Ok(answer.body)
+}
+
+/// The path of the link in an answer.
+fn link(text: &str) -> Result<String> {
+    let (_, rest) = text.split_once("/invite/").context("no link")?;
+    let is_part = |c: &char| c.is_ascii_alphanumeric() || "-_".contains(*c);
+    let token: String = rest.chars().take_while(is_part).collect();
+    Ok(format!("/invite/{token}"))
+}
+
+async fn reset_link(server: &Server, token: &str) -> Result<String> {
+    let arguments = json!({ "account": "anna@localhost" });
+    link(&server.api(token, "invitation-reset", arguments).await?.body)
+}
+
+async fn invitation(server: &Server, token: &str) -> Result<String> {
+    let arguments = json!({ "host": "localhost" });
+    link(
+        &server
+            .api(token, "invitation-create", arguments)
+            .await?
+            .body,
+    )
+}
+
+/// The only item of a list.
+fn only(server: &Server, list: &str) -> Result<Value> {
+    let mut all = server.told(&[list, "list"])?;
+    ensure!(all.len() == 1, "{all:?}");
+    Ok(all.remove(0))
+}
+
+#[tokio::test]
+async fn an_administrators_link_works_only_while_she_is_one() -> Result<()> {
+    let server = start().await?;
+    let path = link(&as_root(&server, "invitation-reset", "account=anna@localhost").await?)?;
+    ensure!(only(&server, "invite")?["created_by"] == "root@localhost");
+    get(&server, &path, "").await?.expect(200, &[]);
+
+    set_admins(&server, "", "").await?;
+    get(&server, &path, "").await?.expect(404, &[]);
+    ensure!(only(&server, "invite")?["paused"].is_string());
+    set_admins(&server, "'root@localhost'", "'anna@localhost'").await?;
+    get(&server, &path, "").await?.expect(404, &[]);
+    set_admins(&server, "'root@localhost'", "").await?;
+    eider(&server, "user disable root@localhost").await?;
+    get(&server, &path, "").await?.expect(404, &[]);
+    eider(&server, "user enable root@localhost").await?;
+    get(&server, &path, "").await?.expect(200, &[]);
+
+    eider(&server, "user remove root@localhost").await?;
+    eider(&server, "user add root@localhost").await?;
+    get(&server, &path, "").await?.expect(404, &[]);
+    ensure!(server.told(&["invite", "list"])?.is_empty());
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_revocation_ends_all_links_of_a_token_and_its_expiry_only_reset_links() -> Result<()> {
+    let server = start().await?;
+    let token = server.token("app --scope all").await?;
+    let invited = invitation(&server, &token).await?;
+    let reset = reset_link(&server, &token).await?;
+    let file = server.directory.join("data/eider.sqlite");
+    rusqlite::Connection::open(file)?.execute_batch("UPDATE api_token SET expires_at = 1")?;
+    get(&server, &reset, "").await?.expect(404, &[]);
+    get(&server, &invited, "").await?.expect(200, &[]);
+
+    eider(&server, "token remove app").await?;
+    server.token("app --scope all").await?;
+    get(&server, &invited, "").await?.expect(404, &[]);
+    Ok(())
+}
+
+/// Accepts the next event, which must be about this account.
+async fn gets_event(hook: &mut Webhook, account: &str) -> Result<()> {
+    let event = hook.call().await?.answer(200, "");
+    ensure!(event["data"]["account"] == account, "{event}");
+    Ok(())
+}
+
+/// Checks that the only hook is paused and keeps an event, which it gets once the operator has adopted it.
+async fn is_paused_until_adopted(server: &Server, hook: &mut Webhook) -> Result<()> {
+    eider(server, "user add late@localhost").await?;
+    let listed = only(server, "hook")?;
+    ensure!(listed["paused"].is_string(), "{listed}");
+    ensure!(listed["pending"] == 1, "{listed}");
+    ensure!(eider(server, "hook test crm").await.is_err());
+    let findings = format!("{:?}", server.told(&["check"])?);
+    ensure!(findings.contains("hook-paused"), "{findings}");
+    ensure!(hook.is_idle());
+
+    eider(server, "hook adopt crm").await?;
+    gets_event(hook, "late@localhost").await?;
+    ensure!(only(server, "hook")?["created_by"] == "system user");
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_hook_of_a_removed_administrator_is_paused_until_it_is_adopted() -> Result<()> {
+    let server = start().await?;
+    let mut hook = Webhook::start().await?;
+    let form = format!("name=crm&host=localhost&events=account&url={}", hook.url);
+    as_root(&server, "hook-add", &form).await?;
+    ensure!(only(&server, "hook")?["created_by"] == "root@localhost");
+    set_admins(&server, "", "").await?;
+    ensure!(only(&server, "hook")?["paused"].is_string());
+
+    eider(&server, "user remove root@localhost").await?;
+    set_admins(&server, "'root@localhost'", "").await?;
+    eider(&server, "user add root@localhost").await?;
+    server.terminate()?;
+    let file = server.directory.join("data/eider.sqlite");
+    rusqlite::Connection::open(file)?.execute_batch("DELETE FROM hook_event")?;
+    server.run()?;
+    is_paused_until_adopted(&server, &mut hook).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_hook_of_a_revoked_token_is_paused_on_all_members() -> Result<()> {
+    let cluster = Cluster::start(2, LOOPBACK)?;
+    let keeper = tokio::task::block_in_place(|| cluster.agreed())?;
+    let other = &*cluster.members[1 - keeper];
+    let mut hook = Webhook::start().await?;
+    let token = other.token("app --scope all").await?;
+    let arguments = json!({ "name": "crm", "events": ["account"], "url": hook.url });
+    expect(&other.api(&token, "hook-add", arguments).await?, 200, "")?;
+    ensure!(only(other, "hook")?["created_by"] == "token app");
+    eider(other, "user add early@localhost").await?;
+    gets_event(&mut hook, "early@localhost").await?;
+    until(async || {
+        ensure!(only(other, "hook")?["pending"] == 0);
+        Ok(())
+    })
+    .await?;
+
+    eider(other, "token remove app").await?;
+    is_paused_until_adopted(other, &mut hook).await
+}
+
+#[tokio::test]
+async fn a_host_cannot_take_over_the_administrator_of_another() -> Result<()> {
+    let server = start().await?;
+    set_admins(&server, "", "'anna@localhost', 'future@localhost'").await?;
+    let token = server.token("one --scope all --host localhost").await?;
+    let password = |account: &str| json!({ "account": account, "password": "another-password" });
+    let anna = json!({ "account": "anna@localhost" });
+    let enable = |enabled: bool| json!({ "account": "anna@localhost", "enabled": enabled });
+    let invite = json!({ "host": "localhost", "name": "Future" });
+    for (operation, arguments, status) in [
+        ("user-passwd", password("Anna@localhost"), 403),
+        ("user-add", password("future@localhost"), 403),
+        ("invitation-reset", anna.clone(), 403),
+        ("invitation-create", invite, 403),
+        ("user-passwd", password("root@localhost"), 200),
+        ("user-enable", enable(false), 200),
+        ("user-enable", enable(true), 403),
+        ("user-remove", anna.clone(), 200),
+        ("user-release", anna, 403),
+    ] {
+        let answer = server.api(&token, operation, arguments).await?;
+        ensure!(answer.status == status, "{operation}: {answer:?}");
+    }
+    let both = "both --scope all --host localhost --host other.localhost";
+    let token = server.token(both).await?;
+    let answer = server.api(&token, "user-add", password("future@localhost"));
+    expect(&answer.await?, 200, "")
+}
