@@ -1,15 +1,40 @@
-//! Protects the accounts in `admin.accounts`, which administer the whole server. Each belongs to a host, and that host's
-//! administrators must not be able to take over the server through it.
+//! Protects the accounts that administer the whole server or another host. Each belongs to a host, and that host's administrators
+//! must not be able to gain more rights through it.
 
 use eider_config::Config;
+use eider_net::access::grants::{administered_elsewhere, administers};
 use eider_xmpp::jid::{BareJid, Jid};
+use serde_json::Value;
 
+use crate::grant::own_account;
 use crate::operations::{ALL_SCOPES, ARCHIVE_SCOPE, Caller, Limit, Request};
 use crate::protocol::{Failure, FailureKind};
 
+/// The changes of accounts that let nobody log in. A host keeps these rights over an account that administers another host.
+const WITHOUT_ACCESS: &[&str] = &[
+    "client-revoke",
+    "contact-policy-set",
+    "profile-set",
+    "push-test",
+    "user-clear-history",
+    "user-erase",
+    "user-remove",
+    "user-set",
+];
+
+/// Refuses a request through which the caller would gain the rights of another administrator.
+pub(crate) fn protect(caller: &Caller, request: &Request, config: &Config) -> Result<(), Failure> {
+    protect_server_admins(caller, request, config)?;
+    protect_host_admins(caller, request, config)
+}
+
 /// Refuses a request that would create or change a server administrator's account, act in its name or read its messages, unless
 /// the caller has the same rights.
-pub(crate) fn protect(caller: &Caller, request: &Request, config: &Config) -> Result<(), Failure> {
+fn protect_server_admins(
+    caller: &Caller,
+    request: &Request,
+    config: &Config,
+) -> Result<(), Failure> {
     let protected = &config.admin.accounts;
     if protected.is_empty() || (caller.hosts == Limit::All && caller.has_scope(ALL_SCOPES)) {
         return Ok(());
@@ -20,6 +45,62 @@ pub(crate) fn protect(caller: &Caller, request: &Request, config: &Config) -> Re
         Some(jid) => Err(refusal(jid.bare_str())),
         None => Ok(()),
     }
+}
+
+/// Refuses a request that would let the caller log in to an account that administers a host which the caller does not.
+fn protect_host_admins(caller: &Caller, request: &Request, config: &Config) -> Result<(), Failure> {
+    if caller.hosts == Limit::All {
+        return Ok(());
+    }
+    // An ad-hoc command or a console session can be limited to fewer hosts than its account administers.
+    let own = own_account(caller);
+    let is_own = |host: &str| {
+        caller.hosts.allows(host)
+            || own
+                .as_ref()
+                .is_some_and(|own| administers(config, own, None, Some(host)))
+    };
+    for account in logins(request, config) {
+        let elsewhere = administered_elsewhere(config, &account);
+        if !elsewhere.into_iter().all(|host| host.is_some_and(is_own)) {
+            let what = format!(
+                "{account} has rights on another host, so this requires the rights for that host too"
+            );
+            return Err(
+                Failure::new(FailureKind::Forbidden, what).hint("ask the server's operator")
+            );
+        }
+    }
+    Ok(())
+}
+
+/// The accounts to which a request can give a way to log in.
+fn logins(request: &Request, config: &Config) -> Vec<BareJid> {
+    let declaration = request.declaration();
+    let arguments = || request.0.arguments().unwrap_or_default();
+    if declaration.name == "invitation-create" {
+        return Vec::from_iter(invitee(&arguments(), config));
+    }
+    if declaration.area != "accounts"
+        || !declaration.changes
+        || WITHOUT_ACCESS.contains(&declaration.name)
+        || (declaration.name == "user-enable" && arguments()["enabled"] == false)
+    {
+        return Vec::new();
+    }
+    let addresses = request.0.addresses().into_iter();
+    addresses
+        .filter_map(|address| BareJid::parse(address).ok())
+        .collect()
+}
+
+/// The address of the account that `invitation-create` is for, or its host if the invitee chooses the name.
+fn invitee(arguments: &Value, config: &Config) -> Option<BareJid> {
+    let from = arguments["from"].as_str();
+    let inviter = from.and_then(|from| from.rsplit('@').next());
+    let first = config.hosts.first().map(|host| host.name.as_str());
+    let host = arguments["host"].as_str().or(inviter).or(first)?;
+    BareJid::new(arguments["name"].as_str(), host).ok()
 }
 
 fn refusal(account: &str) -> Failure {
@@ -43,16 +124,7 @@ fn targets(request: &Request, config: &Config) -> Vec<String> {
     }
     match declaration.name {
         "invitation-create" => {
-            let inviter = arguments["from"]
-                .as_str()
-                .and_then(|from| from.rsplit('@').next());
-            let first = config.hosts.first().map(|host| host.name.as_str());
-            let host = arguments["host"]
-                .as_str()
-                .or(inviter)
-                .or(first)
-                .unwrap_or_default();
-            let invitee = BareJid::new(arguments["name"].as_str(), host).ok();
+            let invitee = invitee(&arguments, config);
             targets.extend(invitee.map(|jid| jid.as_str().to_owned()));
         }
         // A host stands for all its accounts.
