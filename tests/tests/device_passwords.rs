@@ -100,6 +100,7 @@ pub fn revoke(server: &Server, name: &str) -> Result<()> {
 
 async fn with_anna() -> Result<(Server, String)> {
     let config = "login = { attempts_per_account = 0, attempts_per_address = 0 }\n\
+                  components = [{ name = 'push.localhost', secret = 'not-used-here' }]\n\
                   hosts = [{ name = 'localhost', admins = ['anna@localhost'] }]";
     let server = Server::start(Kind::Eider, config)?;
     server.add_accounts(&["anna".to_owned()], PASSWORD).await?;
@@ -108,6 +109,28 @@ async fn with_anna() -> Result<(Server, String)> {
         .ticket()?
         .to_owned();
     Ok((server, ticket))
+}
+
+#[tokio::test]
+async fn revoking_one_ends_the_push_registration_of_a_device_that_is_offline() -> Result<()> {
+    let (server, ticket) = with_anna().await?;
+    let browser = create(&server, &ticket, "Browser").await?;
+    for (password, resource) in [(browser.as_str(), "browser"), (PASSWORD, "phone")] {
+        let mut client = Client::log_in(Way::Direct, &server, ("anna", password), resource).await?;
+        let enable =
+            format!("<enable xmlns='urn:xmpp:push:0' jid='push.localhost' node='{resource}'/>");
+        let answer = client.ask("set", "enable", &enable).await?;
+        ensure!(answer.summary() == "iq result", "{answer}");
+    }
+    server.terminate()?;
+    server.run()?;
+    revoke(&server, "Browser")?;
+    let listed = server.told(&["client", "list", "anna@localhost"])?;
+    ensure!(
+        listed.len() == 1 && listed[0]["resource"] == "phone",
+        "{listed:?}"
+    );
+    Ok(())
 }
 
 #[tokio::test]

@@ -21,11 +21,16 @@ use crate::sessions::SessionHandle;
 /// The most bookmarks whose notification settings are read.
 const BOOKMARKS_MAX: u32 = 2_000;
 
+/// The attribute of a stored request with the id of the device password that its session used.
+pub(super) const PASSWORD_ATTRIBUTE: &str = "eider-device-password";
+
 /// A registered device.
 #[derive(Debug)]
 pub struct Device {
     pub(super) id: i64,
     pub(super) resource: String,
+    /// The id of the device password with which it registered. Revoking that removes the registration.
+    pub(super) password: Option<i64>,
     pub(super) settings: Enable,
     /// Set if its notifications do not go through an app server.
     pub(super) direct: Option<Box<Target>>,
@@ -168,6 +173,9 @@ fn device(host: &str, stored: PushRegistration) -> Option<Arc<Device>> {
     Some(Arc::new(Device {
         id: stored.device,
         resource: stored.resource,
+        password: request
+            .attr(PASSWORD_ATTRIBUTE)
+            .and_then(|id| id.parse().ok()),
         direct: Target::of(host, &settings).map(Box::new),
         settings,
         omitted: Omitted::read(&request),

@@ -10,7 +10,7 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::push::Enable;
 
 use super::Push;
-use super::devices::{Device, device_id};
+use super::devices::{Device, PASSWORD_ATTRIBUTE, device_id};
 use super::direct::Target;
 use super::omitted_rooms::Omitted;
 use crate::account::cache::Known;
@@ -68,6 +68,7 @@ impl Push {
         let omitted = Omitted::find(request, settings, previous, joined);
         let is_same = |device: &Device| {
             device.resource == resource
+                && device.password == session.device_password()
                 && device.settings == *settings
                 && device.omitted == omitted
                 && device.refusals.load(Ordering::Relaxed) == 0
@@ -76,10 +77,15 @@ impl Push {
         if previous.is_some_and(is_same) {
             return self.update_sessions(&session.bare).await;
         }
+        let mut request = request.clone();
+        match session.device_password() {
+            Some(password) => request.set_attr(PASSWORD_ATTRIBUTE, password.to_string()),
+            None => request.remove_attr(PASSWORD_ATTRIBUTE),
+        }
         let registration = PushRegistration {
             device,
             resource: resource.to_owned(),
-            request: omitted.write(request.clone()),
+            request: omitted.write(request),
             enabled_at: eider_base::clock::timestamp(),
             refusals: 0,
         };
@@ -169,6 +175,15 @@ impl Push {
     /// Fails if a query fails.
     pub async fn remove_resource(&self, account: &BareJid, resource: &str) -> Result<usize, Error> {
         self.remove(account, |device| device.resource == resource)
+            .await
+    }
+
+    /// Like [`Push::remove_resource`], for the registrations that were made with a device password.
+    ///
+    /// # Errors
+    /// Fails if a query fails.
+    pub async fn remove_password(&self, account: &BareJid, password: i64) -> Result<usize, Error> {
+        self.remove(account, |device| device.password == Some(password))
             .await
     }
 

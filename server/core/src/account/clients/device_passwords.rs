@@ -84,6 +84,7 @@ impl Clients {
         handles.retain(|handle| uses(handle, id));
         changes::end(&handles, Kick::ClientRevoked).await;
         removed?;
+        self.0.push().remove_password(account, id).await?;
         let resources = handles.iter().filter_map(|handle| handle.full.resource());
         let mut resources: Vec<String> = resources.map(str::to_owned).collect();
         for record in storage.client_list(login.id).await? {
