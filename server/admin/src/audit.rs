@@ -262,6 +262,8 @@ pub(crate) async fn run(
         return;
     }
     let is_stored = !changes || put(&**storage, &entry).await;
+    let declaration = request.declaration();
+    let may_read = caller.has_scope(&format!("{}:read", declaration.area));
     let (sender, mut own) = mpsc::channel(REPLIES_WAITING);
     let (running, replies) = (&commands, &replies);
     // The sender is dropped with this future, which ends the loop below.
@@ -278,9 +280,15 @@ pub(crate) async fn run(
         }
         None
     };
-    let ((), Some(last)) = tokio::join!(work, forward_replies) else {
+    let ((), Some(mut last)) = tokio::join!(work, forward_replies) else {
         return;
     };
+    // The member that ran a forwarded request does not know its caller, so the result is filtered here.
+    if let Reply::Done { result } = &mut last
+        && let Some(withheld) = declaration.withheld.filter(|_| !may_read)
+    {
+        overwrite(result, withheld());
+    }
     match &last {
         Reply::Failed { failure } => finish(&mut entry, Some(failure)),
         _ => finish(&mut entry, None),
@@ -293,6 +301,13 @@ pub(crate) async fn run(
     }
     // The caller may be gone.
     let _ = replies.send(last).await;
+}
+
+/// Replaces some fields of a JSON object.
+fn overwrite(object: &mut Value, fields: Value) {
+    if let (Value::Object(object), Value::Object(fields)) = (object, fields) {
+        object.extend(fields);
+    }
 }
 
 /// The id below which entries have expired. `now` is `None` if the clock is not trusted, and nothing expires then.

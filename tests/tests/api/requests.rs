@@ -8,6 +8,7 @@ use futures_util::StreamExt as _;
 use serde_json::{Value, json};
 
 use super::{TWO_HOSTS, sql, start};
+use crate::commands::run;
 
 #[track_caller]
 fn assert_problem(answer: &Answer, status: u16, detail: &str) {
@@ -88,6 +89,38 @@ async fn errors_are_problems_that_name_their_cause() -> Result<()> {
 }
 
 #[tokio::test]
+async fn a_change_shows_nothing_to_a_token_that_may_not_read() -> Result<()> {
+    let (server, all) = start("", &["anna@localhost", "bert@localhost"]).await?;
+    let scopes = "accounts:write,groups:write,rooms:write";
+    let writer = server.token(&format!("writer --scope {scopes}")).await?;
+    let room = json!({ "room": "team@conference.localhost" });
+    let account = json!({ "account": "bert@localhost" });
+    for command in [
+        "room create team@conference.localhost --owner anna@localhost",
+        "group add Team@localhost anna@localhost",
+    ] {
+        run(&server, command, "").await?;
+    }
+    let profile = json!({ "account": "bert@localhost", "name": "annas-brother" });
+    server.api(&all, "profile-set", profile).await?;
+    for (name, arguments) in [
+        ("room-set", room.clone()),
+        ("group-set", json!({ "group": "Team@localhost" })),
+        ("profile-set", account.clone()),
+        ("user-set", account),
+    ] {
+        let shown = server.api(&all, name, arguments.clone()).await?;
+        assert!(shown.body.contains("anna"), "{shown:?}");
+        let hidden = server.api(&writer, name, arguments).await?;
+        assert_eq!(hidden.status, 200, "{hidden:?}");
+        assert!(!hidden.body.contains("anna"), "{hidden:?}");
+    }
+    let destroyed = server.api(&writer, "room-destroy", room).await?.json();
+    assert_eq!(destroyed["result"]["owners"], json!([]));
+    Ok(())
+}
+
+#[tokio::test]
 async fn unreadable_bodies_and_database_failures_are_problems_too() -> Result<()> {
     let (server, token) = start("", &["anna@localhost"]).await?;
     let bearer = format!("Bearer {token}");
@@ -96,6 +129,23 @@ async fn unreadable_bodies_and_database_failures_are_problems_too() -> Result<()
     assert_problem(&form.await?, 415, "application/json");
     let large = json!({ "text": "x".repeat(2 * 1024 * 1024) });
     assert_problem(&server.api(&token, "announce", large).await?, 413, "larger");
+
+    let long = "x".repeat(20_000);
+    let room = "team@conference.localhost";
+    for (name, arguments) in [
+        ("room-destroy", json!({ "room": room, "reason": long })),
+        (
+            "room-set",
+            json!({ "room": room, "affiliations": [[long, "member"]] }),
+        ),
+        (
+            "user-passwd",
+            json!({ "account": "anna@localhost", "password": long }),
+        ),
+    ] {
+        let answer = server.api(&token, name, arguments).await?;
+        assert_problem(&answer, 422, "longer than 16384 bytes");
+    }
 
     sql(&server, "ALTER TABLE vcard RENAME TO broken")?;
     let show = server.api(&token, "vcard-show?account=anna@localhost", Value::Null);

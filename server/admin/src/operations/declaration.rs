@@ -95,6 +95,8 @@ pub struct Declaration {
     pub paging: Option<Paging>,
     /// Whether it sends events until the caller disconnects. Its first reply then reports that it has started.
     pub streams: bool,
+    /// Returns empty values for the fields of a change's result that only a caller with the scope for reading may see.
+    pub withheld: Option<fn() -> Value>,
 }
 
 impl Declaration {
@@ -115,6 +117,7 @@ impl Declaration {
             front_ends: &[FrontEnd::ControlSocket, FrontEnd::Http],
             paging: None,
             streams: false,
+            withheld: None,
         }
     }
 
@@ -173,6 +176,12 @@ impl Declaration {
 
     pub const fn streaming(mut self) -> Self {
         self.streams = true;
+        self
+    }
+
+    /// Sets [`Declaration::withheld`], for a change that returns more than its caller has sent.
+    pub const fn withholding(mut self, fields: fn() -> Value) -> Self {
+        self.withheld = Some(fields);
         self
     }
 

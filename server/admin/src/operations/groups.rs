@@ -413,9 +413,14 @@ impl Operation for GroupShow {
     }
 }
 
+fn group_details() -> Value {
+    json!({ "room": null, "members": [], "names": {}, "shown_to": [], "talks_to": null })
+}
+
 impl Operation for GroupAdd {
     type Output = GroupInfo;
     const DECLARATION: Declaration = Declaration::changes("groups", "group-add")
+        .withholding(group_details)
         .on(Placement::Keeper)
         .needs(Needs::Database);
 
@@ -458,6 +463,7 @@ impl Operation for GroupAdd {
 impl Operation for GroupSet {
     type Output = GroupInfo;
     const DECLARATION: Declaration = Declaration::changes("groups", "group-set")
+        .withholding(group_details)
         .on(Placement::Keeper)
         .needs(Needs::Database);
 

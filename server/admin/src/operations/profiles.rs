@@ -5,6 +5,7 @@ use eider_storage::Profile;
 use eider_xmpp::element::Element;
 use eider_xmpp::payload::vcard;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation};
 use crate::acting;
@@ -91,10 +92,15 @@ impl Operation for ProfileShow {
     }
 }
 
+fn profile_details() -> Value {
+    json!({ "name": null, "email": null, "phone": null, "avatar": null, "groups": [] })
+}
+
 impl Operation for ProfileSet {
     type Output = ProfileInfo;
-    const DECLARATION: Declaration =
-        Declaration::changes("accounts", "profile-set").needs(Needs::Database);
+    const DECLARATION: Declaration = Declaration::changes("accounts", "profile-set")
+        .withholding(profile_details)
+        .needs(Needs::Database);
     concerns!(account);
     audit!(account);
 

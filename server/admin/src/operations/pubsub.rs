@@ -8,6 +8,7 @@ use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Paging, Placement};
 use crate::accounts::date;
@@ -116,10 +117,15 @@ impl Operation for PubsubShow {
     }
 }
 
+fn node_details() -> Value {
+    json!({ "title": "", "owners": [], "publishers": [], "members": [], "banned": [] })
+}
+
 impl Operation for PubsubDelete {
     type Output = NodeInfo;
     const DECLARATION: Declaration = Declaration::changes("pubsub", "pubsub-delete")
         .tagged_in("pubsub", "delete")
+        .withholding(node_details)
         .on(Placement::Keeper)
         .needs(Needs::Database);
     concerns!(service);

@@ -2,11 +2,11 @@
 
 mod members;
 
-use eider_base::clock;
+use eider_base::{clock, tasks};
 use eider_config::{Config, Host};
 use eider_core::account::changes::AccountChanges;
 use eider_core::presence::RoomChange;
-use eider_storage::{RoomAffiliation, RoomFound, RoomRecord, RoomsListed, Storage};
+use eider_storage::{RoomAffiliation, RoomFound, RoomRecord, RoomSettings, RoomsListed, Storage};
 use eider_xmpp::jid::{BareJid, prepare_localpart};
 use eider_xmpp::payload::data_forms::{Field, FieldKind};
 use serde::{Deserialize, Serialize};
@@ -234,10 +234,15 @@ fn audited_change(
     json!({ "room": room, "fields": fields, "affiliations": affiliations, "subscribe": subscribe })
 }
 
+fn room_details() -> Value {
+    json!({ "name": "", "owners": [], "admins": [], "members": [], "banned": [], "settings": [] })
+}
+
 impl Operation for RoomSet {
     type Output = RoomInfo;
     const DECLARATION: Declaration = Declaration::changes("rooms", "room-set")
         .tagged_in("room", "set")
+        .withholding(room_details)
         .on(Placement::Keeper)
         .needs(Needs::Database);
     concerns!(room);
@@ -267,6 +272,7 @@ impl Operation for RoomDestroy {
     type Output = RoomInfo;
     const DECLARATION: Declaration = Declaration::changes("rooms", "room-destroy")
         .tagged_in("room", "destroy")
+        .withholding(room_details)
         .on(Placement::Keeper)
         .needs(Needs::Database);
     concerns!(room);
@@ -472,6 +478,17 @@ pub(super) async fn find(
     }
 }
 
+/// Computes a room's settings, and the affiliations to store, after a change that can have tens of thousands of them.
+async fn changed(
+    settings: RoomSettings,
+    known: Vec<RoomAffiliation>,
+    change: RoomChange,
+    archives: bool,
+) -> Result<(RoomSettings, Vec<RoomAffiliation>), Failure> {
+    let work = move || eider_muc::change_stored(&settings, &known, &change, archives);
+    tasks::compute(work).await.map_err(Failure::usage)
+}
+
 /// Changes a room.
 ///
 /// # Errors
@@ -489,8 +506,7 @@ pub async fn set(
         storage.room_find(room.domain(), name, now).await?
     {
         let archives = host_of(config, room).archives();
-        let stored = eider_muc::change_stored(&found.settings, &known, &change, archives);
-        let stored = stored.map_err(|what| Failure::new(FailureKind::Usage, what))?;
+        let stored = changed(found.settings, known, change.clone(), archives).await?;
         accounts.change_room(room, found.id, change, stored).await?;
     }
     show(storage, room).await
@@ -531,13 +547,9 @@ async fn create(
         room.localpart().unwrap_or_default(),
         host_of(&context.config, room),
     );
-    let stored = eider_muc::change_stored(
-        &eider_muc::settings_of_command(&host),
-        &[],
-        change,
-        host.archives(),
-    );
-    let (settings, affiliations) = stored.map_err(|what| Failure::new(FailureKind::Usage, what))?;
+    let initial = eider_muc::settings_of_command(&host);
+    let (settings, affiliations) =
+        changed(initial, Vec::new(), change.clone(), host.archives()).await?;
     let (storage, now) = (context.storage(), clock::timestamp());
     storage
         .room_create_with(room.domain(), name, &settings, owner, &affiliations, now)

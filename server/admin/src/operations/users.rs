@@ -26,6 +26,9 @@ pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<DisabledUsers>(),
 ];
 
+/// The longest search. The database compares each of its words with each candidate.
+const WORDS_BYTES_MAX: usize = 1_000;
+
 inputs! {
     /// Creates an account.
     pub struct UserAdd {
@@ -196,10 +199,15 @@ impl Operation for UserRemove {
     }
 }
 
+fn account_details() -> Value {
+    json!({ "name": null, "last_seen": null, "last_login": null, "limited": null })
+}
+
 impl Operation for UserSet {
     type Output = AccountInfo;
-    const DECLARATION: Declaration =
-        Declaration::changes("accounts", "user-set").needs(Needs::Database);
+    const DECLARATION: Declaration = Declaration::changes("accounts", "user-set")
+        .withholding(account_details)
+        .needs(Needs::Database);
     concerns!(account);
     audit!(account, trust, talks_to);
 
@@ -324,6 +332,10 @@ impl Operation for UserList {
     audit!(host, search, prefix);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        if self.words.as_ref().map_or(0, String::len) > WORDS_BYTES_MAX {
+            let what = format!("the search must not be longer than {WORDS_BYTES_MAX} bytes");
+            return Err(Failure::usage(what));
+        }
         let (host, filter) = (self.host.as_deref(), self.filter()?);
         let page =
             Page::new(host, self.after, Some(self.limit))?.with_prefix(self.prefix.as_deref())?;
