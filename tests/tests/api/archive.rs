@@ -5,7 +5,8 @@ use eider_tests::scripts::client::{Client, Way};
 use eider_tests::scripts::run::PASSWORD;
 use serde_json::{Value, json};
 
-use super::{finish, locally, start};
+use super::{TWO_HOSTS, finish, locally, start};
+use crate::commands::run;
 
 const MESSAGES: &str = "archive-messages?account=anna@localhost&reason=case+7";
 
@@ -76,5 +77,26 @@ async fn an_archive_is_read_only_with_the_option_the_scope_and_a_reason() -> Res
         .filter_map(|line| line.split(' ').next_back())
         .collect();
     assert_eq!(peers, ["bert@localhost", "carl@localhost"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_conversation_list_omits_the_rooms_of_hosts_that_the_token_lacks() -> Result<()> {
+    let config = format!("{TWO_HOSTS}\narchive.admin_access = true");
+    let (server, all) = start(&config, &["anna@localhost", "bert@other.localhost"]).await?;
+    let room = "board@conference.other.localhost";
+    let create = format!("room create {room} --owner bert@other.localhost --member anna@localhost");
+    run(&server, &create, "").await?;
+    let message = json!({ "to": room, "from": "bert@other.localhost", "body": "the secret" });
+    server.api(&all, "message-send", message).await?;
+    let list = "conversation-list?account=anna@localhost&reason=test";
+    for (arguments, is_shown) in [("server", true), ("tenant --host localhost", false)] {
+        let token = server
+            .token(&format!("{arguments} --scope archive:read"))
+            .await?;
+        let answer = server.api(&token, list, Value::Null).await?;
+        assert_eq!(answer.status, 200, "{answer:?}");
+        assert_eq!(answer.body.contains("the secret"), is_shown, "{answer:?}");
+    }
     Ok(())
 }

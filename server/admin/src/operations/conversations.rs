@@ -6,7 +6,7 @@ use eider_xmpp::ns;
 use eider_xmpp::stanza::Stanza;
 use serde::{Deserialize, Serialize};
 
-use super::{Context, Declaration, Entry, Operation, Paging, archive};
+use super::{Context, Declaration, Entry, Operation, Paging, archive, host_of};
 use crate::accounts::date;
 use crate::protocol::{Failure, FailureKind};
 
@@ -47,6 +47,11 @@ impl Operation for ConversationList {
         let mut list = service
             .list(&context.config, account, &self.account)
             .await?;
+        // A room's messages are in its own archive, which belongs to the room's host.
+        let may_read = |room: &str| {
+            host_of(room, &context.config).is_some_and(|host| context.caller.hosts.allows(host))
+        };
+        list.retain(|one| one.owner == account || may_read(&one.with));
         let unread = list.iter().map(|one| one.unread).sum();
         if let Some(after) = &self.after {
             let last = list
