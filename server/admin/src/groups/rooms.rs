@@ -301,16 +301,20 @@ impl SharedGroups {
         Ok(())
     }
 
-    /// The account's affiliation with the room, or `None` if the room was destroyed.
+    /// The account's affiliation with the room, or `None` if the room was destroyed. An unapproved request is no affiliation.
     async fn affiliation(
         &self,
         account: &BareJid,
         room_id: i64,
     ) -> Result<Option<String>, Failure> {
-        Ok(self
+        let stored = self
             .storage
             .group_affiliation(AccountId(room_id), account.as_str())
-            .await?)
+            .await?;
+        Ok(stored.map(|name| match name.as_str() {
+            "pending" => "none".to_owned(),
+            _ => name,
+        }))
     }
 
     async fn affiliate(

@@ -368,7 +368,8 @@ pub struct OccupantInfo {
 pub struct AffiliationInfo {
     /// A bare JID or a domain.
     pub jid: String,
-    /// `owner`, `admin`, `member`, `outcast`, or `none` for a mere subscriber.
+    /// `owner`, `admin`, `member`, `outcast`, `pending` for an unapproved request, or `none` for a subscriber or a
+    /// reserved nickname.
     pub affiliation: String,
     /// The nickname that is reserved for it.
     pub nick: Option<String>,
@@ -451,7 +452,7 @@ async fn affiliations(
     room: &BareJid,
 ) -> Result<Vec<AffiliationInfo>, Failure> {
     let (_, mut all) = find(storage, room).await?;
-    all.retain(|one| one.affiliation != "none" || one.subscription.is_some());
+    all.retain(|one| one.affiliation != "none" || one.subscription.is_some() || one.nick.is_some());
     let info = |one: RoomAffiliation| AffiliationInfo {
         jid: one.jid,
         affiliation: one.affiliation,
