@@ -36,7 +36,7 @@ use crate::groups::SharedGroups;
 use crate::monitoring::alerts::Board;
 use crate::operations::cluster::ClusterRecover;
 use crate::operations::messages::MessageSend;
-use crate::operations::{Caller, Context, Identity, Placement, Request, authorize};
+use crate::operations::{Caller, Context, Identity, Placement, Request, authorize, text_limit};
 use crate::protocol::{ClusterStatus, Failure, FailureKind, NameHome, Reply, Talker};
 use crate::runtime::log::LogControl;
 use crate::runtime::reload::Reloader;
@@ -236,6 +236,7 @@ impl Commands {
     ) {
         let (declaration, config) = (request.declaration(), self.config.get());
         let allowed = authorize(&caller, &declaration, &request.0.addresses(), &config);
+        let allowed = allowed.and_then(|()| text_limit::check(&request));
         if let Err(failure) =
             allowed.and_then(|()| server_admins::protect(&caller, &request, &config))
         {

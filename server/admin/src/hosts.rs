@@ -81,14 +81,17 @@ struct Snapshot {
 impl Snapshot {
     async fn read(context: &Context) -> Result<Self, Failure> {
         let list = context.storage().host_list(HOSTS_MAX).await?;
-        let running = Config::clone(&context.commands.config.get());
-        let (config, problems) = running.with_stored_hosts(&list.hosts);
-        Ok(Self {
-            version: list.version,
-            rows: list.hosts,
-            config,
-            problems,
-        })
+        let running = context.commands.config.get();
+        let parse = move || {
+            let (config, problems) = Config::clone(&running).with_stored_hosts(&list.hosts);
+            Self {
+                version: list.version,
+                rows: list.hosts,
+                config,
+                problems,
+            }
+        };
+        Ok(eider_base::tasks::compute(parse).await)
     }
 
     fn row(&self, name: &str) -> Option<&StoredHost> {

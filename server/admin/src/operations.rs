@@ -99,6 +99,7 @@ pub mod spreadsheets;
 pub mod strangers;
 #[cfg(test)]
 mod tests;
+pub(crate) mod text_limit;
 pub mod tokens;
 pub mod transfers;
 pub mod uploads;

@@ -1,5 +1,6 @@
 //! Handles a request for an operation: finds its endpoint, reads the arguments, and runs it.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use axum::Extension;
@@ -10,51 +11,66 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use eider_base::tasks;
+use parking_lot::Mutex;
 use serde_json::Value;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::sync::mpsc;
 
 use super::idempotency::Key;
 use super::problem::wrong_method;
 use super::{Arguments, Endpoint, JSON, PREFIX, Problem, Success, arguments, pages, stream};
 use crate::commands::Commands;
-use crate::operations::Caller;
 use crate::operations::sessions::listing::SILENT_MEMBERS;
+use crate::operations::{Caller, Limit};
 use crate::protocol::{Failure, FailureKind, Reply};
 
-/// Operations that run at once on one member.
+/// Operations that run at once on one member for one tenant: the tokens of one host, or those of the whole server.
 const OPERATIONS_AT_ONCE: usize = 64;
-/// Streams that are open at once on one member.
+/// Streams that are open at once on one member for one tenant.
 const STREAMS_AT_ONCE: usize = 16;
+/// All tenants together get this many times the limits of one.
+const FULL_TENANTS: usize = 4;
 /// Replies that wait for the client.
 const REPLIES_WAITING: usize = 64;
 
 /// Limits the operations and streams that run at once. The listener's limits cannot do that, because an operation continues if its
 /// client disconnects.
+#[derive(Default)]
 pub(super) struct Slots {
-    operations: Arc<Semaphore>,
-    streams: Arc<Semaphore>,
+    operations: Running,
+    streams: Running,
 }
 
-impl Default for Slots {
-    fn default() -> Self {
-        Self {
-            operations: Arc::new(Semaphore::new(OPERATIONS_AT_ONCE)),
-            streams: Arc::new(Semaphore::new(STREAMS_AT_ONCE)),
-        }
-    }
-}
+/// The requests of each tenant, by its first host. Each running request holds one reference to the value.
+type Running = Mutex<HashMap<Option<String>, Slot>>;
+
+/// A request counts as running until this is dropped.
+pub(super) type Slot = Arc<()>;
 
 impl Slots {
-    fn take(&self, streams: bool) -> Result<OwnedSemaphorePermit, Failure> {
-        let (slots, limit, what) = if streams {
+    fn take(&self, hosts: &Limit, streams: bool) -> Result<Slot, Failure> {
+        let (running, limit, what) = if streams {
             (&self.streams, STREAMS_AT_ONCE, "streams")
         } else {
             (&self.operations, OPERATIONS_AT_ONCE, "API requests")
         };
-        slots.clone().try_acquire_owned().map_err(|_| {
-            let what = format!("the limit of {limit} concurrent {what} has been reached");
-            Failure::new(FailureKind::Throttled, what)
-        })
+        let tenant = match hosts {
+            Limit::All => None,
+            Limit::Only(hosts) => hosts.iter().min().cloned(),
+        };
+        let count = |slot: &Slot| Arc::strong_count(slot) - 1;
+        let mut running = running.lock();
+        running.retain(|_, slot| count(slot) > 0);
+        let total: usize = running.values().map(count).sum();
+        let own = running.entry(tenant).or_default();
+        let reached = if count(own) >= limit {
+            limit
+        } else if total >= limit * FULL_TENANTS {
+            total
+        } else {
+            return Ok(own.clone());
+        };
+        let what = format!("the limit of {reached} concurrent {what} has been reached");
+        Err(Failure::new(FailureKind::Throttled, what))
     }
 }
 
@@ -107,7 +123,7 @@ async fn respond(
     has_scope: bool,
 ) -> Result<Response, Problem> {
     let declaration = call.endpoint.entry.declaration;
-    let slot = slots.take(declaration.streams)?;
+    let slot = slots.take(&call.caller.hosts, declaration.streams)?;
     let arguments = arguments::read(call.endpoint, head, body).await?;
     if declaration.streams {
         return Ok(stream::respond(call, arguments, slot).await?);
@@ -183,4 +199,23 @@ impl IntoResponse for Success {
 pub(super) fn no_reply() -> Failure {
     let what = "the operation ended without a result, and may or may not have taken effect";
     Failure::new(FailureKind::OutcomeUnknown, what)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_host_cannot_use_up_the_requests_of_the_others() {
+        let slots = Slots::default();
+        let take = |host: usize| slots.take(&Limit::Only(vec![host.to_string()]), false);
+        let mut running = Vec::new();
+        for host in 0..FULL_TENANTS {
+            running.extend((0..OPERATIONS_AT_ONCE).map(|_| take(host).unwrap()));
+            assert!(take(host).is_err());
+        }
+        assert!(take(FULL_TENANTS).is_err());
+        running.pop();
+        assert!(take(FULL_TENANTS).is_ok());
+    }
 }

@@ -10,11 +10,11 @@ use eider_base::tasks;
 use eider_base::trace::TraceEvent;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use tokio::sync::{OwnedSemaphorePermit, mpsc};
+use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout, timeout_at};
 use utoipa::ToSchema;
 
-use super::call::{Call, no_reply};
+use super::call::{Call, Slot, no_reply};
 use super::{Arguments, Problem};
 use crate::protocol::{Failure, Reply};
 
@@ -52,7 +52,7 @@ pub enum Line {
 pub(super) async fn respond(
     call: Call,
     mut arguments: Arguments,
-    slot: OwnedSemaphorePermit,
+    slot: Slot,
 ) -> Result<Response, Failure> {
     let seconds = arguments.remove("seconds").as_ref().and_then(Value::as_u64);
     let duration = Duration::from_secs(seconds.unwrap_or_default());

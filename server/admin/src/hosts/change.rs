@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use eider_base::tasks;
 use eider_config::{Config, Host, HostOptions};
 use eider_core::account::changes::Mark;
 use eider_core::peers::messages;
@@ -21,6 +22,8 @@ use crate::protocol::{Failure, FailureKind};
 
 /// The maximum size of a host's stored options, as JSON.
 const OPTIONS_BYTES_MAX: usize = 128 * 1024;
+/// The most options in one change, which is more than a host has. For each unknown one, a similar name is searched.
+const CHANGES_MAX: usize = 256;
 /// How often a change is tried while others change the list.
 const ATTEMPTS: usize = 10;
 
@@ -219,6 +222,19 @@ pub(super) fn edited(
     row: Option<&StoredHost>,
     changes: &HostOptions,
 ) -> Result<String, Failure> {
+    let too_large = || {
+        Failure::usage(format!(
+            "the options of a host may have at most {OPTIONS_BYTES_MAX} bytes"
+        ))
+    };
+    if changes.len() > CHANGES_MAX {
+        let what = format!("at most {CHANGES_MAX} options can be changed at once");
+        return Err(Failure::usage(what));
+    }
+    // Checked before the changes are parsed too. They can be longer than their normal form.
+    if serde_json::to_string(changes).unwrap_or_default().len() > 2 * OPTIONS_BYTES_MAX {
+        return Err(too_large());
+    }
     let stored = row.and_then(|row| serde_json::from_str(&row.options).ok());
     let mut options: HostOptions = stored.unwrap_or_default();
     for (key, value) in changes {
@@ -234,9 +250,7 @@ pub(super) fn edited(
     let json = serde_json::to_string(&all).unwrap_or_default();
     match json.len() {
         0..=OPTIONS_BYTES_MAX => Ok(json),
-        _ => Err(Failure::usage(format!(
-            "the options of a host may have at most {OPTIONS_BYTES_MAX} bytes"
-        ))),
+        _ => Err(too_large()),
     }
 }
 
@@ -275,11 +289,14 @@ pub(super) async fn change(
             return Err(Failure::usage(what).hint("edit the file, then run `eider reload`"));
         }
         let (row, version) = (edit(&before)?, token());
-        let info = validate(&before, name, &row)?;
+        let expected = before.version.clone();
+        let host = name.to_owned();
+        let new_row = row.clone();
+        let info = tasks::compute(move || validate(&before, &host, &new_row)).await?;
         let row = row
             .as_ref()
             .map(|(state, options)| (*state, options.as_str()));
-        let versions = (before.version.as_slice(), version.as_bytes());
+        let versions = (expected.as_slice(), version.as_bytes());
         if context.storage().host_put(name, row, versions).await? {
             return Ok(apply(context, info).await);
         }
@@ -407,5 +424,18 @@ async fn apply(context: &Context, info: HostInfo) -> Applied {
         result,
         is_everywhere,
         is_unanimous,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn too_many_options_are_refused_before_they_are_parsed() {
+        let unknown = |number| (format!("contact.x{number}"), Value::from("y"));
+        let changes: HostOptions = (0..=CHANGES_MAX).map(unknown).collect();
+        let refusal = edited("example.org", None, &changes).unwrap_err();
+        assert!(refusal.what.contains("at most 256"), "{refusal}");
     }
 }

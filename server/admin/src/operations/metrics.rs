@@ -1,5 +1,7 @@
 //! Operations that read metrics and their history.
 
+use std::collections::BTreeSet;
+
 use eider_base::metrics::charts::{CHARTS, Chart, Group};
 use eider_base::metrics::history::HOUR_SECONDS;
 use eider_base::metrics::{Sample, Values, describe};
@@ -43,9 +45,9 @@ impl Operation for MetricValues {
             return Err(Failure::new(FailureKind::NotFound, what).hint("eider config metrics"));
         }
         let all = cluster_values(context).await?;
+        let names = BTreeSet::from_iter(&self.names);
         let is_wanted = |sample: &Sample| {
-            let mut suffixes = self
-                .names
+            let mut suffixes = names
                 .iter()
                 .filter_map(|name| sample.name.strip_prefix(name.as_str()));
             self.names.is_empty()

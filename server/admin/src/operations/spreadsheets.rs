@@ -18,6 +18,7 @@ use serde_json::{Value, json};
 
 use super::groups::{GroupAdd, GroupList, GroupSet};
 use super::profiles::ProfileSet;
+use super::text_limit::TEXT_BYTES_MAX;
 use super::users::{UserAdd, UserFind, UserList};
 use super::{Context, Declaration, Entry, Needs, Operation, Request, authorize, parse_output};
 use crate::groups::{GROUPS_MAX, MEMBERS_MAX};
@@ -322,6 +323,9 @@ fn first_password(context: &Context, person: &Person) -> Result<Option<String>, 
         return Err(Failure::usage(format!(
             "the password needs at least {minimum} characters"
         )));
+    }
+    if given.len() > TEXT_BYTES_MAX {
+        return Err(Failure::usage("the password is too long"));
     }
     prepare_password(given).map_err(|e| Failure::usage(e.to_string()))?;
     Ok(Some(given.to_owned()))
