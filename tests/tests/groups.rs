@@ -66,6 +66,14 @@ async fn an_invitation_to_a_group_needs_its_scope_and_free_places() -> Result<()
     refused(&server, "invite --group Team", "more than 2000 members").await
 }
 
+fn with_directory(slapd: &Slapd) -> String {
+    format!(
+        "[[hosts]]\nname = 'localhost'\nsource.kind = 'ldap'\nsource.timeout_ms = 20000\n\
+         [hosts.source.ldap]\n{}group_base = 'ou=groups,dc=example,dc=org'\n",
+        slapd.options()
+    )
+}
+
 #[tokio::test]
 async fn groups_follow_the_directory_but_not_its_faults() -> Result<()> {
     let mut slapd = Slapd::start("sizelimit 4")?;
@@ -78,12 +86,7 @@ async fn groups_follow_the_directory_but_not_its_faults() -> Result<()> {
         "dn: {TEAM}\nobjectClass: groupOfNames\n{anna}{bert}{}",
         member("gone")
     ))?;
-    let config = format!(
-        "[[hosts]]\nname = 'localhost'\nsource.kind = 'ldap'\nsource.timeout_ms = 20000\n\
-         [hosts.source.ldap]\n{}group_base = 'ou=groups,dc=example,dc=org'\n",
-        slapd.options()
-    );
-    let server = Server::start(Kind::Eider, &config)?;
+    let server = Server::start(Kind::Eider, &with_directory(&slapd))?;
     // Nobody has logged in, and no command has asked for this.
     until_applied(&server).await?;
     ensure!(contacts(&server, "anna")? == ["bert"]);
@@ -135,6 +138,38 @@ async fn groups_follow_the_directory_but_not_its_faults() -> Result<()> {
     let roster = run(&server, "--json roster list anna@localhost", "").await?;
     ensure!(!roster.contains("both"), "{roster}");
     run(&server, "group add Own@localhost dora@localhost", "").await?;
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_second_directory_group_of_the_same_name_does_not_freeze_the_first() -> Result<()> {
+    let slapd = Slapd::start("")?;
+    for name in ["anna", "bert", "carl"] {
+        slapd.add_user(name, PASSWORD)?;
+    }
+    let [anna, bert, carl] =
+        ["anna", "bert", "carl"].map(|name| format!("member: {}\n", Slapd::dn(name)));
+    slapd.change(&format!(
+        "dn: {TEAM}\nobjectClass: groupOfNames\n{anna}{bert}"
+    ))?;
+    let server = Server::start(Kind::Eider, &with_directory(&slapd))?;
+    until_applied(&server).await?;
+
+    let unit = "ou=other,ou=groups,dc=example,dc=org";
+    slapd.change(&format!("dn: {unit}\nobjectClass: organizationalUnit\n"))?;
+    slapd.change(&format!(
+        "dn: cn=Team,{unit}\nobjectClass: groupOfNames\n{bert}"
+    ))?;
+    slapd.change(&format!(
+        "dn: {TEAM}\nchangetype: modify\nreplace: member\n{anna}{carl}"
+    ))?;
+    run(&server, "group sync localhost", "").await?;
+    ensure!(contacts(&server, "anna")? == ["carl"]);
+    let findings = server.told(&["check", "--no-dns"])?;
+    let is_reported = findings
+        .iter()
+        .any(|one| one["id"] == "source-group-skipped");
+    ensure!(is_reported, "{findings:?}");
     Ok(())
 }
 

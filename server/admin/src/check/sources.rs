@@ -29,6 +29,15 @@ const GROUPS_FAILING: Kind = Kind {
     remedy: "check `group_base`, and the rights and size limits of the service account",
 };
 
+const GROUP_SKIPPED: Kind = Kind {
+    id: "source-group-skipped",
+    severity: Severity::Warning,
+    symptom: Symptom::Authentication,
+    what: "not all groups in the account source of {host} can be copied: {reason}",
+    effect: "such a group is missing, or may keep an old name or members who have left",
+    remedy: "rename or split the group, or exclude it with `group_filter`; `eider group sync {host}` lists all of them",
+};
+
 const UNENCRYPTED: Kind = Kind {
     id: "source-unencrypted",
     severity: Severity::Warning,
@@ -38,7 +47,7 @@ const UNENCRYPTED: Kind = Kind {
     remedy: "use `ldaps://`, `starttls = true` or `https://`",
 };
 
-pub const KINDS: &[&Kind] = &[&FAILING, &GROUPS_FAILING, &UNENCRYPTED];
+pub const KINDS: &[&Kind] = &[&FAILING, &GROUPS_FAILING, &GROUP_SKIPPED, &UNENCRYPTED];
 
 /// Tests the sources of all hosts at the same time.
 pub(super) async fn check(server: &dyn Server, config: &Config) -> Vec<Finding> {
@@ -63,6 +72,7 @@ async fn of_host(server: &dyn Server, config: &Config, host: &Host) -> Vec<Findi
     let problems = [
         (&FAILING, tested.problem),
         (&GROUPS_FAILING, tested.groups_problem),
+        (&GROUP_SKIPPED, tested.skipped_group),
         (&UNENCRYPTED, is_unencrypted(host).then(String::new)),
     ];
     let findings = problems.into_iter().filter_map(|(kind, reason)| {

@@ -71,9 +71,24 @@ fn content_problem(
     } else if known.is_some_and(|known| would_inherit_room(entry, known)) {
         Some(REPLACED.to_owned())
     } else {
-        (entry.members.len() > MEMBERS_MAX)
-            .then(|| format!("it has more than {MEMBERS_MAX} members"))
+        size_problem(entry)
     }
+}
+
+fn size_problem(entry: &SourceGroup) -> Option<String> {
+    (entry.members.len() > MEMBERS_MAX).then(|| format!("it has more than {MEMBERS_MAX} members"))
+}
+
+/// The first of a directory's groups that cannot be copied as it is, whatever is stored, with the reason.
+pub(crate) fn first_problem(found: &[SourceGroup]) -> Option<String> {
+    if found.len() > GROUPS_MAX {
+        return Some(format!("there are more than {GROUPS_MAX}"));
+    }
+    found.iter().find_map(|entry| {
+        let why = name_problem(entry, found, &[]).map(str::to_owned);
+        let why = why.or_else(|| size_problem(entry))?;
+        Some(format!("{:?}, because {why}", entry.name))
+    })
 }
 
 fn unchanged(why: impl std::fmt::Display) -> Failure {
@@ -179,17 +194,29 @@ impl SharedGroups {
         drop(editing);
         let mut warnings = Vec::new();
         for entry in found {
-            let (name, problem) = (&entry.name, name_problem(entry, found, &managed));
-            let problem = problem
+            let name = &entry.name;
+            let problem = name_problem(entry, found, &managed)
                 .map(str::to_owned)
                 .or_else(|| content_problem(entry, found, &stored));
-            if problem.is_none() {
+            let Some(why) = problem else {
                 let known = stored.iter().find(|group| group.name == *name);
                 self.copy_group(source, entry, known).await?;
+                continue;
+            };
+            // A group that is bound to its entry follows it whatever the name. Otherwise a removed member would keep its room.
+            let is_bound = |group: &&SharedGroup| entry.id.is_some() && group.entry_id == entry.id;
+            match stored.iter().find(is_bound) {
+                Some(own) if size_problem(entry).is_none() => {
+                    self.copy_group(source, entry, Some(own)).await?;
+                    if own.name != *name {
+                        let old = &own.name;
+                        warnings.push(format!("the group {old:?} was not renamed, because {why}"));
+                    }
+                }
+                _ => warnings.push(format!(
+                    "a group named {name:?} was not copied, because {why}"
+                )),
             }
-            warnings.extend(
-                problem.map(|why| format!("the group {name:?} was left unchanged, because {why}")),
-            );
         }
         warnings.dedup();
         for group in &stored {
@@ -249,15 +276,16 @@ impl SharedGroups {
         Ok(())
     }
 
-    /// Stores one group if it has changed, and creates the accounts of members who have never logged in.
+    /// Stores one entry in the group `known` or in a new one, and creates the accounts of members who have never logged in.
     async fn copy_group(
         &self,
         source: &HostSource,
         entry: &SourceGroup,
         known: Option<&SharedGroup>,
     ) -> Result<(), Failure> {
-        let (host, name, mut members) =
-            (source.host.as_str(), entry.name.as_str(), BTreeSet::new());
+        let host = source.host.as_str();
+        let name = known.map_or(&entry.name, |known| &known.name).as_str();
+        let mut members = BTreeSet::new();
         let earlier = known.map_or(&[][..], |known| known.members.as_slice());
         for person in &entry.members {
             if let [member] = person.names.as_slice()

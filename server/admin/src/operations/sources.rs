@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use super::{Context, Declaration, Entry, Operation};
+use crate::groups::directory::first_problem;
 use crate::protocol::{Failure, FailureKind, Password};
 use crate::{accounts, acting};
 
@@ -58,6 +59,8 @@ pub struct SourceTested {
     pub problem: Option<String>,
     /// Why its groups cannot be read.
     pub groups_problem: Option<String>,
+    /// The first of its groups that cannot be copied, with the reason.
+    pub skipped_group: Option<String>,
 }
 
 /// Opens the host's source with new connections, so that a test also shows the steps of connecting.
@@ -231,8 +234,11 @@ impl SourceTest {
         let mut tested = SourceTested::default();
         if let Err(fault) = source.ask(1, probe).await {
             tested.problem = Some(fault.0);
-        } else if let Ok(Err(fault)) = timeout(GROUPS_TIMEOUT, source.list(steps)).await {
-            tested.groups_problem = Some(fault.0);
+        } else if let Ok(listed) = timeout(GROUPS_TIMEOUT, source.list(steps)).await {
+            match listed.map(|listing| listing?.groups) {
+                Ok(groups) => tested.skipped_group = first_problem(&groups.unwrap_or_default()),
+                Err(fault) => tested.groups_problem = Some(fault.0),
+            }
         }
         // To detect unusable password hashes in an SQL source, look up the administrators as samples. Its query cannot list users.
         if let Some(host) = config.host(&self.host)
