@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 
-use crate::{AccountId, Error, Position};
+use crate::{AccountId, Error, Position, owners};
 
 /// Storage of the erasure list, whose entries the server encodes without any names. An entry is *due* while its account may still
 /// exist and has to be erased, for example after a restore.
@@ -37,7 +37,7 @@ pub trait Erasures {
 }
 
 /// The statements of [`Erasures::erasure_forget`]. `jid` is the engine's placeholder, and `bytes` casts an SQL text to bytes.
-pub(crate) fn forget_statements(jid: &str, bytes: fn(&str) -> String) -> [String; 7] {
+pub(crate) fn forget_statements(jid: &str, bytes: fn(&str) -> String) -> Vec<String> {
     // The record of who destroyed a room has the value `UNTIL JID` (see `RoomGone`).
     let ending = bytes(&format!("' ' || {jid}"));
     let destroyed = format!(
@@ -45,7 +45,7 @@ pub(crate) fn forget_statements(jid: &str, bytes: fn(&str) -> String) -> [String
          AND substr(value, length(value) - length({ending}) + 1) = {ending}"
     );
     let (address, empty) = (bytes(jid), bytes("''"));
-    [
+    let mut statements = vec![
         format!(
             "UPDATE room_gone SET reason = NULL WHERE 'room_destroyed_by/' || name || '@' || service IN (SELECT key {destroyed})"
         ),
@@ -54,11 +54,7 @@ pub(crate) fn forget_statements(jid: &str, bytes: fn(&str) -> String) -> [String
         format!(
             "UPDATE meta SET value = {empty} WHERE key = 'first_account' AND value = {address}"
         ),
-        format!("DELETE FROM invitation WHERE localpart || '@' || host = {jid} OR contact = {jid}"),
-        format!("DELETE FROM pending_request WHERE sender = {jid}"),
-        format!("DELETE FROM stranger WHERE jid = {jid}"),
-        format!(
-            "DELETE FROM room_occupant WHERE jid = {jid} OR substr(jid, 1, length({jid}) + 1) = {jid} || '/'"
-        ),
-    ]
+    ];
+    statements.extend(owners::on_erasure(jid));
+    statements
 }

@@ -97,11 +97,3 @@ pub(crate) fn places(first: Position, history: &Commit) -> Vec<Option<(Position,
     rows.map(|(row, pos)| Some((Position(pos), row.at)))
         .collect()
 }
-
-/// Statements that each delete at most `$2` rows of the removed owner `$1`.
-pub(crate) const ON_REMOVAL: [&str; 4] = [
-    "DELETE FROM archive_words WHERE owner = $1 AND after_pos IN (SELECT after_pos FROM archive_words WHERE owner = $1 LIMIT $2)",
-    "DELETE FROM imported_id WHERE owner = $1 AND id IN (SELECT id FROM imported_id WHERE owner = $1 LIMIT $2)",
-    "DELETE FROM imported_mark WHERE owner = $1 AND key IN (SELECT key FROM imported_mark WHERE owner = $1 LIMIT $2)",
-    "DELETE FROM imported_owner WHERE owner IN (SELECT owner FROM imported_owner WHERE owner = $1 LIMIT $2)",
-];

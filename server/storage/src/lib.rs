@@ -33,6 +33,7 @@ mod maintenance;
 mod metric_history;
 mod missing_keys;
 mod outbox;
+pub mod owners;
 mod packing;
 mod password;
 mod postgres;

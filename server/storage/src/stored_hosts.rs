@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 
-use crate::Error;
+use crate::{Error, owners};
 
 /// The entry in `meta` with the version of the list.
 pub const HOSTS_VERSION_KEY: &str = "hosts_version";
@@ -62,9 +62,8 @@ pub trait StoredHosts {
     /// Domains directly below a host that have rooms or pubsub nodes, at most `limit`. This reads both tables in full.
     async fn host_services(&self, host: &str, limit: u32) -> Result<Vec<String>, Error>;
 
-    /// Deletes a host's invitations, groups, strangers, reports and transfers, its counter if that is 0, the reserved names of
-    /// its removed accounts and destroyed rooms, and the pending notifications of its deleted nodes, at most `limit` of each.
-    /// Returns the number of deleted rows.
+    /// Deletes a host's rows that do not go with its accounts, rooms and nodes, as the tables declare them, and its counter if that
+    /// is 0. It deletes at most `limit` rows of each kind, and returns their number.
     async fn host_erase_step(&self, host: &str, limit: u32) -> Result<u64, Error>;
 
     /// Deletes the room and pubsub affiliations and the pubsub subscriptions of a domain and of all its addresses, except bans.
@@ -84,63 +83,13 @@ pub(crate) fn revoke_statements(host: &str, find: &str) -> [String; 3] {
 
 /// The statements of [`StoredHosts::host_erase_step`]. `host` and `limit` are the engine's placeholders, and `find` names its SQL
 /// function that locates a substring.
-pub(crate) fn erase_statements(host: &str, limit: &str, find: &str) -> [String; 14] {
-    let parent = |domain: &str| format!("substr({domain}, {find}({domain}, '.') + 1)");
-    let (of_service, of_key) = (
-        parent("service"),
-        parent(&format!("substr(key, {find}(key, '@') + 1)")),
-    );
-    [
-        format!(
-            "DELETE FROM invitation WHERE id IN (SELECT id FROM invitation WHERE host = {host} LIMIT {limit})"
-        ),
-        format!(
-            "DELETE FROM shared_group WHERE (host, name) IN (SELECT host, name FROM shared_group WHERE host = {host} LIMIT {limit})"
-        ),
-        format!(
-            "DELETE FROM group_viewer WHERE (host, name, viewer) IN
-             (SELECT host, name, viewer FROM group_viewer WHERE host = {host} LIMIT {limit})"
-        ),
-        format!("DELETE FROM host_policy WHERE host IN (SELECT host FROM host_policy WHERE host = {host} LIMIT {limit})"),
-        format!(
-            "DELETE FROM group_member WHERE (host, name, localpart) IN
-             (SELECT host, name, localpart FROM group_member WHERE host = {host} LIMIT {limit})"
-        ),
-        format!(
-            "DELETE FROM stranger WHERE (account, jid) IN (SELECT account, jid FROM stranger WHERE host = {host} LIMIT {limit})"
-        ),
-        format!(
-            "DELETE FROM abuse_report WHERE id IN (SELECT id FROM abuse_report WHERE host = {host} LIMIT {limit})"
-        ),
-        format!(
-            "DELETE FROM transfer WHERE id IN (SELECT id FROM transfer WHERE host = {host} LIMIT {limit})"
-        ),
-        format!(
-            "DELETE FROM transfer_usage WHERE (month, name) IN
-             (SELECT month, name FROM transfer_usage WHERE host = {host} LIMIT {limit})"
-        ),
-        format!(
-            "DELETE FROM room_gone WHERE (service, name) IN
-             (SELECT service, name FROM room_gone WHERE {of_service} = {host} LIMIT {limit})"
-        ),
-        format!(
-            "DELETE FROM meta WHERE key IN (SELECT key FROM meta
-             WHERE key > 'room_destroyed_by/' AND key < 'room_destroyed_by0' AND {of_key} = {host} LIMIT {limit})"
-        ),
-        format!(
-            "DELETE FROM meta WHERE key IN (SELECT key FROM meta
-             WHERE key > ('name/' || {host} || '/') AND key < ('name/' || {host} || '0') LIMIT {limit})"
-        ),
-        format!(
-            "DELETE FROM host_size WHERE host IN (SELECT host FROM host_size WHERE host = {host} AND accounts = 0 LIMIT {limit})"
-        ),
-        // The service of a deleted node has the node's number appended.
-        format!(
-            "DELETE FROM pubsub_event WHERE (node, seq) IN (SELECT e.node, e.seq FROM pubsub_gone g
-             JOIN pubsub_node n ON n.id = g.node JOIN pubsub_event e ON e.node = g.node
-             WHERE {find}(service, '@') = 0 AND {of_service} = {host} || '/' || n.id LIMIT {limit})"
-        ),
-    ]
+pub(crate) fn erase_statements(host: &str, limit: &str, find: &str) -> Vec<String> {
+    let mut statements = owners::on_host_erasure(host, limit, find);
+    // Triggers derive this table from the accounts, so it is not among the declared ones.
+    statements.push(format!(
+        "DELETE FROM host_size WHERE host IN (SELECT host FROM host_size WHERE host = {host} AND accounts = 0 LIMIT {limit})"
+    ));
+    statements
 }
 
 /// The query of [`StoredHosts::host_services`], with the arguments of [`erase_statements`]. Services with an `@` are the PEP

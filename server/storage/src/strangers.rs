@@ -117,14 +117,12 @@ pub(crate) const PUT: &str =
 pub(crate) const SET_LIMITED_AT: &str = "UPDATE account SET limited_at = $2 WHERE id = $1";
 /// Run before an account is removed; parameter: the account. Unless it was disabled, its strangers still count for its host,
 /// without their addresses. Otherwise a spammer could free the shared limit by removing each account after use.
-pub(crate) const ON_REMOVAL: [&str; 2] = [
+pub(crate) const KEEP_COUNTING: &str =
     "INSERT INTO stranger (account, jid, host, at, state, messages)
      SELECT -s.account, CAST(row_number() OVER () AS TEXT), s.host, s.at, s.state, 0
      FROM stranger s JOIN account a ON a.id = s.account WHERE s.account = $1 AND s.state = 2 AND a.disabled = 0
      AND NOT EXISTS (SELECT 1 FROM roster r WHERE r.account = s.account AND r.jid = s.jid AND r.subscription <> 0)
-     ON CONFLICT DO NOTHING",
-    "DELETE FROM stranger WHERE account = $1",
-];
+     ON CONFLICT DO NOTHING";
 /// Parameters: account, after, limit.
 pub(crate) const LIST: &str =
     "SELECT jid FROM stranger WHERE account = $1 AND jid > $2 ORDER BY jid LIMIT $3";

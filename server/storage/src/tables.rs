@@ -1,10 +1,14 @@
 //! Describes every table for backups, copies and checks: its columns and their types, which are the same on both engines.
 
+mod admin;
+mod archive;
 mod list;
 mod pubsub;
+mod rooms;
 
-pub(crate) use self::list::TABLES;
+pub use self::list::TABLES;
 use crate::Error;
+use crate::owners::{Export, OfAccount, OfHost};
 
 /// How a column's values are typed. Integers of every width are `Integer`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -14,14 +18,18 @@ pub(crate) enum ColumnType {
     Bytes,
 }
 
-/// A table's name and columns. [`TABLES`] lists each table before those that refer to it.
+/// A table's name, owners and columns. [`TABLES`] lists each table before those that refer to it.
 #[derive(Debug)]
-pub(crate) struct Table {
+pub struct Table {
     pub name: &'static str,
     /// The primary key's columns come first.
-    pub columns: &'static [(&'static str, ColumnType)],
+    pub(crate) columns: &'static [(&'static str, ColumnType)],
     /// How many columns make the primary key.
-    pub key: usize,
+    pub(crate) key: usize,
+    /// The rows that concern an account, and what becomes of them. Empty if the table holds no personal data.
+    pub account: &'static [OfAccount],
+    pub host: OfHost,
+    pub export: Export,
 }
 
 /// A column value in a form that both engines can read and write. Cells sort as both engines sort keys.

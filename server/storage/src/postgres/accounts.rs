@@ -339,9 +339,8 @@ pub(super) fn set_keys(id: AccountId, credentials: &Credentials) -> Statement<'s
 }
 
 async fn remove(lease: &mut Lease, id: AccountId) -> Result<bool, Error> {
-    for sql in crate::strangers::ON_REMOVAL {
-        lease.execute(sqlx::query(sql).bind(id.0)).await?;
-    }
+    let keep = sqlx::query(crate::strangers::KEEP_COUNTING);
+    lease.execute(keep.bind(id.0)).await?;
     let sql = "DELETE FROM account WHERE id = $1 RETURNING localpart || '@' || host";
     let Some(jid) = scalar::<String>(lease.optional(sqlx::query(sql).bind(id.0)).await?)? else {
         return Ok(false);
@@ -349,8 +348,12 @@ async fn remove(lease: &mut Lease, id: AccountId) -> Result<bool, Error> {
     lease
         .execute(sqlx::query("DELETE FROM pubsub_node WHERE service = $1").bind(jid))
         .await?;
+    for sql in crate::owners::on_removal() {
+        lease
+            .execute(sqlx::query(AssertSqlSafe(sql)).bind(id.0))
+            .await?;
+    }
     for sql in [
-        "DELETE FROM archive_owner WHERE owner = $1",
         "DELETE FROM resend_key WHERE account = $1",
         "INSERT INTO removed_account (id) VALUES ($1)",
     ] {
@@ -362,8 +365,10 @@ async fn remove(lease: &mut Lease, id: AccountId) -> Result<bool, Error> {
 /// Deletes a part of a removed account's archive. Returns 0 once nothing is left and its removal mark is deleted.
 pub(super) async fn remove_step(lease: &mut Lease, id: AccountId) -> Result<u64, Error> {
     let (mut deleted, _) = delete_rows(lease, id, "true", 0, &[], REMOVE_STEP_ROWS).await?;
-    for sql in crate::imports::ON_REMOVAL {
-        let step = sqlx::query(sql).bind(id.0).bind(REMOVE_STEP_ROWS);
+    for sql in crate::owners::after_removal() {
+        let step = sqlx::query(AssertSqlSafe(sql))
+            .bind(id.0)
+            .bind(REMOVE_STEP_ROWS);
         deleted += lease.execute(step).await?;
     }
     if deleted == 0 {

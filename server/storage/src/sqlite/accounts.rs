@@ -337,9 +337,7 @@ pub(super) fn set_keys(connection: &Connection, id: AccountId, keys: &[u8]) -> R
 }
 
 fn remove(connection: &Connection, id: AccountId) -> Result<bool, Error> {
-    for sql in crate::strangers::ON_REMOVAL {
-        execute(connection, sql, [id.0])?;
-    }
+    execute(connection, crate::strangers::KEEP_COUNTING, [id.0])?;
     let jid: Option<String> = optional(
         connection,
         "DELETE FROM account WHERE id = ?1 RETURNING localpart || '@' || host",
@@ -353,11 +351,9 @@ fn remove(connection: &Connection, id: AccountId) -> Result<bool, Error> {
         [&jid],
     )?;
     forget(connection, &jid)?;
-    execute(
-        connection,
-        "DELETE FROM archive_owner WHERE owner = ?1",
-        [id.0],
-    )?;
+    for sql in crate::owners::on_removal() {
+        execute(connection, &sql, [id.0])?;
+    }
     resend_keys::remove(connection, id)?;
     execute(
         connection,
@@ -379,8 +375,8 @@ pub(super) fn remove_step(connection: &Connection, id: AccountId) -> Result<u64,
         delete_row(connection, id, *pos)?;
     }
     let mut deleted = rows.len();
-    for sql in crate::imports::ON_REMOVAL {
-        deleted += execute(connection, sql, params![id.0, REMOVE_STEP_ROWS])?;
+    for sql in crate::owners::after_removal() {
+        deleted += execute(connection, &sql, params![id.0, REMOVE_STEP_ROWS])?;
     }
     if deleted == 0 {
         execute(

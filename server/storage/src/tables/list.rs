@@ -1,25 +1,45 @@
-//! Lists every table with its columns, in the order in which backups and copies write them.
+//! Lists every table with its owners and columns, in the order in which backups and copies write them.
 
 use super::ColumnType::{Bytes, Integer, Text};
-use super::{Table, pubsub};
+use super::{Table, admin, archive, pubsub, rooms};
+use crate::owners::Export::{No, Yes};
+use crate::owners::OfAccount::{Deleted, Erased, Kept, Removed};
+use crate::owners::OfHost::{ByCode, Column, Nothing, Stays, WithOwner};
+use crate::owners::Rows::{Address, Id, Where};
+use crate::owners::{
+    BOOKKEEPING, FOR_ADMINISTRATORS, FOR_THIS_SERVER, NOT_PERSONAL, OF_OTHERS, WAITING,
+};
 
 /// The tables that backups and copies include. Left out are derived tables (such as `message_words`, `account_word` and
 /// `host_size`), the engine's own, and the cluster's (`member_fence`, `cluster_founding`, `member_address`): a server that starts
 /// on a copy must not contact the original's members.
-pub(crate) const TABLES: &[Table] = &[
+pub const TABLES: &[Table] = &[
+    // Each key declares its owner in `META_KEYS`.
     Table {
         name: "meta",
         key: 1,
+        account: &[],
+        host: Nothing,
+        export: No(NOT_PERSONAL),
         columns: &[("key", Text), ("value", Bytes)],
     },
     Table {
         name: "stored_host",
         key: 1,
+        account: &[Kept(
+            Where("options LIKE '%' || {jid} || '%'"),
+            "the operator's configuration",
+        )],
+        host: ByCode("admin/src/hosts/change.rs"),
+        export: No(FOR_ADMINISTRATORS),
         columns: &[("name", Text), ("state", Integer), ("options", Text)],
     },
     Table {
         name: "account",
         key: 1,
+        account: &[Removed(Id("id"))],
+        host: WithOwner,
+        export: Yes,
         columns: &[
             ("id", Integer),
             ("host", Text),
@@ -51,6 +71,9 @@ pub(crate) const TABLES: &[Table] = &[
     Table {
         name: "stranger",
         key: 2,
+        account: &[Deleted("account"), Erased(Address("jid"))],
+        host: Column("host"),
+        export: No(BOOKKEEPING),
         columns: &[
             ("account", Integer),
             ("jid", Text),
@@ -63,36 +86,28 @@ pub(crate) const TABLES: &[Table] = &[
     Table {
         name: "erasure",
         key: 1,
+        account: &[],
+        host: Nothing,
+        export: No(NOT_PERSONAL),
         columns: &[("entry", Text), ("is_due", Integer)],
     },
-    Table {
-        name: "imported_owner",
-        key: 1,
-        columns: &[("owner", Integer), ("next_pos", Integer)],
-    },
-    Table {
-        name: "imported_id",
-        key: 2,
-        columns: &[("owner", Integer), ("id", Text), ("pos", Integer)],
-    },
-    Table {
-        name: "imported_mark",
-        key: 2,
-        columns: &[
-            ("owner", Integer),
-            ("key", Text),
-            ("digest", Bytes),
-            ("pass", Integer),
-        ],
-    },
+    archive::IMPORTED_OWNER,
+    archive::IMPORTED_ID,
+    archive::IMPORTED_MARK,
     Table {
         name: "removed_account",
         key: 1,
+        account: &[],
+        host: Nothing,
+        export: No(NOT_PERSONAL),
         columns: &[("id", Integer)],
     },
     Table {
         name: "roster",
         key: 2,
+        account: &[Removed(Id("account")), Kept(Address("jid"), OF_OTHERS)],
+        host: WithOwner,
+        export: Yes,
         columns: &[
             ("account", Integer),
             ("jid", Text),
@@ -109,6 +124,9 @@ pub(crate) const TABLES: &[Table] = &[
     Table {
         name: "shared_group",
         key: 2,
+        account: &[],
+        host: Column("host"),
+        export: No(NOT_PERSONAL),
         columns: &[
             ("host", Text),
             ("name", Text),
@@ -122,6 +140,9 @@ pub(crate) const TABLES: &[Table] = &[
     Table {
         name: "group_member",
         key: 3,
+        account: &[Removed(Where("localpart || '@' || host = {jid}"))],
+        host: Column("host"),
+        export: Yes,
         columns: &[
             ("host", Text),
             ("name", Text),
@@ -132,16 +153,25 @@ pub(crate) const TABLES: &[Table] = &[
     Table {
         name: "group_viewer",
         key: 3,
+        account: &[],
+        host: Column("host"),
+        export: No(NOT_PERSONAL),
         columns: &[("host", Text), ("name", Text), ("viewer", Text)],
     },
     Table {
         name: "host_policy",
         key: 1,
+        account: &[],
+        host: Column("host"),
+        export: No(NOT_PERSONAL),
         columns: &[("host", Text), ("contact_policy", Text)],
     },
     Table {
         name: "profile",
         key: 1,
+        account: &[Removed(Id("account"))],
+        host: WithOwner,
+        export: Yes,
         columns: &[
             ("account", Integer),
             ("name", Text),
@@ -156,6 +186,9 @@ pub(crate) const TABLES: &[Table] = &[
     Table {
         name: "group_account",
         key: 1,
+        account: &[Removed(Id("account"))],
+        host: WithOwner,
+        export: No(BOOKKEEPING),
         columns: &[
             ("account", Integer),
             ("changed", Integer),
@@ -166,6 +199,9 @@ pub(crate) const TABLES: &[Table] = &[
     Table {
         name: "search_entry",
         key: 1,
+        account: &[Removed(Id("account"))],
+        host: WithOwner,
+        export: No(BOOKKEEPING),
         columns: &[
             ("account", Integer),
             ("is_listed", Integer),
@@ -176,11 +212,17 @@ pub(crate) const TABLES: &[Table] = &[
     Table {
         name: "roster_removed",
         key: 2,
+        account: &[Removed(Id("account")), Kept(Address("jid"), OF_OTHERS)],
+        host: WithOwner,
+        export: No(BOOKKEEPING),
         columns: &[("account", Integer), ("jid", Text), ("version", Integer)],
     },
     Table {
         name: "pending_request",
         key: 2,
+        account: &[Removed(Id("account")), Erased(Address("sender"))],
+        host: WithOwner,
+        export: Yes,
         columns: &[
             ("account", Integer),
             ("sender", Text),
@@ -188,43 +230,19 @@ pub(crate) const TABLES: &[Table] = &[
             ("at", Integer),
         ],
     },
-    Table {
-        name: "api_token",
-        key: 1,
-        columns: &[
-            ("id", Text),
-            ("name", Text),
-            ("scopes", Text),
-            ("hosts", Text),
-            ("created_by", Text),
-            ("created_at", Integer),
-            ("expires_at", Integer),
-        ],
-    },
-    Table {
-        name: "console_logout",
-        key: 1,
-        columns: &[("session", Text), ("expires_at", Integer)],
-    },
-    Table {
-        name: "audit_entry",
-        key: 1,
-        columns: &[
-            ("id", Text),
-            ("at", Integer),
-            ("host", Text),
-            ("caller", Text),
-            ("front_end", Text),
-            ("address", Text),
-            ("operation", Text),
-            ("arguments", Text),
-            ("outcome", Text),
-            ("detail", Text),
-        ],
-    },
+    admin::API_TOKEN,
+    admin::CONSOLE_LOGOUT,
+    admin::AUDIT_ENTRY,
     Table {
         name: "invitation",
         key: 1,
+        account: &[
+            Removed(Id("account")),
+            Removed(Id("creator_account")),
+            Erased(Where("localpart || '@' || host = {jid} OR contact = {jid}")),
+        ],
+        host: Column("host"),
+        export: No(FOR_THIS_SERVER),
         columns: &[
             ("id", Text),
             ("kind", Integer),
@@ -246,22 +264,18 @@ pub(crate) const TABLES: &[Table] = &[
     Table {
         name: "invitation_group",
         key: 2,
+        account: &[],
+        host: WithOwner,
+        export: No(NOT_PERSONAL),
         columns: &[("invitation", Text), ("name", Text), ("host", Text)],
     },
-    Table {
-        name: "idempotency_key",
-        key: 2,
-        columns: &[
-            ("caller", Text),
-            ("id", Bytes),
-            ("request", Bytes),
-            ("started_at", Integer),
-            ("response", Bytes),
-        ],
-    },
+    admin::IDEMPOTENCY_KEY,
     Table {
         name: "private_xml",
         key: 3,
+        account: &[Removed(Id("account"))],
+        host: WithOwner,
+        export: Yes,
         columns: &[
             ("account", Integer),
             ("namespace", Text),
@@ -272,71 +286,18 @@ pub(crate) const TABLES: &[Table] = &[
     Table {
         name: "vcard",
         key: 1,
+        account: &[Removed(Id("account"))],
+        host: WithOwner,
+        export: Yes,
         columns: &[("account", Integer), ("xml", Text), ("photo_hash", Text)],
     },
-    Table {
-        name: "archive_owner",
-        key: 1,
-        columns: &[
-            ("owner", Integer),
-            ("pos_floor", Integer),
-            ("acked_up_to", Integer),
-            ("acked_above", Bytes),
-        ],
-    },
-    Table {
-        name: "message",
-        key: 1,
-        columns: &[("id", Integer), ("owners", Integer), ("bytes", Bytes)],
-    },
-    Table {
-        name: "archive",
-        key: 2,
-        columns: &[
-            ("owner", Integer),
-            ("pos", Integer),
-            ("at", Integer),
-            ("message", Integer),
-            ("flags", Integer),
-            ("kind", Integer),
-            ("peer", Text),
-            ("peer_resource", Text),
-            ("own_bytes", Bytes),
-            ("unpacked_size", Integer),
-            ("words", Text),
-        ],
-    },
-    Table {
-        name: "archive_words",
-        key: 2,
-        columns: &[
-            ("owner", Integer),
-            ("after_pos", Integer),
-            ("last_pos", Integer),
-            ("hashes", Bytes),
-        ],
-    },
-    Table {
-        name: "message_text",
-        key: 1,
-        columns: &[("message", Integer), ("content", Text)],
-    },
-    Table {
-        name: "resend_key",
-        key: 3,
-        columns: &[("account", Integer), ("at", Integer), ("key", Bytes)],
-    },
-    Table {
-        name: "outbox",
-        key: 1,
-        columns: &[
-            ("seq", Integer),
-            ("host", Text),
-            ("domain", Text),
-            ("at", Integer),
-            ("bytes", Bytes),
-        ],
-    },
+    archive::OWNER,
+    archive::MESSAGE,
+    archive::ARCHIVE,
+    archive::WORDS,
+    archive::TEXT,
+    archive::RESEND_KEY,
+    archive::OUTBOX,
     pubsub::NODE,
     pubsub::CHILD,
     pubsub::MAKER,
@@ -346,64 +307,16 @@ pub(crate) const TABLES: &[Table] = &[
     pubsub::EVENT,
     pubsub::GONE,
     pubsub::EXPIRY,
-    Table {
-        name: "room",
-        key: 1,
-        columns: &[
-            ("id", Integer),
-            ("service", Text),
-            ("name", Text),
-            ("config", Bytes),
-            ("subject", Bytes),
-            ("public", Integer),
-            ("persistent", Integer),
-            ("created_at", Integer),
-            ("vcard", Text),
-        ],
-    },
-    Table {
-        name: "room_affiliation",
-        key: 2,
-        columns: &[
-            ("room", Integer),
-            ("jid", Text),
-            ("affiliation", Text),
-            ("nick", Text),
-            ("reason", Text),
-            ("hats", Text),
-            ("since", Integer),
-            ("nodes", Integer),
-            ("subscribed_after", Integer),
-            ("delivered", Integer),
-        ],
-    },
-    Table {
-        name: "room_occupant",
-        key: 2,
-        columns: &[
-            ("room", Integer),
-            ("jid", Text),
-            ("nick", Text),
-            ("role", Text),
-            ("presence", Bytes),
-            ("heard", Integer),
-            ("live", Integer),
-        ],
-    },
-    Table {
-        name: "room_gone",
-        key: 2,
-        columns: &[
-            ("service", Text),
-            ("name", Text),
-            ("until", Integer),
-            ("address", Text),
-            ("reason", Text),
-        ],
-    },
+    rooms::ROOM,
+    rooms::AFFILIATION,
+    rooms::OCCUPANT,
+    rooms::GONE,
     Table {
         name: "client",
         key: 2,
+        account: &[Removed(Id("account"))],
+        host: WithOwner,
+        export: No(FOR_THIS_SERVER),
         columns: &[
             ("account", Integer),
             ("id", Text),
@@ -417,60 +330,23 @@ pub(crate) const TABLES: &[Table] = &[
             ("previous_expiry", Integer),
         ],
     },
-    Table {
-        name: "abuse_report",
-        key: 1,
-        columns: &[
-            ("id", Text),
-            ("host", Text),
-            ("at", Integer),
-            ("reporter", Text),
-            ("reported", Text),
-            ("reason", Text),
-            ("content", Text),
-            ("messages", Text),
-            ("consent", Integer),
-            ("received", Integer),
-            ("evidence", Text),
-            ("forwarded_at", Integer),
-            ("closed_at", Integer),
-        ],
-    },
-    Table {
-        name: "transfer",
-        key: 1,
-        columns: &[
-            ("id", Text),
-            ("host", Text),
-            ("account", Text),
-            ("peer", Text),
-            ("month", Integer),
-            ("started_at", Integer),
-            ("updated_at", Integer),
-            ("bytes", Integer),
-            ("charged", Integer),
-            ("outcome", Text),
-        ],
-    },
-    Table {
-        name: "transfer_usage",
-        key: 2,
-        columns: &[
-            ("month", Integer),
-            ("name", Text),
-            ("host", Text),
-            ("bytes", Integer),
-            ("transfers", Integer),
-        ],
-    },
+    admin::ABUSE_REPORT,
+    admin::TRANSFER,
+    admin::TRANSFER_USAGE,
     Table {
         name: "captcha_attempt",
         key: 1,
+        account: &[],
+        host: Nothing,
+        export: No(NOT_PERSONAL),
         columns: &[("id", Text), ("expires_at", Integer)],
     },
     Table {
         name: "push_registration",
         key: 2,
+        account: &[Removed(Id("account"))],
+        host: WithOwner,
+        export: No(FOR_THIS_SERVER),
         columns: &[
             ("account", Integer),
             ("device", Integer),
@@ -483,6 +359,9 @@ pub(crate) const TABLES: &[Table] = &[
     Table {
         name: "push_due",
         key: 2,
+        account: &[Erased(Id("account"))],
+        host: Stays(WAITING),
+        export: No(WAITING),
         columns: &[
             ("account", Integer),
             ("device", Integer),
@@ -490,33 +369,14 @@ pub(crate) const TABLES: &[Table] = &[
             ("summary", Text),
         ],
     },
-    Table {
-        name: "hook_event",
-        key: 1,
-        columns: &[
-            ("id", Integer),
-            ("queue", Text),
-            ("at", Integer),
-            ("size", Integer),
-            ("event", Text),
-            ("subject", Text),
-            ("body", Bytes),
-        ],
-    },
-    Table {
-        name: "metric_history",
-        key: 3,
-        columns: &[
-            ("step", Integer),
-            ("at", Integer),
-            ("member", Text),
-            ("seconds", Integer),
-            ("content", Text),
-        ],
-    },
+    admin::HOOK_EVENT,
+    admin::METRIC_HISTORY,
     Table {
         name: "session_record",
         key: 2,
+        account: &[Erased(Address("bare"))],
+        host: Stays(WAITING),
+        export: No(FOR_THIS_SERVER),
         columns: &[
             ("account", Integer),
             ("resource", Text),
@@ -527,6 +387,9 @@ pub(crate) const TABLES: &[Table] = &[
     Table {
         name: "saved_session",
         key: 1,
+        account: &[Removed(Id("account"))],
+        host: WithOwner,
+        export: No(FOR_THIS_SERVER),
         columns: &[
             ("id", Text),
             ("account", Integer),
@@ -537,6 +400,9 @@ pub(crate) const TABLES: &[Table] = &[
     Table {
         name: "upload",
         key: 1,
+        account: &[Removed(Id("account"))],
+        host: WithOwner,
+        export: Yes,
         columns: &[
             ("id", Text),
             ("account", Integer),

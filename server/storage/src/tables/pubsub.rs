@@ -1,11 +1,23 @@
-//! The columns of the pubsub tables.
+//! The pubsub tables.
 
 use super::ColumnType::{Bytes, Integer, Text};
 use super::Table;
+use crate::owners::Export::{No, Yes};
+use crate::owners::OfAccount::{Kept, Removed};
+use crate::owners::OfHost::{Matching, WithOwner};
+use crate::owners::Rows::{Address, Where};
+use crate::owners::{BOOKKEEPING, NOT_PERSONAL, OF_OTHERS, WAITING};
+
+/// The rows of a host's deleted nodes. The service of such a node has the node's number appended.
+const OF_DELETED_NODES: &str = "node IN (SELECT g.node FROM pubsub_gone g JOIN pubsub_node n ON n.id = g.node
+    WHERE {find}(service, '@') = 0 AND substr(service, {find}(service, '.') + 1) = {host} || '/' || n.id)";
 
 pub(super) const NODE: Table = Table {
     name: "pubsub_node",
     key: 1,
+    account: &[Removed(Address("service"))],
+    host: WithOwner,
+    export: Yes,
     columns: &[
         ("id", Integer),
         ("service", Text),
@@ -20,18 +32,32 @@ pub(super) const NODE: Table = Table {
 pub(super) const CHILD: Table = Table {
     name: "pubsub_child",
     key: 1,
+    account: &[],
+    host: WithOwner,
+    export: No(NOT_PERSONAL),
     columns: &[("node", Integer), ("collection", Integer)],
 };
 
 pub(super) const MAKER: Table = Table {
     name: "pubsub_maker",
     key: 1,
+    account: &[Removed(Address("maker"))],
+    host: WithOwner,
+    export: No(BOOKKEEPING),
     columns: &[("node", Integer), ("maker", Text), ("service", Text)],
 };
 
 pub(super) const ITEM: Table = Table {
     name: "pubsub_item",
     key: 2,
+    account: &[
+        Removed(Where(
+            "node IN (SELECT id FROM pubsub_node WHERE service = {jid})",
+        )),
+        Kept(Address("publisher"), OF_OTHERS),
+    ],
+    host: WithOwner,
+    export: Yes,
     columns: &[
         ("node", Integer),
         ("id", Text),
@@ -45,6 +71,9 @@ pub(super) const ITEM: Table = Table {
 pub(super) const SUBSCRIPTION: Table = Table {
     name: "pubsub_subscription",
     key: 3,
+    account: &[Removed(Address("jid"))],
+    host: WithOwner,
+    export: No("belongs to the node"),
     columns: &[
         ("node", Integer),
         ("jid", Text),
@@ -59,6 +88,9 @@ pub(super) const SUBSCRIPTION: Table = Table {
 pub(super) const AFFILIATION: Table = Table {
     name: "pubsub_affiliation",
     key: 2,
+    account: &[Removed(Address("jid"))],
+    host: WithOwner,
+    export: No("belongs to the node"),
     columns: &[
         ("node", Integer),
         ("jid", Text),
@@ -70,6 +102,12 @@ pub(super) const AFFILIATION: Table = Table {
 pub(super) const EVENT: Table = Table {
     name: "pubsub_event",
     key: 2,
+    account: &[Kept(
+        Where("node IN (SELECT node FROM pubsub_item WHERE publisher = {jid})"),
+        WAITING,
+    )],
+    host: Matching(OF_DELETED_NODES),
+    export: No(WAITING),
     columns: &[
         ("node", Integer),
         ("seq", Integer),
@@ -81,12 +119,18 @@ pub(super) const EVENT: Table = Table {
 pub(super) const GONE: Table = Table {
     name: "pubsub_gone",
     key: 1,
+    account: &[],
+    host: WithOwner,
+    export: No(NOT_PERSONAL),
     columns: &[("node", Integer)],
 };
 
 pub(super) const EXPIRY: Table = Table {
     name: "pubsub_expiry",
     key: 1,
+    account: &[],
+    host: WithOwner,
+    export: No(NOT_PERSONAL),
     columns: &[
         ("node", Integer),
         ("seconds", Integer),

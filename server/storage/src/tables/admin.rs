@@ -1,0 +1,163 @@
+//! The tables that administrators use.
+
+use super::ColumnType::{Bytes, Integer, Text};
+use super::Table;
+use crate::owners::Export::No;
+use crate::owners::OfAccount::{Kept, Removed};
+use crate::owners::OfHost::{ByCode, Column, Nothing, Stays};
+use crate::owners::Rows::Address;
+use crate::owners::{EVIDENCE, FOR_ADMINISTRATORS, NOT_PERSONAL, WAITING};
+
+pub(super) const API_TOKEN: Table = Table {
+    name: "api_token",
+    key: 1,
+    account: &[Removed(Address("created_by"))],
+    host: ByCode("admin/src/hosts/erase.rs"),
+    export: No(FOR_ADMINISTRATORS),
+    columns: &[
+        ("id", Text),
+        ("name", Text),
+        ("scopes", Text),
+        ("hosts", Text),
+        ("created_by", Text),
+        ("created_at", Integer),
+        ("expires_at", Integer),
+    ],
+};
+
+pub(super) const CONSOLE_LOGOUT: Table = Table {
+    name: "console_logout",
+    key: 1,
+    account: &[],
+    host: Nothing,
+    export: No(NOT_PERSONAL),
+    columns: &[("session", Text), ("expires_at", Integer)],
+};
+
+pub(super) const AUDIT_ENTRY: Table = Table {
+    name: "audit_entry",
+    key: 1,
+    account: &[Kept(Address("caller"), EVIDENCE)],
+    host: Stays(EVIDENCE),
+    export: No(FOR_ADMINISTRATORS),
+    columns: &[
+        ("id", Text),
+        ("at", Integer),
+        ("host", Text),
+        ("caller", Text),
+        ("front_end", Text),
+        ("address", Text),
+        ("operation", Text),
+        ("arguments", Text),
+        ("outcome", Text),
+        ("detail", Text),
+    ],
+};
+
+pub(super) const IDEMPOTENCY_KEY: Table = Table {
+    name: "idempotency_key",
+    key: 2,
+    account: &[],
+    host: Nothing,
+    export: No(NOT_PERSONAL),
+    columns: &[
+        ("caller", Text),
+        ("id", Bytes),
+        ("request", Bytes),
+        ("started_at", Integer),
+        ("response", Bytes),
+    ],
+};
+
+pub(super) const ABUSE_REPORT: Table = Table {
+    name: "abuse_report",
+    key: 1,
+    account: &[
+        Kept(Address("reporter"), EVIDENCE),
+        Kept(Address("reported"), EVIDENCE),
+    ],
+    host: Column("host"),
+    export: No(FOR_ADMINISTRATORS),
+    columns: &[
+        ("id", Text),
+        ("host", Text),
+        ("at", Integer),
+        ("reporter", Text),
+        ("reported", Text),
+        ("reason", Text),
+        ("content", Text),
+        ("messages", Text),
+        ("consent", Integer),
+        ("received", Integer),
+        ("evidence", Text),
+        ("forwarded_at", Integer),
+        ("closed_at", Integer),
+    ],
+};
+
+pub(super) const TRANSFER: Table = Table {
+    name: "transfer",
+    key: 1,
+    account: &[Kept(Address("account"), EVIDENCE)],
+    host: Column("host"),
+    export: No(FOR_ADMINISTRATORS),
+    columns: &[
+        ("id", Text),
+        ("host", Text),
+        ("account", Text),
+        ("peer", Text),
+        ("month", Integer),
+        ("started_at", Integer),
+        ("updated_at", Integer),
+        ("bytes", Integer),
+        ("charged", Integer),
+        ("outcome", Text),
+    ],
+};
+
+pub(super) const TRANSFER_USAGE: Table = Table {
+    name: "transfer_usage",
+    key: 2,
+    account: &[Kept(Address("name"), EVIDENCE)],
+    host: Column("host"),
+    export: No(FOR_ADMINISTRATORS),
+    columns: &[
+        ("month", Integer),
+        ("name", Text),
+        ("host", Text),
+        ("bytes", Integer),
+        ("transfers", Integer),
+    ],
+};
+
+pub(super) const HOOK_EVENT: Table = Table {
+    name: "hook_event",
+    key: 1,
+    account: &[Kept(Address("subject"), WAITING)],
+    host: ByCode("admin/src/operations/hooks/registry.rs"),
+    export: No(WAITING),
+    columns: &[
+        ("id", Integer),
+        ("queue", Text),
+        ("at", Integer),
+        ("size", Integer),
+        ("event", Text),
+        ("subject", Text),
+        ("body", Bytes),
+    ],
+};
+
+pub(super) const METRIC_HISTORY: Table = Table {
+    name: "metric_history",
+    key: 3,
+    account: &[],
+    host: Nothing,
+    export: No(NOT_PERSONAL),
+    columns: &[
+        ("step", Integer),
+        ("at", Integer),
+        ("member", Text),
+        ("seconds", Integer),
+        ("content", Text),
+    ],
+};

@@ -1,0 +1,138 @@
+//! The tables of archives and queued messages.
+
+use super::ColumnType::{Bytes, Integer, Text};
+use super::Table;
+use crate::owners::Export::{No, Yes};
+use crate::owners::OfAccount::{Deleted, Kept, Removed, Swept};
+use crate::owners::OfHost::{Stays, WithOwner};
+use crate::owners::Rows::{Address, Id, Where};
+use crate::owners::{BOOKKEEPING, OF_OTHERS, WAITING};
+
+pub(super) const IMPORTED_OWNER: Table = Table {
+    name: "imported_owner",
+    key: 1,
+    account: &[Swept("owner")],
+    host: WithOwner,
+    export: No(BOOKKEEPING),
+    columns: &[("owner", Integer), ("next_pos", Integer)],
+};
+
+pub(super) const IMPORTED_ID: Table = Table {
+    name: "imported_id",
+    key: 2,
+    account: &[Swept("owner")],
+    host: WithOwner,
+    export: No(BOOKKEEPING),
+    columns: &[("owner", Integer), ("id", Text), ("pos", Integer)],
+};
+
+pub(super) const IMPORTED_MARK: Table = Table {
+    name: "imported_mark",
+    key: 2,
+    account: &[Swept("owner")],
+    host: WithOwner,
+    export: No(BOOKKEEPING),
+    columns: &[
+        ("owner", Integer),
+        ("key", Text),
+        ("digest", Bytes),
+        ("pass", Integer),
+    ],
+};
+
+pub(super) const OWNER: Table = Table {
+    name: "archive_owner",
+    key: 1,
+    account: &[Deleted("owner")],
+    host: WithOwner,
+    export: No(BOOKKEEPING),
+    columns: &[
+        ("owner", Integer),
+        ("pos_floor", Integer),
+        ("acked_up_to", Integer),
+        ("acked_above", Bytes),
+    ],
+};
+
+pub(super) const MESSAGE: Table = Table {
+    name: "message",
+    key: 1,
+    account: &[Kept(
+        Where("id IN (SELECT message FROM archive WHERE peer = {jid})"),
+        OF_OTHERS,
+    )],
+    host: WithOwner,
+    export: No("exported with the rows of `archive`"),
+    columns: &[("id", Integer), ("owners", Integer), ("bytes", Bytes)],
+};
+
+pub(super) const ARCHIVE: Table = Table {
+    name: "archive",
+    key: 2,
+    account: &[Removed(Id("owner")), Kept(Address("peer"), OF_OTHERS)],
+    host: WithOwner,
+    export: Yes,
+    columns: &[
+        ("owner", Integer),
+        ("pos", Integer),
+        ("at", Integer),
+        ("message", Integer),
+        ("flags", Integer),
+        ("kind", Integer),
+        ("peer", Text),
+        ("peer_resource", Text),
+        ("own_bytes", Bytes),
+        ("unpacked_size", Integer),
+        ("words", Text),
+    ],
+};
+
+pub(super) const WORDS: Table = Table {
+    name: "archive_words",
+    key: 2,
+    account: &[Swept("owner")],
+    host: WithOwner,
+    export: No(BOOKKEEPING),
+    columns: &[
+        ("owner", Integer),
+        ("after_pos", Integer),
+        ("last_pos", Integer),
+        ("hashes", Bytes),
+    ],
+};
+
+pub(super) const TEXT: Table = Table {
+    name: "message_text",
+    key: 1,
+    account: &[Kept(
+        Where("message IN (SELECT message FROM archive WHERE peer = {jid})"),
+        OF_OTHERS,
+    )],
+    host: WithOwner,
+    export: No(BOOKKEEPING),
+    columns: &[("message", Integer), ("content", Text)],
+};
+
+pub(super) const RESEND_KEY: Table = Table {
+    name: "resend_key",
+    key: 3,
+    account: &[Removed(Id("account"))],
+    host: WithOwner,
+    export: No(BOOKKEEPING),
+    columns: &[("account", Integer), ("at", Integer), ("key", Bytes)],
+};
+
+pub(super) const OUTBOX: Table = Table {
+    name: "outbox",
+    key: 1,
+    account: &[Kept(Where("{jid} LIKE '%@' || host"), WAITING)],
+    host: Stays(WAITING),
+    export: No(WAITING),
+    columns: &[
+        ("seq", Integer),
+        ("host", Text),
+        ("domain", Text),
+        ("at", Integer),
+        ("bytes", Bytes),
+    ],
+};
