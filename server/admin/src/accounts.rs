@@ -3,6 +3,7 @@
 use eider_config::{Config, Host};
 use eider_core::account::changes;
 use eider_core::account::changes::Account;
+use eider_core::account::groups::exempt_server_admin;
 use eider_storage::{
     AccountFilter, AccountSummary, ContactPolicy, ProfileSummary, Storage, Timestamp,
 };
@@ -153,9 +154,11 @@ async fn select(
 
 fn info(summary: AccountSummary, profiles: &[ProfileSummary], config: &Config) -> AccountInfo {
     let profile = profiles.iter().find(|one| one.account == summary.id);
-    let status = summary.status;
+    let account = format!("{}@{}", summary.localpart, summary.host);
+    let mut status = summary.status;
+    exempt_server_admin(config, &account, &mut status);
     AccountInfo {
-        account: format!("{}@{}", summary.localpart, summary.host),
+        account,
         enabled: !summary.disabled,
         created: date(summary.created_at),
         last_seen: summary.last_activity.map(|last| date(last.at)),

@@ -22,6 +22,7 @@ use parking_lot::Mutex;
 use quick_cache::sync::Cache;
 use tokio::time::Instant;
 
+use crate::account::groups::exempt_server_admin;
 use crate::account::privacy::CachedLists;
 use crate::peers::{Peers, messages};
 use crate::push::{Devices, Registered};
@@ -341,7 +342,8 @@ impl AccountCache {
             }
             _ => None,
         };
-        let known: Known = known.map(|record| {
+        let known: Known = known.map(|mut record| {
+            exempt_server_admin(&self.config.borrow(), account.as_str(), &mut record.status);
             Arc::new(CachedAccount::new(
                 account.clone(),
                 record,

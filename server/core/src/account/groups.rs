@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use eider_base::text::is_printable;
-use eider_storage::{AccountId, Error, SharedGroup};
+use eider_config::Config;
+use eider_storage::{AccountId, AccountStatus, ContactPolicy, Error, SharedGroup};
 use eider_xmpp::jid::BareJid;
 use futures_util::future::join;
 
@@ -28,6 +29,14 @@ pub fn is_name(name: &str) -> bool {
     (1..=NAME_BYTES).contains(&name.len())
         && name.trim() == name
         && name.chars().all(|c| is_printable(c) && c != '@')
+}
+
+/// Lifts the default contact policy of a group or a host from an account in `admin.accounts`. The host's administrators set those
+/// defaults, and must not be able to restrict an administrator of the whole server.
+pub fn exempt_server_admin(config: &Config, account: &str, status: &mut AccountStatus) {
+    if status.inherits_policy && config.admin.accounts.iter().any(|one| one == account) {
+        status.contact_policy = ContactPolicy::Everyone;
+    }
 }
 
 impl AccountChanges {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::{clock, tasks};
+use eider_config::Config;
 use eider_storage::{Error, RosterItem};
 use eider_xmpp::jid::BareJid;
 use futures_util::StreamExt;
@@ -93,8 +94,29 @@ fn surplus(item: &RosterItem, other: &RosterItem) -> Option<RosterItem> {
 }
 
 impl Presence {
-    /// Keeps this member's copy of the groups current, for as long as it is polled.
+    /// Keeps this member's copy of the groups and of their contact policies current, for as long as it is polled.
     pub(super) async fn follow_groups(self: &Arc<Self>) {
+        tokio::join!(self.follow_stored_groups(), self.follow_server_admins());
+    }
+
+    /// Default contact policies do not apply to `admin.accounts`, so an account's policy can change with that option.
+    async fn follow_server_admins(self: &Arc<Self>) {
+        let admins = |config: &Config| BTreeSet::from_iter(config.admin.accounts.clone());
+        let mut config = self.config.clone();
+        let mut before = admins(&config.borrow_and_update());
+        while config.changed().await.is_ok() {
+            let now = admins(&config.borrow_and_update());
+            let changes = AccountChanges::new(&self.sessions, &self.cache, self, &self.storage);
+            for account in &before ^ &now {
+                let cached = self.cache.cached(&account).flatten();
+                self.cache.forget_locally(&account);
+                changes.recheck_sessions(&account, cached).await;
+            }
+            before = now;
+        }
+    }
+
+    async fn follow_stored_groups(self: &Arc<Self>) {
         let (groups, mut polled_at, mut reads_all) = (&self.rosters.groups, Instant::now(), false);
         loop {
             let started = Instant::now();
