@@ -71,7 +71,7 @@ pub trait Groups {
         group: Option<&SharedGroup>,
     ) -> Result<(), Error>;
 
-    /// The groups of an account, in the order of their names and without their members.
+    /// The groups of an account, in the order of their names and without their members and viewers.
     async fn group_memberships(&self, account: AccountId) -> Result<Vec<SharedGroup>, Error>;
 
     /// Creates a group, or writes only the differences between `before` and `after`, so that members who have joined meanwhile
@@ -124,28 +124,17 @@ pub trait Groups {
 
 // The statements of both engines. SQLite needs `?` in place of `$`.
 
-macro_rules! select_groups {
-    ($groups:literal, $members:literal) => {
-        concat!(
-            "WITH g AS MATERIALIZED (SELECT s.*,
-             (SELECT string_agg(v.viewer, '@') FROM group_viewer v WHERE v.host = s.host AND v.name = s.name) AS viewers FROM ",
-            $groups,
-            ") SELECT g.name, g.from_directory, g.room, g.room_id, m.localpart, coalesce(a.changed - a.applied, 0), g.entry_id,
-             g.contact_policy, g.viewers FROM g LEFT JOIN group_member m ON m.host = g.host AND m.name = g.name AND ",
-            $members,
-            " LEFT JOIN group_account a ON a.account = m.account ORDER BY g.name, m.localpart"
-        )
-    };
-}
-
-pub(crate) const LIST: &str = select_groups!(
-    "shared_group s WHERE host = $1 AND name >= $2 ORDER BY name LIMIT $3",
-    "m.account IS NOT NULL"
-);
-pub(crate) const MEMBERSHIPS: &str = select_groups!(
-    "group_member o JOIN shared_group s ON s.host = o.host AND s.name = o.name WHERE o.account = $1",
-    "m.localpart = ''"
-);
+/// A row with each group's settings, followed by a row for each member. The settings can be long, so they are not repeated.
+pub(crate) const LIST: &str = "WITH g AS MATERIALIZED
+    (SELECT * FROM shared_group WHERE host = $1 AND name >= $2 ORDER BY name LIMIT $3)
+    SELECT g.name, g.from_directory, g.room, g.room_id, NULL, 0, g.entry_id, g.contact_policy,
+    (SELECT string_agg(v.viewer, '@') FROM group_viewer v WHERE v.host = g.host AND v.name = g.name) FROM g
+    UNION ALL SELECT g.name, g.from_directory, NULL, NULL, m.localpart, coalesce(a.changed - a.applied, 0), NULL, NULL, NULL
+    FROM g CROSS JOIN group_member m LEFT JOIN group_account a ON a.account = m.account
+    WHERE m.host = g.host AND m.name = g.name AND m.account IS NOT NULL ORDER BY 1, 5 NULLS FIRST";
+pub(crate) const MEMBERSHIPS: &str = "SELECT g.name, g.from_directory, g.room, g.room_id,
+    CAST(NULL AS text), CAST(0 AS bigint), g.entry_id, g.contact_policy, CAST(NULL AS text)
+    FROM group_member m JOIN shared_group g ON g.host = m.host AND g.name = m.name WHERE m.account = $1 ORDER BY g.name";
 pub(crate) const HOSTS: &str = "SELECT host FROM shared_group UNION SELECT host FROM host_policy";
 pub(crate) const PEOPLE: &str =
     "SELECT a.id, a.localpart, p.name, coalesce(e.card, '[]') FROM account a
@@ -172,7 +161,7 @@ pub(crate) const PROGRESS: &str =
 pub(crate) const PROGRESS_PUT: &str =
     "UPDATE group_account SET applied = $2, rooms = $3 WHERE account = $1";
 
-/// A row of [`LIST`] or [`OF_ACCOUNT`]: a group with one of its members.
+/// A row of [`LIST`] or [`MEMBERSHIPS`]: a group, or one of its members.
 pub(crate) struct MemberRow {
     pub name: String,
     pub from_directory: bool,
