@@ -1,5 +1,6 @@
 //! `eider user erase`: what is left in the database, and what a restore brings back.
 
+mod owners;
 mod search;
 
 use std::path::{Path, PathBuf};

@@ -14,13 +14,14 @@ use rusqlite::types::ValueRef;
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::owners;
 use crate::commands::run;
 use crate::file_proxy;
 use crate::uploads::bench::{Browser, slot};
 
-const USER: &str = "philomela-0";
+pub(super) const USER: &str = "philomela-0";
 /// She has a registered account, an imported one, and one from a directory.
-const HOSTS: [&str; 3] = ["localhost", "other.localhost", "school.localhost"];
+pub(super) const HOSTS: [&str; 3] = ["localhost", "other.localhost", "school.localhost"];
 /// Her user name, nickname, resource and text.
 const TRACES: [&str; 4] = ["philomela", "nightingale", "tapestry", "unmistakable"];
 
@@ -39,7 +40,7 @@ struct Remains {
 
 type Row = BTreeMap<String, Vec<u8>>;
 
-enum Database {
+pub(super) enum Database {
     Sqlite(rusqlite::Connection),
     Postgres(Box<Postgres>),
 }
@@ -91,18 +92,42 @@ impl Database {
         }
     }
 
-    /// The values with a trace that `remains` does not cover, as `table.column: value`.
-    fn search(&self, remains: &[Remains]) -> Result<BTreeSet<String>> {
-        let tables = self.rows(match self {
+    /// The values of one column of a query.
+    pub(super) fn texts(&self, query: &str, column: &str) -> Result<Vec<String>> {
+        let text = |row: &Row| String::from_utf8_lossy(&row[column]).into_owned();
+        Ok(self.rows(query)?.iter().map(text).collect())
+    }
+
+    pub(super) fn execute(&self, statement: &str) -> Result<()> {
+        match self {
+            Self::Sqlite(connection) => connection.execute_batch(statement)?,
+            Self::Postgres(server) => drop(server.sql("eider", statement)?),
+        }
+        Ok(())
+    }
+
+    pub(super) fn engine(&self) -> &'static str {
+        match self {
+            Self::Sqlite(_) => "sqlite",
+            Self::Postgres(_) => "postgres",
+        }
+    }
+
+    pub(super) fn tables(&self) -> Result<Vec<String>> {
+        let query = match self {
             Self::Sqlite(_) => "SELECT name FROM sqlite_schema WHERE type = 'table'",
             Self::Postgres(_) => {
                 "SELECT relname AS name FROM pg_class
                  WHERE relkind IN ('r', 'p') AND NOT relispartition AND relnamespace = 'public'::regnamespace"
             }
-        })?;
+        };
+        self.texts(query, "name")
+    }
+
+    /// The values with a trace that `remains` does not cover, as `table.column: value`.
+    fn search(&self, remains: &[Remains]) -> Result<BTreeSet<String>> {
         let mut found = BTreeSet::new();
-        for table in tables {
-            let table = String::from_utf8_lossy(&table["name"]).into_owned();
+        for table in self.tables()? {
             let mut columns = "*".to_owned();
             for (place, condition) in remains.iter().flat_map(|one| &one.rows) {
                 if place.split('.').next() == Some(table.as_str()) {
@@ -130,7 +155,7 @@ impl Database {
     }
 }
 
-/// Does what a script cannot: an upload, a transfer through the proxy, and creating an API token in the console.
+/// Does what a script cannot: an upload, a transfer through the proxy, and creating a token, a link and a hook in the console.
 async fn use_other_protocols(server: &Server) -> Result<Client> {
     let mut client = Client::log_in(Way::Direct, server, (USER, PASSWORD), "tapestry2").await?;
     let upload = slot(&mut client, "unmistakable.jpg", 3, "image/jpeg").await?;
@@ -144,46 +169,82 @@ async fn use_other_protocols(server: &Server) -> Result<Client> {
     let answer = server.http("POST", "/console/login", &[], &login).await?;
     let cookie = answer.cookie()?;
     let headers = [("cookie", cookie.as_str())];
-    let form = "name=unmistakable&scopes=all&hosts=localhost";
-    let answer = server
-        .http("POST", "/console/run/token-add", &headers, form)
-        .await?;
-    ensure!(answer.status == 200, "{answer:?}");
+    for (operation, form) in [
+        ("token-add", "name=unmistakable&scopes=all&hosts=localhost"),
+        ("invitation-reset", "account=bert-0@localhost"),
+        (
+            "hook-add",
+            "name=own&host=localhost&events=report&jid=bert-0@localhost",
+        ),
+    ] {
+        let path = format!("/console/run/{operation}");
+        let answer = server.http("POST", &path, &headers, form).await?;
+        ensure!(answer.status == 200, "{answer:?}");
+    }
     Ok(client)
 }
 
+/// A server on which she has done everything, and is still online.
+pub(super) struct Life {
+    _online: Client,
+    pub server: Server,
+    pub database: Database,
+    /// The part of the configuration that `life.script` sets.
+    pub script_config: String,
+    _slapd: Slapd,
+    _hook: Webhook,
+}
+
+impl Life {
+    pub(super) async fn live(postgres: Option<Postgres>) -> Result<Life> {
+        let directory = repository().join("tests/tests/erasure");
+        let slapd = Slapd::start("")?;
+        slapd.add_user(USER, PASSWORD)?;
+        // It never answers, so its events stay queued.
+        let hook = Webhook::start().await?;
+        let text = std::fs::read_to_string(directory.join("life.script"))?
+            .replace("{ldap}", &slapd.options().trim().replace('\n', ", "))
+            .replace("{files}", &directory.to_string_lossy());
+        let script = parse::parse("life", &text)?.remove(0);
+        let mut config = script.config.clone();
+        config += &hook.section("crm", "events = ['message', 'room_message', 'account']");
+        if let Some(postgres) = &postgres {
+            let url = postgres.database("eider")?;
+            config += &format!("\n[storage]\nengine = 'postgres'\ndsn = '{url}'");
+        }
+        let server = Server::start(Kind::Eider, &config)?;
+        let file = server.directory.join("data/eider.sqlite");
+        let database = match postgres {
+            Some(postgres) => Database::Postgres(Box::new(postgres)),
+            None => Database::Sqlite(rusqlite::Connection::open(file)?),
+        };
+        scripts::run::run(&script, &server, 0).await?;
+        let online = use_other_protocols(&server).await?;
+        Ok(Life {
+            _online: online,
+            server,
+            database,
+            script_config: script.config.clone(),
+            _slapd: slapd,
+            _hook: hook,
+        })
+    }
+}
+
 async fn erase_and_search(postgres: Option<Postgres>) -> Result<()> {
-    let directory = repository().join("tests/tests/erasure");
-    let slapd = Slapd::start("")?;
-    slapd.add_user(USER, PASSWORD)?;
-    // It never answers, so its events stay queued.
-    let hook = Webhook::start().await?;
-    let text = std::fs::read_to_string(directory.join("life.script"))?
-        .replace("{ldap}", &slapd.options().trim().replace('\n', ", "))
-        .replace("{files}", &directory.to_string_lossy());
-    let script = parse::parse("life", &text)?.remove(0);
-    let mut expected: Expected =
-        toml::from_str(&std::fs::read_to_string(directory.join("remains.toml"))?)?;
+    let file = repository().join("tests/tests/erasure/remains.toml");
+    let mut expected: Expected = toml::from_str(&std::fs::read_to_string(file)?)?;
     let manual = std::fs::read_to_string(repository().join("docs/users/erasure.md"))?;
     let (_, listed) = manual.split_once("## What remains").context("no list")?;
     for one in &expected.remains {
         ensure!(listed.contains(&one.manual), "not listed: {}", one.manual);
     }
-    let mut config = script.config.clone();
-    config += &hook.section("crm", "events = ['message', 'room_message', 'account']");
-    if let Some(postgres) = &postgres {
-        let url = postgres.database("eider")?;
-        config += &format!("\n[storage]\nengine = 'postgres'\ndsn = '{url}'");
+    if postgres.is_some() {
         expected.used.push("archive.unpacked".to_owned());
     }
-    let server = Server::start(Kind::Eider, &config)?;
-    let file = server.directory.join("data/eider.sqlite");
-    let database = match postgres {
-        Some(postgres) => Database::Postgres(Box::new(postgres)),
-        None => Database::Sqlite(rusqlite::Connection::open(file)?),
-    };
-    scripts::run::run(&script, &server, 0).await?;
-    let _online = use_other_protocols(&server).await?;
+    let life = Life::live(postgres).await?;
+    let database = &life.database;
+    let accounts = owners::require_rows(database)?;
 
     let before = database.search(&[])?;
     let mut unused = expected.used;
@@ -191,14 +252,14 @@ async fn erase_and_search(postgres: Option<Postgres>) -> Result<()> {
     ensure!(unused.is_empty(), "nothing to erase in {unused:?}");
     for host in HOSTS {
         let erase = format!("user erase {USER}@{host} --room-messages");
-        run(&server, &erase, "").await?;
+        run(&life.server, &erase, "").await?;
     }
     let erased = Instant::now();
     loop {
         let is_late = erased.elapsed() > 2 * PATIENCE;
         let left = database.search(&expected.remains)?;
         if left.is_empty() {
-            return Ok(());
+            return owners::until_deleted(database, &accounts, true).await;
         }
         // Files are deleted in the background.
         let only_files = left.iter().all(|one| one.starts_with("upload."));

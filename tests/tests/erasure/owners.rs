@@ -1,0 +1,209 @@
+//! Checks what the tables declare in `server/storage/src/owners.rs` against a removal, an erasure and an export. Each table with
+//! personal data must first have a row of the person in `life.script`.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use eider_storage::owners::{Export, META_KEYS, OfAccount, Rows, TABLES, of_accounts};
+use eider_tests::harness::postgres::Postgres;
+use eider_tests::harness::{Kind, Server, repository};
+use eider_tests::scripts::client::PATIENCE;
+use serde::Deserialize;
+
+use super::search::{Database, HOSTS, Life, USER};
+use crate::commands::run;
+
+/// The content of `tables.toml`.
+#[derive(Deserialize)]
+struct Tables {
+    not_copied: Vec<String>,
+    inserted: BTreeMap<String, String>,
+    without_row: BTreeMap<String, BTreeMap<String, String>>,
+}
+
+/// One of her accounts. Both fields are SQL literals.
+pub(super) struct Account {
+    id: String,
+    jid: String,
+}
+
+fn accounts(database: &Database) -> Result<Vec<Account>> {
+    let mut all = Vec::new();
+    for host in HOSTS {
+        let query =
+            format!("SELECT id FROM account WHERE localpart = '{USER}' AND host = '{host}'");
+        let ids = database.texts(&query, "id")?;
+        ensure!(ids.len() == 1, "she has no account on {host}");
+        all.push(Account {
+            id: ids.concat(),
+            jid: format!("'{USER}@{host}'"),
+        });
+    }
+    Ok(all)
+}
+
+fn rows_of(declared: OfAccount) -> Option<Rows> {
+    match declared {
+        OfAccount::Removed(rows) | OfAccount::Erased(rows) | OfAccount::Kept(rows, _) => Some(rows),
+        OfAccount::Deleted(column) | OfAccount::Swept(column) => Some(Rows::Id(column)),
+        OfAccount::InCode(_) => None,
+    }
+}
+
+fn exists(database: &Database, table: &str, rows: Rows, accounts: &[Account]) -> Result<bool> {
+    let condition = |one: &Account| format!("({})", rows.condition(&one.id, &one.jid));
+    let conditions = Vec::from_iter(accounts.iter().map(condition)).join(" OR ");
+    let query = format!("SELECT 1 AS one FROM {table} WHERE {conditions} LIMIT 1");
+    Ok(!database.texts(&query, "one")?.is_empty())
+}
+
+/// Checks that everything in the database is declared, and that each table with personal data has a row of hers. Returns her
+/// accounts.
+pub(super) fn require_rows(database: &Database) -> Result<Vec<Account>> {
+    let file = repository().join("tests/tests/erasure/tables.toml");
+    let tables: Tables = toml::from_str(&std::fs::read_to_string(file)?)?;
+    let mut unknown = database.tables()?;
+    unknown.retain(|name| TABLES.iter().all(|table| table.name != name.as_str()));
+    unknown.retain(|name| !tables.not_copied.contains(name));
+    ensure!(unknown.is_empty(), "not in TABLES: {unknown:?}");
+    let mut unknown = database.texts("SELECT key FROM meta", "key")?;
+    unknown.retain(|key| !is_declared(key));
+    ensure!(unknown.is_empty(), "not in META_KEYS: {unknown:?}");
+
+    let accounts = accounts(database)?;
+    for statement in tables.inserted.values() {
+        database.execute(&statement.replace("{id}", &accounts[0].id))?;
+    }
+    let excused = &tables.without_row[database.engine()];
+    let mut empty = Vec::new();
+    for table in TABLES {
+        let all = Vec::from_iter(table.account.iter().copied().filter_map(rows_of));
+        let mut has_row = all.is_empty() || excused.contains_key(table.name);
+        for rows in all {
+            has_row |= exists(database, table.name, rows, &accounts)?;
+        }
+        empty.extend((!has_row).then_some(table.name));
+    }
+    ensure!(empty.is_empty(), "life.script leaves no row in {empty:?}");
+    Ok(accounts)
+}
+
+/// Waits until the rows are gone that a removal deletes, and with `is_erased` also those that an erasure deletes.
+pub(super) async fn until_deleted(
+    database: &Database,
+    accounts: &[Account],
+    is_erased: bool,
+) -> Result<()> {
+    let began = Instant::now();
+    loop {
+        // Maintenance, which deletes archives and files, runs once a minute.
+        let is_late = began.elapsed() > Duration::from_secs(60) + 4 * PATIENCE;
+        let mut left = Vec::new();
+        for (table, declared) in of_accounts() {
+            let must_go = match declared {
+                OfAccount::Removed(_) | OfAccount::Deleted(_) | OfAccount::Swept(_) => true,
+                OfAccount::Erased(_) => is_erased,
+                OfAccount::InCode(_) | OfAccount::Kept(..) => false,
+            };
+            if let Some(rows) = rows_of(declared).filter(|_| must_go)
+                && exists(database, table.name, rows, accounts)?
+            {
+                left.push(format!("{}: {declared:?}", table.name));
+            }
+        }
+        if left.is_empty() {
+            return Ok(());
+        }
+        ensure!(!is_late, "{left:#?}");
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+}
+
+/// Exports the server, imports that into a new one, and looks for her rows there.
+async fn check_export(life: &Life) -> Result<()> {
+    let directory = life.server.directory.join("export");
+    run(&life.server, &format!("export {}", directory.display()), "").await?;
+    let next = Server::start(Kind::Eider, &life.script_config)?;
+    // The import fails if it skips anything, as it does with the nodes of the pubsub service.
+    let said = run(&next, &format!("import {}", directory.display()), "").await;
+    let file = next.directory.join("data/eider.sqlite");
+    let database = Database::Sqlite(rusqlite::Connection::open(file)?);
+    let accounts = accounts(&database).map_err(|error| error.context(format!("{said:?}")))?;
+    let mut missing = Vec::new();
+    for table in TABLES {
+        if let Export::Yes = table.export
+            && let Some(rows) = table.account.first().copied().and_then(rows_of)
+            && !exists(&database, table.name, rows, &accounts)?
+        {
+            missing.push(table.name);
+        }
+    }
+    ensure!(missing.is_empty(), "not exported: {missing:?}\n{said:?}");
+    Ok(())
+}
+
+async fn export_and_remove(postgres: Option<Postgres>) -> Result<()> {
+    let life = Life::live(postgres).await?;
+    check_export(&life).await?;
+    let accounts = require_rows(&life.database)?;
+    for host in HOSTS {
+        run(&life.server, &format!("user remove {USER}@{host}"), "").await?;
+    }
+    until_deleted(&life.database, &accounts, false).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_export_and_a_removal_do_what_is_declared_on_sqlite() -> Result<()> {
+    export_and_remove(None).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_export_and_a_removal_do_what_is_declared_on_postgresql() -> Result<()> {
+    export_and_remove(Some(Postgres::start(&["fsync=off"])?)).await
+}
+
+fn is_declared(key: &str) -> bool {
+    META_KEYS.iter().any(|declared| declared.matches(key))
+}
+
+/// Whether a source file writes only declared keys of `meta`. If it computes a key, it must at least mention a declared one.
+fn writes_declared_keys(source: &str) -> bool {
+    let calls = [".meta_init(", ".meta_set(", ".meta_swap("];
+    let mut calls = calls.iter().flat_map(|call| source.split(*call).skip(1));
+    calls.all(|arguments| {
+        let first = arguments.split(',').next().unwrap_or_default().trim();
+        match source.split_once(&format!("const {first}: &str = \"")) {
+            Some((_, rest)) => is_declared(rest.split('"').next().unwrap_or_default()),
+            None => {
+                let mut keys = META_KEYS.iter();
+                keys.any(|key| source.contains(&format!("\"{}", key.name)))
+            }
+        }
+    })
+}
+
+fn check_sources(directory: &Path) -> Result<()> {
+    for entry in directory.read_dir()? {
+        let path = entry?.path();
+        if path.is_dir() && !path.ends_with("tests") {
+            check_sources(&path)?;
+        } else if path.extension().is_some_and(|ending| ending == "rs") {
+            let is_fine = writes_declared_keys(&std::fs::read_to_string(&path)?);
+            ensure!(
+                is_fine,
+                "{} writes a key that META_KEYS lacks",
+                path.display()
+            );
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn every_key_that_the_server_writes_is_declared() -> Result<()> {
+    let undeclared = "const KEY: &str = \"new\"; storage.meta_set(KEY, value)";
+    ensure!(!writes_declared_keys(undeclared));
+    check_sources(&repository().join("server"))
+}
