@@ -7,6 +7,7 @@ use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
+use eider_xmpp::payload::muc::entrants;
 use eider_xmpp::stanza::Stanza;
 use serde::{Deserialize, Serialize};
 
@@ -149,8 +150,8 @@ const WHOIS: &str = "muc#roomconfig_whois";
 const MAX_USERS: &str = "muc#roomconfig_maxusers";
 const HISTORY: &str = "muc#maxhistoryfetch";
 const RETENTION: &str = "x-muc#roomconfig_retentiondays";
-const ADMINS: &str = "muc#roomconfig_roomadmins";
-const OWNERS: &str = "muc#roomconfig_roomowners";
+const ADMINS: &str = entrants::ADMINS_FIELD;
+const OWNERS: &str = entrants::OWNERS_FIELD;
 const PRIVATE: &str = "muc#roomconfig_allowpm";
 const BROADCAST: &str = "muc#roomconfig_presencebroadcast";
 const MEMBER_LIST: &str = "muc#roomconfig_getmemberlist";

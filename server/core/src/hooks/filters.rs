@@ -7,7 +7,7 @@ use eider_config::{Hook, HookFallback, HookFilter};
 use eider_storage::HookEvent;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
-use eider_xmpp::ns;
+use eider_xmpp::payload::muc::entrants::{Entrant, entrants};
 use eider_xmpp::stanza::{Kind, Stanza};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -21,10 +21,16 @@ use super::{Hooks, Running, Shared, filter_bit};
 use crate::destination::Destination;
 use crate::spec::Component;
 
-/// An action that at least one hook must be asked about.
+/// The most users that one stanza may add to a room if a hook filters that. Each costs a call.
+const ENTRANTS_MAX: usize = 100;
+
+/// An action that hooks must be asked about.
+#[derive(Default)]
 pub struct Question {
     /// Each hook with the event that it is sent.
     calls: Vec<(Arc<Running>, HookEvent)>,
+    /// The number of users whose entry into a room is asked about.
+    entrants: usize,
 }
 
 #[derive(Deserialize)]
@@ -39,22 +45,34 @@ impl Question {
         kind: HookFilter,
         hosts: &[&str],
         data: impl Fn(&Hook) -> Value,
-    ) -> Option<Question> {
+    ) -> Question {
+        let mut question = Question::default();
+        question.add(shared, kind, hosts, data);
+        question
+    }
+
+    /// Adds a call of each hook that filters this kind of action on one of the hosts.
+    fn add(
+        &mut self,
+        shared: &Shared,
+        kind: HookFilter,
+        hosts: &[&str],
+        data: impl Fn(&Hook) -> Value,
+    ) {
         let mut hooks = shared.running.read().clone();
         hooks.retain(|running| {
             let hook = &running.definition.hook;
             hook.filters.contains(&kind) && hook.covers(hosts)
         });
-        let mut calls = Vec::new();
+        self.entrants += usize::from(kind == HookFilter::RoomJoin && !hooks.is_empty());
         for running in hooks {
             let event = event(
                 &format!("filter.{kind}"),
                 "",
                 data(&running.definition.hook),
             );
-            calls.push((running, event));
+            self.calls.push((running, event));
         }
-        (!calls.is_empty()).then_some(Question { calls })
     }
 
     /// Asks the hooks. Each one's timeout starts when it is asked.
@@ -62,6 +80,10 @@ impl Question {
     /// # Errors
     /// The error for the sender, if the action is not allowed.
     pub async fn ask(self) -> Result<(), StanzaError> {
+        if self.entrants > ENTRANTS_MAX {
+            let text = format!("add at most {ENTRANTS_MAX} users to a room in one request");
+            return Err(StanzaError::new(StanzaCondition::NotAcceptable).text(text));
+        }
         for (hook, event) in &self.calls {
             let verdict = hook.call(event).await.and_then(|answer| {
                 let verdict = serde_json::from_slice::<Verdict>(&answer);
@@ -103,48 +125,55 @@ impl Hooks {
         self.wanting(bits).is_some()
     }
 
-    /// Prepares the filter calls for a stanza, if it is a message or a room join that a hook filters. `address` is the sender's
-    /// IP address, if it is a local client.
+    /// Prepares the filter calls for a stanza, if it is a message or lets somebody into a room, and a hook filters that. `address`
+    /// is the sender's IP address, if it is a local client.
     pub fn about_stanza(
         &self,
         from: &Jid,
         stanza: &Stanza,
         address: Option<IpAddr>,
     ) -> Option<Question> {
-        let kind = match stanza.kind() {
-            Kind::Message => HookFilter::Message,
-            Kind::Presence if stanza.type_attr().is_none() && stanza.has("x", ns::MUC) => {
-                HookFilter::RoomJoin
-            }
-            Kind::Presence | Kind::Iq => return None,
-        };
-        let shared = self.wanting(filter_bit(kind))?;
+        let shared =
+            self.wanting(filter_bit(HookFilter::Message) | filter_bit(HookFilter::RoomJoin))?;
         let config = shared.config.borrow().clone();
         let to = stanza.to().cloned().unwrap_or_else(|| from.bare().to_jid());
-        // Joins to rooms on remote servers are asked about too.
-        let may_be_room = matches!(
-            Destination::of(&config, &to),
-            Destination::Component(Component::Rooms, _) | Destination::Remote
-        );
-        if kind == HookFilter::RoomJoin && !may_be_room {
-            return None;
-        }
-        Question::new(shared, kind, &hosts_of(&config, [from, &to]), |hook| {
-            // The recipient's host must not learn where the users of other hosts connect from.
+        let hosts = hosts_of(&config, [from, &to]);
+        // The recipient's host must not learn where the users of other hosts connect from.
+        let address_for = |hook: &Hook| {
             let address = address.filter(|_| hook.covers(&[from.domain()]));
-            let address = address.map(|address| address.to_string());
-            if kind == HookFilter::RoomJoin {
-                // The stanza of a join is left out, because it can contain the room's password.
-                return json!(RoomJoinFilterData {
-                    from: from.to_string(),
-                    room: to.bare_str().to_owned(),
-                    nick: to.resource().map(str::to_owned),
-                    address
+            address.map(|address| address.to_string())
+        };
+        let mut question = Question::default();
+        if stanza.kind() == Kind::Message {
+            question.add(shared, HookFilter::Message, &hosts, |hook| {
+                let message = describe(&stanza.rewrite().from(from.clone()).to(to.clone()).build());
+                let address = address_for(hook);
+                json!(MessageFilterData { message, address })
+            });
+        }
+        // Rooms on remote servers are asked about too.
+        let may_be_room = || {
+            matches!(
+                Destination::of(&config, &to),
+                Destination::Component(Component::Rooms, _) | Destination::Remote
+            )
+        };
+        if self.wanting(filter_bit(HookFilter::RoomJoin)).is_some() && may_be_room() {
+            for Entrant { jid, nick } in entrants(stanza).into_iter().take(ENTRANTS_MAX + 1) {
+                let added = jid.filter(|jid| jid.as_str() != from.bare_str());
+                // The stanza is left out, because it can contain the room's password.
+                question.add(shared, HookFilter::RoomJoin, &hosts, |hook| {
+                    json!(RoomJoinFilterData {
+                        from: added.as_ref().unwrap_or(from).to_string(),
+                        by: added.as_ref().map(|_| from.to_string()),
+                        room: to.bare_str().to_owned(),
+                        nick: nick.clone(),
+                        address: address_for(hook).filter(|_| added.is_none()),
+                    })
                 });
             }
-            let message = describe(&stanza.rewrite().from(from.clone()).to(to.clone()).build());
-            json!(MessageFilterData { message, address })
-        })
+        }
+        (!question.calls.is_empty()).then_some(question)
     }
 
     /// Asks whether the proxy may relay a transfer that is charged to `account`. `from` has asked for its activation.
@@ -166,7 +195,7 @@ impl Hooks {
             })
         };
         let shared = self.wanting(filter_bit(kind));
-        match shared.and_then(|shared| Question::new(shared, kind, &[account.domain()], data)) {
+        match shared.map(|shared| Question::new(shared, kind, &[account.domain()], data)) {
             Some(question) => question.ask().await,
             None => Ok(()),
         }
@@ -191,7 +220,7 @@ impl Hooks {
             })
         };
         let shared = self.wanting(filter_bit(kind));
-        match shared.and_then(|shared| Question::new(shared, kind, &[account.domain()], data)) {
+        match shared.map(|shared| Question::new(shared, kind, &[account.domain()], data)) {
             Some(question) => question.ask().await,
             None => Ok(()),
         }

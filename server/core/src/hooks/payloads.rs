@@ -122,10 +122,14 @@ pub struct MessageFilterData {
     pub address: Option<String>,
 }
 
-/// Asks whether a user may join or create a room.
+/// Asks whether a user may join or create a room, subscribe to it, register with it, or be added to it.
 #[derive(Serialize, ToSchema)]
 pub struct RoomJoinFilterData {
+    /// The user who would enter.
     pub from: String,
+    /// The user who invites or adds that user, if any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub by: Option<String>,
     pub room: String,
     pub nick: Option<String>,
     /// The IP address of a local client on one of the hook's hosts.

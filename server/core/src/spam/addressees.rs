@@ -3,7 +3,8 @@
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
-use eider_xmpp::stanza::{Child, IqType, Kind, MessageType, PresenceType, Stanza};
+use eider_xmpp::payload::muc::entrants::entrants;
+use eider_xmpp::stanza::{Child, Kind, MessageType, PresenceType, Stanza};
 use smallvec::SmallVec;
 
 use crate::destination::Destination;
@@ -127,25 +128,21 @@ fn is_silent(child: &Child<'_>) -> bool {
     ) || child.is("thread", ns::CLIENT)
 }
 
-/// The bare JIDs that a stanza asks a room to write to: invitations (XEP-0045 §7.8.2) and new affiliations (§9.3).
+/// The bare JIDs that a stanza asks a room to write to: those whom it adds, and an inviter whom it declines (XEP-0045 §7.8.2).
 fn invitees(stanza: &Stanza) -> Vec<Jid> {
-    let address = |element: &Element, attribute: &str| {
-        let jid = Jid::parse(element.attr(attribute)?).ok()?;
-        Some(jid.bare().to_jid())
-    };
-    if stanza.kind() == Kind::Message {
-        let x = stanza.child("x", ns::MUC_USER);
-        let invitations = x.iter().flat_map(Element::children);
-        return invitations.filter_map(|one| address(one, "to")).collect();
-    }
-    if stanza.kind() != Kind::Iq || stanza.iq_type() != Ok(IqType::Set) {
-        return Vec::new();
-    }
-    let query = stanza.child("query", ns::MUC_ADMIN);
-    let grants = |item: &&Element| {
-        let granted = item.attr("affiliation");
-        granted.is_some_and(|granted| !matches!(granted, "none" | "outcast"))
-    };
-    let items = query.iter().flat_map(Element::children).filter(grants);
-    items.filter_map(|item| address(item, "jid")).collect()
+    let mut all: Vec<Jid> = entrants(stanza)
+        .into_iter()
+        .filter_map(|one| one.jid)
+        .collect();
+    let is_message = stanza.kind() == Kind::Message;
+    let x = is_message
+        .then(|| stanza.child("x", ns::MUC_USER))
+        .flatten();
+    let declines = x
+        .iter()
+        .flat_map(Element::children)
+        .filter(|one| one.name() == "decline");
+    let inviters = declines.filter_map(|one| Jid::parse(one.attr("to")?).ok());
+    all.extend(inviters.map(|jid| jid.bare().to_jid()));
+    all
 }

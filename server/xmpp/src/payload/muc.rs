@@ -1,6 +1,7 @@
 //! XEP-0045: Multi-User Chat
 
 pub mod admin;
+pub mod entrants;
 pub mod owner;
 pub mod sub;
 pub mod user;
