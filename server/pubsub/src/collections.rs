@@ -158,7 +158,7 @@ impl Engine {
         let mut visible = Vec::new();
         for child in self.storage.pubsub_children(collection.id).await? {
             let child = Node::read(child)?;
-            if self.can_discover(call, &child).await? {
+            if self.is_listed(call, &child).await? {
                 visible.push(child);
             }
         }

@@ -6,6 +6,7 @@ use eider_xmpp::element::Element;
 use eider_xmpp::ns;
 use eider_xmpp::payload::rsm::Page;
 
+use crate::access::SubscriptionState;
 use crate::dispatch::Node;
 use crate::paging::ALL;
 use crate::{AccessModel, Call, Engine, Problem, form, paging};
@@ -163,7 +164,7 @@ impl Engine {
         let mut visible = Vec::new();
         for stored in self.storage.pubsub_nodes(service, None, ALL).await? {
             let node = Node::read(stored)?;
-            if self.can_discover(call, &node).await? {
+            if self.is_listed(call, &node).await? {
                 visible.push(node_item(service, &node.name, &node.config.title));
             }
         }
@@ -195,7 +196,7 @@ impl Engine {
                 (is_complete, end) = (false, None);
                 break;
             }
-            if self.can_discover(call, &node).await? {
+            if self.is_listed(call, &node).await? {
                 items.push(node_item(service, &node.name, &node.config.title));
                 first.get_or_insert(node.id);
             }
@@ -256,9 +257,14 @@ impl Engine {
         Ok((found, last))
     }
 
-    pub(crate) async fn can_discover(&self, call: &Call<'_>, node: &Node) -> Result<bool, Problem> {
+    /// Whether a list of nodes shows this one. A node that needs its owner's approval is private: a stranger who knows its name
+    /// can ask to subscribe, but does not find it in a list.
+    pub(crate) async fn is_listed(&self, call: &Call<'_>, node: &Node) -> Result<bool, Problem> {
         let rights = self.rights(call, node, call.from).await?;
-        Ok(rights.may_discover(&node.config).is_ok())
+        let is_private = node.config.access_model == AccessModel::Authorize
+            && rights.subscription == SubscriptionState::None
+            && !rights.is_whitelisted();
+        Ok(!is_private && rights.may_discover(&node.config).is_ok())
     }
 
     /// Whether there is such a node and the requester may read its items.
