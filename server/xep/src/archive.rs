@@ -186,9 +186,15 @@ impl Archives {
                 asked.config,
                 asked.host,
             )))),
-            ("metadata", false) => metadata(&*self.storage, &self.ids, asked.owner, asked.archive)
-                .await
-                .map(Some),
+            ("metadata", false) => metadata(
+                &*self.storage,
+                &self.ids,
+                asked.owner,
+                asked.archive,
+                asked.hidden_up_to,
+            )
+            .await
+            .map(Some),
             _ => Err(refuse(StanzaCondition::BadRequest)),
         }
     }

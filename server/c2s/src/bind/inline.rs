@@ -119,7 +119,7 @@ impl Binding {
         };
         // The metadata is optional, so the binding succeeds without it.
         let (storage, ids) = (&*self.parts.storage, &self.parts.stanza_ids);
-        let metadata = archive::metadata(storage, ids, account, &handle.bare).await;
+        let metadata = archive::metadata(storage, ids, account, &handle.bare, None).await;
         Some(bound.with_children(metadata.ok()))
     }
 

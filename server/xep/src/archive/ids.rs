@@ -13,6 +13,14 @@ use eider_xmpp::stanza::Stanza;
 
 use crate::storage_error;
 
+const FIRST_ROW: PageRequest = PageRequest {
+    direction: Direction::Forward,
+    anchor: None,
+    limit: 1,
+    bytes_max: 0,
+    count_max: 0,
+};
+
 /// All ids that a query refers to.
 pub(super) fn named_ids(query: &mam::Query, page: &rsm::Request) -> Vec<String> {
     let anchor = match &page.position {
@@ -53,14 +61,7 @@ async fn id_at(
             ids: Some(vec![position]),
             ..ArchiveFilter::default()
         };
-        let page = PageRequest {
-            direction: Direction::Forward,
-            anchor: None,
-            limit: 1,
-            bytes_max: 0,
-            count_max: 0,
-        };
-        let found = storage.archive_query(owner, &filter, &page).await;
+        let found = storage.archive_query(owner, &filter, &FIRST_ROW).await;
         row = found.map_err(|error| storage_error(&error))?.rows.pop();
     }
     Ok(match row {
@@ -69,15 +70,28 @@ async fn id_at(
     })
 }
 
-/// §5: the first and the last message of the archive of `owner`, whose address is `by`.
+/// §5: the first and the last visible message of the archive of `owner`, whose address is `by`.
 pub async fn metadata(
     storage: &dyn Storage,
     ids: &StanzaIds,
     owner: AccountId,
     by: &BareJid,
+    hidden_up_to: Option<Position>,
 ) -> Result<Element, StanzaError> {
-    let found = storage.archive_metadata(owner).await;
-    let found = found.map_err(|error| storage_error(&error))?;
+    let failed = |error| storage_error(&error);
+    let mut found = storage.archive_metadata(owner).await.map_err(failed)?;
+    if hidden_up_to.is_some() {
+        let visible = ArchiveFilter {
+            after: hidden_up_to,
+            ..ArchiveFilter::default()
+        };
+        let page = storage.archive_query(owner, &visible, &FIRST_ROW).await;
+        found.first = page
+            .map_err(failed)?
+            .rows
+            .pop()
+            .map(|row| (row.pos, row.at));
+    }
     let Some((first, last)) = found.first.zip(found.last) else {
         return Ok(mam::metadata(None));
     };
