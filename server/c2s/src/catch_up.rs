@@ -8,7 +8,8 @@ use eider_core::messages::delivery::{LocalDelivery, Stored};
 use eider_core::messages::stanza_ids::imported_time;
 use eider_core::sessions::SessionHandle;
 use eider_storage::{AccountId, ArchivedRow, Position, Storage};
-use eider_xmpp::payload::{amp, delay};
+use eider_xmpp::ns;
+use eider_xmpp::payload::{amp, delay, mentions};
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 
@@ -24,6 +25,8 @@ pub struct Owed {
     pub stanza: Stanza,
     /// Whether an archive query can return it.
     pub is_archived: bool,
+    /// Whether it is a copy of a room's message that has since been retracted or deleted. It must not be delivered.
+    pub is_withdrawn: bool,
 }
 
 /// One page of owed messages.
@@ -116,16 +119,33 @@ impl OwedMessages {
                 .storage
                 .archive_debts(owner, Position(cursor), PAGE_MESSAGES, PAGE_BYTES)
                 .await?;
+            let mut messages = Vec::with_capacity(page.rows.len());
+            for mut owed in page
+                .rows
+                .iter()
+                .filter_map(|row| this.owed(owner, &bare, row))
+            {
+                owed.is_withdrawn = this.is_withdrawn(&owed.stanza).await?;
+                messages.push(owed);
+            }
             Ok(OwedPage {
                 up_to: page.up_to.0,
                 ends: page.complete && page.rows.is_empty(),
-                messages: page
-                    .rows
-                    .iter()
-                    .filter_map(|row| this.owed(owner, &bare, row))
-                    .collect(),
+                messages,
             })
         })
+    }
+
+    /// Whether a message is a mention notification (XEP-0452) whose text the room's archive has lost. Asking the archive covers
+    /// moderation, retraction, clearing and erasure alike.
+    async fn is_withdrawn(&self, message: &Stanza) -> Result<bool, eider_storage::Error> {
+        let ids = self.delivery.ids();
+        let Some(id) = mentions::original_id(message).filter(|id| ids.locate(id).is_some()) else {
+            return Ok(false);
+        };
+        let row = ids.row(&*self.storage, &id).await?;
+        let original = row.and_then(|(_, row)| Stanza::parse_stored(row.bytes).ok());
+        Ok(original.is_none_or(|original| original.has("retracted", ns::RETRACTION)))
     }
 
     /// Builds the stanza for a row. A row that cannot be parsed is logged and skipped, so that it does not block the others.
@@ -155,6 +175,7 @@ impl OwedMessages {
         Some(Owed {
             position: row.pos.0,
             is_archived: row.flags.archived,
+            is_withdrawn: false,
             stanza,
         })
     }

@@ -236,10 +236,11 @@ impl Session {
             catch_up.has_denied |= has_denied;
         }
         let (expired, claimed): (Vec<Owed>, Vec<Owed>) = claimed.into_iter().partition(|owed| {
-            self.parts.catch_up.has_expired(&owed.stanza, &self.handle)
+            owed.is_withdrawn
+                || self.parts.catch_up.has_expired(&owed.stanza, &self.handle)
                 || (!has_active_list && self.handle.denies_message(&owed.stanza))
         });
-        // Expired messages, and those that the default list now denies, are paid without being delivered.
+        // Withdrawn and expired messages, and those that the default list now denies, are paid without being delivered.
         self.pay(expired.iter().map(|owed| owed.position));
         self.take_mail();
         let fetched = self.fetched();

@@ -106,6 +106,10 @@ pub struct LocalDelivery {
 }
 
 impl LocalDelivery {
+    pub fn ids(&self) -> &StanzaIds {
+        &self.ids
+    }
+
     /// Delivers to `sessions` and `remote_domains`, with stanza-ids from `ids`.
     pub fn new(
         sessions: Arc<Sessions>,

@@ -8,7 +8,9 @@
 use std::collections::HashMap;
 
 use eider_base::sealed_ids::SealedIds;
-use eider_storage::{AccountId, Error, Position, Storage};
+use eider_storage::{
+    AccountId, ArchiveFilter, ArchivedRow, Direction, Error, PageRequest, Position, Storage,
+};
 use eider_xmpp::payload::stanza_id;
 use eider_xmpp::stanza::Stanza;
 use eider_xmpp::{datetime, ns};
@@ -91,6 +93,37 @@ impl StanzaIds {
     pub fn locate(&self, id: &str) -> Option<(AccountId, i64)> {
         let (owner, position) = self.0.open(id)?;
         Some((AccountId(owner.cast_signed()), position.cast_signed()))
+    }
+
+    /// Reads the row that an id of this server stands for, in any archive. The caller must check who may see it.
+    ///
+    /// # Errors
+    /// If the query fails.
+    pub async fn row(
+        &self,
+        storage: &dyn Storage,
+        id: &str,
+    ) -> Result<Option<(AccountId, ArchivedRow)>, Error> {
+        let Some((owner, position)) = self.locate(id) else {
+            return Ok(None);
+        };
+        let filter = ArchiveFilter {
+            ids: Some(vec![Position(position)]),
+            ..ArchiveFilter::default()
+        };
+        let page = PageRequest {
+            direction: Direction::Forward,
+            anchor: None,
+            limit: 1,
+            bytes_max: 0,
+            count_max: 0,
+        };
+        let row = storage
+            .archive_query(owner, &filter, &page)
+            .await?
+            .rows
+            .pop();
+        Ok(row.map(|row| (owner, row)))
     }
 
     /// The position that an id stands for, or `None` if the id is not from this owner's archive.

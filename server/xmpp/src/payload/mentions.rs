@@ -19,6 +19,19 @@ pub fn fragment(message: &Stanza, unix_micros: i64) -> Fragment {
     Fragment::written("mentions", ns::MENTIONS, xml)
 }
 
+/// The stanza-id that the sending room gave the message in a notification, if the stanza is one.
+pub fn original_id(notification: &Stanza) -> Option<String> {
+    let mentions = notification.child("mentions", ns::MENTIONS)?;
+    let (message, _) = forwarding::read(mentions.child("forwarded", ns::FORWARD)?)?;
+    let room = notification.from()?.as_str();
+    let mut ids = message
+        .children()
+        .filter(|child| child.is("stanza-id", ns::STANZA_ID));
+    ids.find(|id| id.attr("by") == Some(room))?
+        .attr("id")
+        .map(str::to_owned)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
