@@ -493,21 +493,33 @@ where
     R: Future<Output = Result<(), eider_storage::Error>> + Send + 'static,
 {
     let (from, stanza) = (from.clone(), stanza.clone());
-    let may_be_stored = |from: &SessionHandle, stanza: &Stanza| {
-        stanza.kind() == Kind::Message && from.resends.lock().may_be_resend(stanza, Instant::now())
-    };
     Step::Run(Box::pin(async move {
-        let mut waits = may_be_stored(&from, &stanza);
-        while let Err(error) = read().await {
-            if !(waits && error.is_transient()) {
-                refuse(&from, &stanza, &storage_error(&error));
-                return After::Done;
-            }
-            tokio::time::sleep(RETRY_PAUSE).await;
-            waits = may_be_stored(&from, &stanza);
-        }
-        After::Reroute
+        let Err(error) = read_for(&from, &stanza, read).await else {
+            return After::Reroute;
+        };
+        refuse(&from, &stanza, &storage_error(&error));
+        After::Done
     }))
+}
+
+/// Reads what is needed to route a stanza. For a message that may be stored already, it waits until the database is back.
+async fn read_for<T, R>(
+    from: &SessionHandle,
+    stanza: &Stanza,
+    read: impl Fn() -> R,
+) -> Result<T, eider_storage::Error>
+where
+    R: Future<Output = Result<T, eider_storage::Error>>,
+{
+    loop {
+        let waits = stanza.kind() == Kind::Message
+            && from.resends.lock().may_be_resend(stanza, Instant::now());
+        match read().await {
+            Err(error) if waits && error.is_transient() => {}
+            result => return result,
+        }
+        tokio::time::sleep(RETRY_PAUSE).await;
+    }
 }
 
 /// Checks that the session may send to this address. Access rules restrict only stanzas that leave this server and its

@@ -10,5 +10,6 @@ pub mod last_login;
 mod leftovers;
 pub mod privacy;
 pub mod profile;
+pub mod reach;
 pub mod sourced;
 pub mod user_search;

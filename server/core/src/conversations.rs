@@ -13,7 +13,7 @@ use eider_config::Config;
 use eider_storage::{
     AccountId, ArchivedRow, Error, Position, RoomMembership, Storage, Timestamp, Window,
 };
-use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::jid::BareJid;
 use futures_util::future::BoxFuture;
 
 use self::cache::{Cache, Summary};
@@ -50,13 +50,20 @@ pub struct Conversation {
 #[derive(Clone)]
 pub struct Conversations {
     pub storage: Arc<dyn Storage>,
-    /// Knows which rooms an account cannot reach.
     pub accounts: Arc<AccountCache>,
     /// Resolves the stanza-ids in read markers.
     pub ids: Arc<StanzaIds>,
-    /// Returns the position above which a member may read a room's archive, or `None` if it may not.
-    pub readable_after: fn(&RoomMembership) -> Option<Position>,
+    pub readable_after: ReadableAfter,
 }
+
+/// Returns, for each of an account's rooms, the position above which it may read the archive, or `None` if it may not. The group
+/// chat service decides that.
+pub type ReadableAfter = for<'a> fn(
+    &'a AccountCache,
+    &'a Config,
+    &'a BareJid,
+    &'a [RoomMembership],
+) -> BoxFuture<'a, Result<Vec<Option<Position>>, Error>>;
 
 impl Conversations {
     /// Lists the conversations of the account whose bare JID is `jid`, newest first.
@@ -93,23 +100,23 @@ impl Conversations {
             .room_memberships(jid, false, "", ROOMS_MAX)
             .await?;
         let account = match BareJid::parse(jid) {
-            Ok(jid) if !memberships.is_empty() => self.accounts.load(&jid).await?,
-            _ => None,
+            Ok(account) if !memberships.is_empty() => account,
+            _ => return Ok(Vec::new()),
         };
-        let readable = |membership: RoomMembership| {
-            let (_, service) = membership.jid.split_once('@')?;
-            Component::of(config, service).filter(|(_, host)| host.archives())?;
-            // A membership can cross a barrier, a contact policy or a block list, but the room's messages must not.
-            if account.as_ref()?.blocks(&Jid::parse(&membership.jid).ok()?) {
-                return None;
-            }
+        let readable =
+            (self.readable_after)(&self.accounts, config, &account, &memberships).await?;
+        let room = |(membership, after): (RoomMembership, Option<Position>)| {
             Some(Room {
                 id: membership.room.id,
-                hidden_up_to: (self.readable_after)(&membership)?,
+                hidden_up_to: after?,
                 jid: membership.jid,
             })
         };
-        Ok(memberships.into_iter().filter_map(readable).collect())
+        Ok(memberships
+            .into_iter()
+            .zip(readable)
+            .filter_map(room)
+            .collect())
     }
 
     /// Reads the latest message of each conversation, or `None` if it has just been deleted. The result is shorter than `page`

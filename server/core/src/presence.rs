@@ -46,6 +46,7 @@ use resync::Gaps;
 pub use subscriptions::{Effects, roster_limits, roster_push};
 
 use crate::account::cache::{AccountCache, CachedAccount, Known};
+use crate::account::reach::PrivacyList;
 use crate::destination::Destination;
 use crate::messages::federation::RemoteDomains;
 use crate::peers::messages;
@@ -87,7 +88,7 @@ struct AccountData {
 
 impl AccountData {
     fn blocks(&self, jid: &Jid) -> bool {
-        self.cache.as_deref().is_some_and(|own| own.blocks(jid))
+        refuses(self.cache.as_deref(), jid)
     }
 }
 
@@ -286,7 +287,8 @@ impl Presence {
         Ok(())
     }
 
-    /// Prepares an available presence for others, by setting `from` and adding the avatar's hash.
+    /// Prepares an available presence for others, by setting `from` and adding the avatar's hash. A presence with a `to` is
+    /// for a stranger, who gets only the hash of a public avatar.
     async fn stamped(&self, config: &Config, from: &SessionHandle, stanza: &Stanza) -> Stanza {
         let stanza = stanza.rewrite().from(from.full.clone()).build();
         let host = config.host(from.bare.domain());
@@ -526,9 +528,9 @@ fn request_of(kind: PresenceType) -> Option<Request> {
     }
 }
 
-/// Whether the account exists and blocks `jid`.
+/// Whether the account exists and exchanges no presence with `jid`. Sessions apply their privacy lists themselves.
 fn refuses(cache: Option<&CachedAccount>, jid: &Jid) -> bool {
-    cache.is_some_and(|cached| cached.blocks(jid))
+    cache.is_some_and(|cached| !cached.allows(jid, PrivacyList::Skip))
 }
 
 /// XEP-0115 §8.4: a client may leave out capabilities that have not changed. They are added again, because the first presence

@@ -53,7 +53,7 @@ pub use visible::{is_retraction, visible};
 use crate::account::cache::{AccountCache, CachedAccount};
 use crate::conversations::Conversations;
 use crate::messages::federation::RemoteDomains;
-use crate::peers::{FeatureLevel, messages};
+use crate::peers::messages;
 use crate::sessions::{SessionHandle, Sessions};
 
 /// The most events whose accounts are being loaded in the background.
@@ -184,29 +184,21 @@ impl Push {
         }
     }
 
-    /// Loads accounts that are not cached in the background, and wakes their devices for a room's message, unless their contact
-    /// policy excludes its real `sender`.
-    pub fn wake_after_loading(
-        self: &Arc<Self>,
-        accounts: Vec<(BareJid, InRoom)>,
-        message: Stanza,
-        sender: Option<Jid>,
-        at: Timestamp,
-    ) {
+    /// Loads accounts that are not cached in the background, and wakes the devices that each account's function selects.
+    pub fn wake_after_loading<F>(self: &Arc<Self>, accounts: Vec<(BareJid, F)>)
+    where
+        F: FnOnce(&CachedAccount) -> Option<Wake> + Send + 'static,
+    {
         let Ok(permit) = self.loading.clone().try_acquire_owned() else {
             return self.metrics.push("dropped");
         };
         let this = self.clone();
         let loading = async move {
             let _permit = permit;
-            for (account, room) in accounts {
+            for (account, select) in accounts {
                 match this.accounts.load(&account).await {
                     Ok(Some(account)) => {
-                        if sender
-                            .as_ref()
-                            .is_none_or(|sender| !account.excludes(sender))
-                            && let Some(wake) = Wake::for_room(&account, &message, &room, at)
-                        {
+                        if let Some(wake) = select(&account) {
                             this.wake(&wake, false);
                         }
                     }
@@ -273,10 +265,6 @@ impl Push {
     ) -> bool {
         let (peers, slot) = (&self.sessions.peers, self.slot(account));
         if peers.serves(slot) {
-            return false;
-        }
-        // A member of an older version would send it as a visible notification, and without checking that there is one to clear.
-        if summary.clears() && !peers.all_support(FeatureLevel::V0_2) {
             return false;
         }
         let message = messages::Wake {

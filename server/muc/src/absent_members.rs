@@ -3,11 +3,13 @@
 
 use std::collections::BTreeSet;
 
-use eider_storage::Timestamp;
+use eider_core::account::reach::PrivacyList;
+use eider_storage::{Error, Timestamp};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::stanza::Stanza;
 
 use crate::room::{Effect, Effects, Notification, Room};
+use crate::service::Shared;
 use crate::task::{RoomState, Task};
 
 /// Is called for each message that belongs in a room's archive or history.
@@ -48,8 +50,26 @@ impl<'a> Missed<'a> {
     }
 }
 
+impl Shared {
+    /// Whether an absent user may read the room, and does not block the message's nickname. The pipeline cannot check the latter,
+    /// because a notification comes from the room itself.
+    async fn may_notify(
+        &self,
+        room: &Room,
+        user: &BareJid,
+        message: &Stanza,
+    ) -> Result<bool, Error> {
+        let config = self.config.borrow().clone();
+        let account = self.cache.load_local(user).await?;
+        let parties = account.as_deref().zip(message.from());
+        let is_blocked =
+            parties.is_some_and(|(account, by)| !account.allows(by, PrivacyList::Skip));
+        Ok(!is_blocked && room.may_notify(&self.cache, &config, user).await?)
+    }
+}
+
 impl Task {
-    /// Returns the notifications for absent members, except those who block the sender or are on a ban list.
+    /// Returns the notifications for absent members, except those who may not read the room.
     pub(crate) async fn report(
         &mut self,
         message: &Stanza,
@@ -73,12 +93,17 @@ impl Task {
             .collect();
         let mut out = Effects::default();
         for notification in notifications {
-            let account = notification.to.bare();
-            let known = self.shared.cache.load(&account).await.unwrap_or_default();
-            let blocks =
-                known.is_some_and(|cached| message.from().is_some_and(|by| cached.blocks(by)));
-            if !blocks && self.shared.banned(&account, self.jid.domain()).is_none() {
-                out.0.push(Effect::Post(Box::new(notification)));
+            match self
+                .shared
+                .may_notify(room, &notification.to.bare(), message)
+                .await
+            {
+                Ok(true) => out.0.push(Effect::Post(Box::new(notification))),
+                Ok(false) => {}
+                Err(error) => {
+                    tracing::warn!(room = %self.jid, %error, "cannot notify absent members of a message");
+                    break;
+                }
             }
         }
         out

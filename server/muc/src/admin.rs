@@ -1,5 +1,7 @@
 //! XEP-0045 §8, §9: reading and changing the lists of roles and affiliations. A request is applied completely or not at all.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use eider_storage::RoomAffiliation;
 use eider_xep::archive::Senders;
 use eider_xmpp::element::Element;
@@ -32,6 +34,13 @@ impl Room {
         }
     }
 
+    /// The entries with an affiliation, as clients see them. The room's own address marks it as open to shared groups, and is
+    /// omitted, because clients refuse to encrypt while a listed address has no keys.
+    pub(crate) fn listed(&self, affiliation: Affiliation) -> impl Iterator<Item = (&str, &Entry)> {
+        let all = self.affiliations.list(affiliation);
+        all.filter(|(jid, _)| *jid != self.jid.as_str())
+    }
+
     /// Handles a `muc#admin` get: replies with the users who have a given role or affiliation.
     pub(crate) fn show_list(
         &self,
@@ -62,7 +71,7 @@ impl Room {
                 }
                 // A reserved nick would tie a real JID to messages that were sent anonymously.
                 let shows_nicks = self.visible_senders(ask) == Senders::All;
-                let shown = self.affiliations.list(affiliation);
+                let shown = self.listed(affiliation);
                 let answer = admin::answer(shown.map(|(jid, entry)| ListEntry {
                     jid: Some(jid),
                     affiliation,
@@ -145,7 +154,11 @@ impl Room {
     }
 
     /// Stores changed affiliations before applying them. A change of roles alone applies at once.
-    fn store_ranks(&mut self, ranks: RankChanges, out: &mut Effects) -> Result<(), StanzaError> {
+    pub(crate) fn store_ranks(
+        &mut self,
+        ranks: RankChanges,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
         if ranks.affiliations.is_empty() {
             self.apply_ranks(ranks, 321, out);
             return Ok(());
@@ -194,13 +207,20 @@ impl Room {
         let account = jid.bare();
         affiliation::check_holder(&account, affiliation)?;
         let old = self.affiliations.get(account.as_str());
-        let old_nick = old.and_then(|entry| entry.nick.clone());
         let nick = match nick {
             Some(nick) => Some(nick).filter(|nick| !nick.is_empty()),
-            None => old_nick,
+            None => self.affiliations.nick_as_member(account.as_str()),
         };
         // §9.1: a banned user loses the reserved nickname.
         let nick = nick.filter(|_| affiliation > Affiliation::None);
+        if nick
+            .as_deref()
+            .is_some_and(|nick| self.jid.with_resource(nick).is_err())
+        {
+            return Err(
+                refuse(StanzaCondition::NotAcceptable).text("the nickname is invalid or too long")
+            );
+        }
         let holder = nick.as_deref().and_then(nick::key);
         let holder = holder.and_then(|key| self.affiliations.holder(&key));
         if holder.is_some_and(|holder| holder != account.as_str()) {
@@ -224,28 +244,35 @@ impl Room {
         wanted: &[BareJid],
         changes: &mut Vec<RoomAffiliation>,
     ) {
-        let is_wanted = |jid: &str| wanted.iter().any(|wanted| wanted.as_str() == jid);
-        for (jid, entry) in self.affiliations.list(affiliation) {
-            if !is_wanted(jid) && !changes.iter().any(|change| change.jid == jid) {
-                let demoted = Entry {
-                    affiliation: demoted_to,
-                    ..entry.clone()
-                };
-                changes.push(demoted.stored(jid));
-            }
+        let wanted: BTreeSet<&str> = wanted.iter().map(BareJid::as_str).collect();
+        let mut by_jid: BTreeMap<String, RoomAffiliation> = changes
+            .drain(..)
+            .map(|row| (row.jid.clone(), row))
+            .collect();
+        for (jid, entry) in self
+            .listed(affiliation)
+            .filter(|(jid, _)| !wanted.contains(jid))
+        {
+            let demoted = Entry {
+                affiliation: demoted_to,
+                ..entry.clone()
+            };
+            by_jid
+                .entry(jid.to_owned())
+                .or_insert_with(|| demoted.stored(jid));
         }
-        for jid in wanted {
-            let old = self.affiliations.get(jid.as_str());
-            if old.is_some_and(|entry| entry.affiliation == affiliation) {
-                continue;
-            }
+        for jid in wanted
+            .into_iter()
+            .filter(|jid| self.affiliations.own(jid) != affiliation)
+        {
             let entry = Entry {
                 affiliation,
                 pending: false,
-                ..old.cloned().unwrap_or_default()
+                nick: self.affiliations.nick_as_member(jid),
+                ..self.affiliations.get(jid).cloned().unwrap_or_default()
             };
-            changes.retain(|change| change.jid != jid.as_str());
-            changes.push(entry.stored(jid.as_str()));
+            by_jid.insert(jid.to_owned(), entry.stored(jid));
         }
+        changes.extend(by_jid.into_values());
     }
 }

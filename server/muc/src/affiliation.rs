@@ -12,6 +12,8 @@ use crate::nick;
 
 /// The stored affiliation of a registration that awaits an admin's approval (§9.9).
 const PENDING: &str = "pending";
+/// RFC 7622 §3.4: the most bytes in the resourcepart of an address.
+const NICK_BYTES: usize = 1023;
 
 /// A room's record of an account or a domain.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -39,9 +41,16 @@ impl Entry {
         }
     }
 
-    /// Whether this is the entry of an account that is a member, admin or owner.
-    fn is_member(&self, jid: &str) -> bool {
-        !self.pending && self.affiliation >= Affiliation::Member && jid.contains('@')
+    /// The reserved nickname. A request that awaits approval reserves nothing.
+    pub fn reserved_nick(&self) -> Option<&str> {
+        let is_reserved = !self.pending || self.subscription.is_some();
+        self.nick.as_deref().filter(|_| is_reserved)
+    }
+
+    /// Whether this is the entry of an account that wants notifications: one that is affiliated or has reserved a nickname.
+    fn is_notified(&self, jid: &str) -> bool {
+        (self.affiliation >= Affiliation::Member || self.reserved_nick().is_some())
+            && jid.contains('@')
     }
 
     /// Converts the entry to its database row.
@@ -87,6 +96,8 @@ pub struct Affiliations {
     pub(crate) owners: BTreeSet<String>,
     /// The accounts that have a subscription.
     pub(crate) subscribers: BTreeSet<String>,
+    /// The accounts that have reserved a nickname or subscribed, but have no affiliation of their own.
+    pub(crate) unaffiliated: BTreeSet<String>,
 }
 
 impl Affiliations {
@@ -99,7 +110,7 @@ impl Affiliations {
     /// Applies a change that has been stored.
     pub fn set(&mut self, new: &RoomAffiliation) {
         let entry = Entry::from(new);
-        let nick_of = |entry: &Entry| entry.nick.as_deref().and_then(nick::key);
+        let nick_of = |entry: &Entry| entry.reserved_nick().and_then(nick::key);
         if let Some(old) = self.by_jid.remove(&new.jid)
             && let Some(key) = nick_of(&old)
             && self.by_nick.get(&key) == Some(&new.jid)
@@ -109,20 +120,23 @@ impl Affiliations {
         if let Some(key) = nick_of(&entry) {
             self.by_nick.insert(key, new.jid.clone());
         }
-        if entry.subscription.is_some() {
-            self.subscribers.insert(new.jid.clone());
-        } else {
-            self.subscribers.remove(&new.jid);
-        }
-        if entry.affiliation == Affiliation::Owner {
-            self.owners.insert(new.jid.clone());
-        } else {
-            self.owners.remove(&new.jid);
+        let is_unaffiliated =
+            entry.affiliation == Affiliation::None && entry.reserved_nick().is_some();
+        for (index, is_in) in [
+            (&mut self.subscribers, entry.subscription.is_some()),
+            (&mut self.owners, entry.affiliation == Affiliation::Owner),
+            (&mut self.unaffiliated, is_unaffiliated),
+        ] {
+            if is_in {
+                index.insert(new.jid.clone());
+            } else {
+                index.remove(&new.jid);
+            }
         }
         if entry.pending
             || entry.affiliation != Affiliation::None
             || !entry.hats.is_empty()
-            || entry.subscription.is_some()
+            || is_unaffiliated
         {
             self.by_jid.insert(new.jid.clone(), entry);
         }
@@ -152,6 +166,13 @@ impl Affiliations {
         }
     }
 
+    /// Where the archive ended when an account, or else its domain, became a member or subscriber.
+    pub fn start_of(&self, account: &BareJid) -> Option<Position> {
+        let rows = [account.as_str(), account.domain()].map(|jid| self.row(jid));
+        let row = rows.into_iter().flatten().find(|row| row.takes_part());
+        row.map(|row| row.since)
+    }
+
     /// The JIDs whose entries must be deleted when an account or a host is removed. For a host, these are its domain and all
     /// its addresses, except banned ones.
     pub fn entries_removed_with(&self, gone: &BareJid) -> Vec<&String> {
@@ -170,16 +191,27 @@ impl Affiliations {
         self.by_nick.get(key).map(String::as_str)
     }
 
-    /// The accounts that are members, admins or owners, ordered by JID.
-    pub fn members(&self) -> impl Iterator<Item = &str> {
-        let all = self.by_jid.iter();
-        all.filter_map(|(jid, entry)| entry.is_member(jid).then_some(jid.as_str()))
+    /// The nickname that an account keeps when it gets an affiliation: its reserved one, or the one that it has asked for, unless
+    /// somebody else has reserved that meanwhile.
+    pub fn nick_as_member(&self, jid: &str) -> Option<String> {
+        let nick = self.get(jid)?.nick.as_ref()?;
+        let is_free = self
+            .holder(&nick::key(nick)?)
+            .is_none_or(|holder| holder == jid);
+        // Version 0.2 accepted requests with nicknames of any length.
+        (is_free && nick.len() <= NICK_BYTES).then(|| nick.clone())
     }
 
-    /// Returns the account's JID if it is a member, admin or owner.
-    pub fn member(&self, account: &str) -> Option<&str> {
+    /// The accounts that want notifications while they are absent, ordered by JID. They get them only if they may read the room.
+    pub fn notified(&self) -> impl Iterator<Item = (&str, &Entry)> {
+        let all = self.by_jid.iter().map(|(jid, entry)| (jid.as_str(), entry));
+        all.filter(|(jid, entry)| entry.is_notified(jid))
+    }
+
+    /// Returns the account's JID if it is one of [`Affiliations::notified`].
+    pub fn if_notified(&self, account: &str) -> Option<&str> {
         let (jid, entry) = self.by_jid.get_key_value(account)?;
-        entry.is_member(jid).then_some(jid.as_str())
+        entry.is_notified(jid).then_some(jid.as_str())
     }
 
     /// The keys of reserved nicknames from `key` onwards, each with its holder.
@@ -207,15 +239,15 @@ impl Affiliations {
 
     /// Whether these changes remove the last owner. A room may already have none, if its owner's account was removed.
     pub fn would_lose_last_owner(&self, changes: &[RoomAffiliation]) -> bool {
-        let owner = Affiliation::Owner.as_str();
-        let last = |jid: &str| changes.iter().rfind(|change| change.jid == jid);
-        let stays = |jid: &str| last(jid).is_none_or(|change| change.affiliation == owner);
-        let mut owners = self.list(Affiliation::Owner).peekable();
-        owners.peek().is_some()
-            && !owners.any(|(jid, _)| stays(jid))
-            && !changes
-                .iter()
-                .any(|change| change.affiliation == owner && stays(&change.jid))
+        let mut owners: BTreeSet<&str> = self.owners.iter().map(String::as_str).collect();
+        for change in changes {
+            if change.affiliation == Affiliation::Owner.as_str() {
+                owners.insert(&change.jid);
+            } else {
+                owners.remove(change.jid.as_str());
+            }
+        }
+        owners.is_empty() && !self.owners.is_empty()
     }
 }
 

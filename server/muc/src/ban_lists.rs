@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use eider_core::ban_lists::{BanLists, Hashes, News, Source, has, restored};
 use eider_services::ban_lists::{Bans, Follower, entries_max};
-use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::muc::Role;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt};
 
+use crate::access::{self, Refusal};
 use crate::change::{NewRole, RankChanges};
 use crate::delivery;
 use crate::room::{Effects, Event, Room};
@@ -23,7 +24,7 @@ const ROOMS_AT_ONCE: usize = 16;
 impl Rooms {
     /// The ban lists, which rooms and federation rules share.
     pub fn ban_lists(&self) -> &Arc<BanLists> {
-        &self.0.ban_lists
+        &self.0.cache.ban_lists
     }
 
     /// Keeps the lists up to date until the server stops. Call it before serving clients, so that the stored entries apply.
@@ -36,7 +37,7 @@ impl Rooms {
             let follower = Follower {
                 config: shared.config.clone(),
                 storage: shared.storage.clone(),
-                lists: shared.ban_lists.clone(),
+                lists: shared.cache.ban_lists.clone(),
                 bans: Arc::new(Enforcer(shared.clone())),
                 routes: Arc::downgrade(&routes),
                 remote_domains: shared.remote_domains.clone(),
@@ -66,7 +67,7 @@ impl Rooms {
             is_purged,
         };
         let max = entries_max(&self.0.config.borrow(), &list);
-        let new = self.0.ban_lists.change(&list, news, max);
+        let new = self.0.cache.ban_lists.change(&list, news, max);
         if !new.is_empty() {
             Enforcer(self.0.clone()).banned(&list, new).await;
         }
@@ -92,12 +93,9 @@ impl Bans for Enforcer {
 }
 
 impl Shared {
-    /// Returns an error if a ban list excludes the account from all rooms of a service.
-    pub(crate) fn banned(&self, account: &BareJid, rooms: &str) -> Option<StanzaError> {
-        let has_lists = self.with_host(rooms, |host| !host.rooms.ban_lists.is_empty());
-        let list = has_lists.then(|| self.ban_lists.names(account, rooms))??;
-        let text = format!("your address or your server is on a ban list of this service: {list}");
-        Some(StanzaError::new(StanzaCondition::Forbidden).text(text))
+    /// Checks that no ban list excludes a user from all rooms of a service.
+    pub(crate) fn check_ban_lists(&self, user: &BareJid, service: &str) -> Result<(), Refusal> {
+        access::check_ban_lists(&self.cache, &self.config.borrow(), service, user)
     }
 }
 
@@ -114,7 +112,11 @@ impl Task {
         if is_occupant || delivery::is_farewell(&ask.stanza) {
             return None;
         }
-        let error = self.shared.banned(&ask.from.bare, self.jid.domain())?;
+        let refusal = self
+            .shared
+            .check_ban_lists(&ask.from.bare, self.jid.domain())
+            .err()?;
+        let error = StanzaError::from(refusal);
         let mut out = Effects::default();
         out.refuse(ask, &error.by(self.jid.to_jid()));
         Some(out)

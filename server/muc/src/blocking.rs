@@ -4,21 +4,22 @@
 //! A list applies to a real JID only if the list's owner may know that JID. Otherwise the owner could identify an anonymous
 //! occupant by blocking one candidate after another.
 
-use eider_base::errors::{separated, storage_error};
-use eider_config::Feature;
-use eider_core::account::cache::{CachedAccount, Known};
+use eider_base::errors::storage_error;
+use eider_core::account::cache::CachedAccount;
+use eider_core::account::reach::{PrivacyList, Refusal};
 use eider_core::push::{InRoom, Mentions, Wake};
+use eider_core::sessions::Sessions;
 use eider_storage::{Error, Timestamp};
 use eider_xep::request_kind;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
-use eider_xmpp::payload::blocking::blocked_error;
 use eider_xmpp::payload::muc::Affiliation;
-use eider_xmpp::payload::privacy::{Traffic, denied};
+use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::stanza::{Kind, Stanza};
 use futures_util::future::try_join_all;
 
 use crate::change::RankChanges;
+use crate::contact_policies::excludes;
 use crate::occupant::Occupant;
 use crate::room::{Incoming, Room};
 use crate::service::Shared;
@@ -138,70 +139,53 @@ impl Room {
     }
 }
 
-impl Shared {
-    /// The local account with this address. A remote address costs no query.
-    pub(crate) async fn account(&self, jid: &BareJid) -> Result<Known, Error> {
-        if self.config.borrow().host(jid.domain()).is_none() {
-            return Ok(None);
-        }
-        self.cache.load(jid).await
+/// Checks a stanza between `own`, whose account this is, and `other`. A contact policy applies even to an anonymous party.
+fn check(
+    account: &CachedAccount,
+    sessions: &Sessions,
+    own: &Party,
+    other: &Party,
+    traffic: Traffic,
+) -> Result<(), Refusal> {
+    if excludes(account, &other.real) {
+        return Err(Refusal::ContactPolicy);
     }
+    let list = PrivacyList::At(sessions, &own.real, traffic);
+    other
+        .addresses()
+        .try_for_each(|jid| account.check(jid, list))
+}
 
-    /// Whether the block list, a privacy list or a barrier of `own` stops a stanza from or to `other`. `account` belongs to
-    /// `own`.
-    fn lists_deny(
-        &self,
-        account: &CachedAccount,
-        own: &Party,
-        other: &Party,
-        traffic: Traffic,
-    ) -> bool {
-        let config = self.config.borrow().clone();
-        let host = config.host(own.real.domain());
-        let has_blocking = host.is_some_and(|host| host.has(Feature::Blocking));
-        other.addresses().any(|jid| {
-            (has_blocking && account.blocks(jid))
-                || self.cache.barriers.separates(&own.real, jid)
-                || account.refuses(&self.sessions, &own.real, jid, traffic)
-        })
-    }
-
-    /// Whether the recipient refuses the sender's stanza. `account` is the recipient's.
-    fn recipient_refuses(
-        &self,
-        account: &CachedAccount,
-        parties: &Parties,
-        traffic: Traffic,
-    ) -> bool {
-        let Parties { sender, recipient } = parties;
-        account.excludes(&sender.real) || self.lists_deny(account, recipient, sender, traffic)
-    }
-
-    /// The push notification that an account gets for a groupchat message. There is none if its contact policy excludes the
-    /// sender. If its block or privacy list stops the sender, mentions in the message are ignored.
-    pub(crate) fn wake(
-        &self,
-        room: &Room,
-        account: &CachedAccount,
-        message: &Stanza,
-        mut place: InRoom,
-        at: Timestamp,
-    ) -> Option<Wake> {
-        let wake = Wake::for_room(account, message, &place, at)?;
-        if (account.blocks_anybody() || account.privacy.is_some() || self.cache.barriers.is_used())
-            && let Some(parties) = room.parties_of_mention(message, account.bare())
-            && self.recipient_refuses(account, &parties, Traffic::Message)
-        {
-            if account.excludes(&parties.sender.real) {
-                return None;
-            }
+/// The push notification that an account gets for a groupchat message. There is none if its contact policy excludes the sender.
+/// If another rule stops the sender, mentions in the message are ignored.
+pub(crate) fn wake(
+    account: &CachedAccount,
+    sessions: &Sessions,
+    parties: Option<&Parties>,
+    message: &Stanza,
+    mut place: InRoom,
+    at: Timestamp,
+) -> Option<Wake> {
+    match parties.map(|parties| {
+        check(
+            account,
+            sessions,
+            &parties.recipient,
+            &parties.sender,
+            Traffic::Message,
+        )
+    }) {
+        None | Some(Ok(())) => {}
+        Some(Err(Refusal::ContactPolicy)) => return None,
+        Some(Err(_)) => {
             place.is_mentioned = false;
             place.mentions = Mentions::of(&Stanza::empty(Kind::Message));
-            return Wake::for_room(account, message, &place, at);
         }
-        Some(wake)
     }
+    Wake::for_room(account, message, &place, at)
+}
 
+impl Shared {
     /// Whether the recipient accepts the sender's stanza.
     ///
     /// # Errors
@@ -217,22 +201,14 @@ impl Shared {
             return Ok(true);
         }
         let failed = |error: Error| storage_error(&error);
-        if let Some(account) = self.account(&from).await.map_err(failed)? {
-            let is_beyond_barrier = |jid: &Jid| self.cache.barriers.separates(&sender.real, jid);
-            if account.excludes(&recipient.real) || recipient.addresses().any(is_beyond_barrier) {
-                return Err(separated());
-            }
-            if self.lists_deny(&account, sender, recipient, Traffic::Other) {
-                let is_blocked = recipient.addresses().any(|jid| account.blocks(jid));
-                return Err(if is_blocked {
-                    blocked_error()
-                } else {
-                    denied()
-                });
-            }
+        if let Some(account) = self.cache.load_local(&from).await.map_err(failed)? {
+            check(&account, &self.sessions, sender, recipient, Traffic::Other)
+                .map_err(Refusal::own_error)?;
         }
-        let account = self.account(&to).await.map_err(failed)?;
-        Ok(account.is_none_or(|account| !self.recipient_refuses(&account, parties, traffic)))
+        let account = self.cache.load_local(&to).await.map_err(failed)?;
+        Ok(account.is_none_or(|account| {
+            check(&account, &self.sessions, recipient, sender, traffic).is_ok()
+        }))
     }
 
     /// Checks that a user adds only people whom they could invite. Members get mention and push notifications.

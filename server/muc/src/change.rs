@@ -1,7 +1,7 @@
 //! Persistent changes to a room, such as affiliations, configuration and destruction. [`Change`] describes the database write.
 //! [`Update`] is applied and announced to the occupants after that write has succeeded.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use eider_storage::{Position, RoomAffiliation, RoomGone, RoomSettings};
 use eider_xmpp::element::Element;
@@ -11,6 +11,7 @@ use eider_xmpp::payload::muc::user::{self, Destroy, Item};
 use eider_xmpp::payload::muc::{Affiliation, Role};
 use eider_xmpp::stanza::{Kind, Stanza};
 
+use crate::access::{Refusal, check_affiliation};
 use crate::affiliation::Entry;
 use crate::config::RoomConfig;
 use crate::hats::HatChange;
@@ -231,7 +232,10 @@ impl Room {
             let before = self.affiliations.own(&new.jid);
             self.affiliations.set(new);
             let after = self.affiliations.own(&new.jid);
-            if before != after && !visible.contains(new.jid.as_str()) {
+            if before != after
+                && !visible.contains(new.jid.as_str())
+                && new.jid != self.jid.as_str()
+            {
                 unseen.push((new.jid.as_str(), after));
             }
         }
@@ -272,21 +276,24 @@ impl Room {
         shown: &mut Vec<(String, Role, Option<String>)>,
     ) {
         let mut to_remove = Vec::new();
+        let changes: HashMap<&str, _> = changes.iter().map(|new| (new.jid.as_str(), new)).collect();
         let keys: Vec<String> = self.occupants.iter().map(|(key, _)| key.clone()).collect();
         for key in keys {
             let Some(occupant) = self.occupants.get_mut(&key) else {
                 continue;
             };
             let affiliation = self.affiliations.of(&occupant.account);
-            let is_outside = self.config.members_only && affiliation < Affiliation::Member;
-            let of = |jid: &str| changes.iter().find(|new| new.jid == jid);
+            let of = |jid: &str| changes.get(jid).copied();
             let reason = of(occupant.account.as_str()).or_else(|| of(occupant.account.domain()));
             let reason = reason.and_then(|new| new.reason.clone());
             let was = std::mem::replace(&mut occupant.affiliation, affiliation);
-            if affiliation == Affiliation::Outcast {
-                to_remove.push((key, 301, reason));
-            } else if is_outside {
-                to_remove.push((key, non_member_code, reason));
+            if let Err(refusal) = check_affiliation(affiliation, &self.config) {
+                let code = if refusal == Refusal::Banned {
+                    301
+                } else {
+                    non_member_code
+                };
+                to_remove.push((key, code, reason));
             } else if was != affiliation {
                 let role = role::after(occupant.role, was, affiliation, &self.config);
                 let before = std::mem::replace(&mut occupant.role, role);

@@ -9,13 +9,14 @@ use std::time::Duration;
 
 use eider_base::errors::storage_error;
 use eider_core::account::cache::CachedAccount;
+use eider_core::account::reach::{PrivacyList, Refusal};
 use eider_storage::Error;
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
-use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::muc::{Affiliation, Join, Role};
-use eider_xmpp::stanza::{Kind, PresenceType};
+use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
 use tokio::time::Instant;
 
 use crate::change::{NewRole, RankChanges};
@@ -30,8 +31,19 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// After an account has changed, the occupants are checked before the next message, whose broadcast visits them all anyway.
 /// Other stanzas cause a check at most this often, because accounts change all the time on a large server.
 const RECHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
-const REASON: &str =
+pub(crate) const REASON: &str =
     "a contact policy on this server does not allow you to share this room with one of its users";
+
+fn is_join(stanza: &Stanza) -> bool {
+    stanza.kind() == Kind::Presence
+        && stanza.presence_type() == Ok(PresenceType::Available)
+        && stanza.has("x", ns::MUC)
+}
+
+/// Whether an account's contact policy excludes an address. Other rules do not keep two users from sharing a room.
+pub(crate) fn excludes(account: &CachedAccount, other: &Jid) -> bool {
+    account.check(other, PrivacyList::Skip) == Err(Refusal::ContactPolicy)
+}
 
 /// The last check of all occupants of a room.
 #[derive(Clone, Copy)]
@@ -51,37 +63,15 @@ impl Shared {
         if !handle.may_block() || handle.mailbox.lost_since().is_some() {
             return Ok(None);
         }
-        let account = self.account(&occupant.account).await?;
+        let account = self.cache.load_local(&occupant.account).await?;
         Ok(account.filter(|account| account.has_policy()))
-    }
-
-    /// Whether the room has owners, and all their policies exclude this user. Without this check, the user and an owner could
-    /// communicate through the room's history by joining at different times.
-    async fn owners_exclude(&self, room: &Room, user: &Jid) -> Result<bool, Error> {
-        let mut has_owner = false;
-        for owner in &room.affiliations.owners {
-            let account = match BareJid::parse(owner) {
-                Ok(owner) if owner.domain() != user.domain() => self.account(&owner).await?,
-                _ => None,
-            };
-            if account.is_none_or(|account| !account.excludes(user)) {
-                return Ok(false);
-            }
-            has_owner = true;
-        }
-        Ok(has_owner)
     }
 
     /// Checks a stanza from a user who is not in the room. Returns the keys of the occupants who must leave for this user to
     /// join, or `None` if the user is refused. An occupant cannot lock out an admin or owner of a higher rank.
     async fn admit(&self, room: &Room, ask: &Incoming) -> Result<Option<Vec<String>>, Error> {
         let (user, stanza) = (&ask.from, &ask.stanza);
-        let is_presence = stanza.kind() == Kind::Presence;
-        let is_available = is_presence && stanza.presence_type() == Ok(PresenceType::Available);
-        let x = stanza.child("x", ns::MUC).filter(|_| is_available);
-        if (x.is_some() || !is_presence) && self.owners_exclude(room, &user.full).await? {
-            return Ok(None);
-        }
+        let x = stanza.child("x", ns::MUC).filter(|_| is_join(stanza));
         let mut leaving = Vec::new();
         // A subscriber may write only while it could join.
         let is_writing = stanza.kind() == Kind::Message && room.is_inside(ask);
@@ -91,7 +81,7 @@ impl Shared {
         else {
             return Ok(Some(leaving));
         };
-        let own = self.account(&user.bare).await?;
+        let own = self.cache.load_local(&user.bare).await?;
         let own = own.filter(|own| own.has_policy());
         if own.is_none()
             && room.occupants.is_mixed()
@@ -104,8 +94,8 @@ impl Shared {
                 self.with_policy(occupant).await?,
                 &occupant.newest().handle.full,
             );
-            if own.as_ref().is_some_and(|own| own.excludes(jid))
-                || theirs.is_some_and(|theirs| theirs.excludes(&user.full))
+            if own.as_ref().is_some_and(|own| excludes(own, jid))
+                || theirs.is_some_and(|theirs| excludes(&theirs, &user.full))
             {
                 if rank < Affiliation::Admin || rank <= occupant.affiliation {
                     return Ok(None);
@@ -121,9 +111,10 @@ impl Shared {
         for (own, other) in [(one, other), (other, one)] {
             if own.domain() != other.domain()
                 && self
-                    .account(&own.bare())
+                    .cache
+                    .load_local(&own.bare())
                     .await?
-                    .is_some_and(|own| own.excludes(other))
+                    .is_some_and(|own| excludes(&own, other))
             {
                 return Ok(true);
             }
@@ -143,7 +134,7 @@ impl Shared {
                     domains.insert(one.account.domain(), &client.handle.full);
                 }
             }
-            if domains.values().any(|jid| account.excludes(jid)) {
+            if domains.values().any(|jid| excludes(&account, jid)) {
                 keys.push(key.clone());
             }
         }
@@ -180,6 +171,11 @@ impl Task {
         let RoomState::Room(room) = &mut self.state else {
             return Ok(());
         };
+        if ask.stanza.kind() != Kind::Presence || is_join(&ask.stanza) {
+            let config = self.shared.config.borrow().clone();
+            room.check_outer_rules(&self.shared.cache, &config, &ask.from.bare)
+                .await?;
+        }
         let leaving = self.shared.admit(room, ask).await;
         let leaving = leaving.map_err(|error| storage_error(&error))?;
         let leaving = leaving.ok_or_else(|| refuse(StanzaCondition::NotAllowed).text(REASON))?;

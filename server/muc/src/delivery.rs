@@ -7,10 +7,12 @@ use eider_base::fault;
 use eider_base::fault::Point;
 use eider_base::metrics::Metrics;
 use eider_core::account::cache::AccountCache;
+use eider_core::account::reach::PrivacyList;
 use eider_core::push::visible;
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::mailbox::{Delivery, Refused};
 use eider_core::sessions::outlet::Batch;
+use eider_storage::Error;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::payload::hints;
 use eider_xmpp::stanza::{Kind, PresenceType, Stanza, error_reply};
@@ -24,10 +26,29 @@ pub fn answer(to: &Arc<SessionHandle>, stanza: Stanza) -> bool {
     to.mailbox.push(Delivery::answer(stanza)).is_ok()
 }
 
-/// Whether a joining client gets this presence or history message. It gets nothing from occupants that it blocks, because it
+/// Whether a client gets a stanza of the room. It gets nothing from occupants that it blocks, not even their presence, because it
 /// would not see them leave either.
-pub async fn is_shown(to: &SessionHandle, stanza: &Stanza, cache: &AccountCache) -> bool {
-    !(may_block(cache, to) && blocks(cache, to, stanza).await)
+///
+/// # Errors
+/// The client's account cannot be read.
+pub async fn is_shown(
+    to: &SessionHandle,
+    stanza: &Stanza,
+    cache: &AccountCache,
+) -> Result<bool, Error> {
+    let Some(from) = stanza.from() else {
+        return Ok(true);
+    };
+    let account = match to.may_block().then(|| cache.cached(to.bare.as_str())) {
+        None => None,
+        Some(Some(known)) => known,
+        Some(None) => Box::pin(cache.load_local(&to.bare)).await?,
+    };
+    // A barrier between the client and the room may have been configured after the client joined.
+    Ok(match account {
+        Some(account) => account.allows(from, PrivacyList::Skip),
+        None => !cache.barriers.separates(&to.full, from),
+    })
 }
 
 /// Whether a stanza is an unavailable presence.
@@ -110,8 +131,17 @@ pub async fn broadcast(
             continue;
         }
         let handle = &client.handle;
-        if may_block(cache, handle) && blocks(cache, handle, stanza).await {
-            continue;
+        if may_block(cache, handle) {
+            let is_shown = is_shown(handle, stanza, cache).await;
+            // The client catches up once its account can be read, as if its mailbox had been full.
+            late.extend(is_shown.is_err().then(|| Undelivered {
+                to: handle.clone(),
+                stanza: stanza.clone(),
+                refused: Some(Refused::Full),
+            }));
+            if !matches!(is_shown, Ok(true)) {
+                continue;
+            }
         }
         let is_live = client.delivery_state == DeliveryState::Live && (wakes || handle.is_awake());
         let delivery = is_live.then(|| Delivery::room(stanza.clone(), frame.position));
@@ -134,13 +164,16 @@ pub async fn broadcast(
 /// Sends a missed broadcast to one client, unless it blocks the sender.
 ///
 /// # Errors
-/// The client's mailbox refused it.
+/// The client's mailbox refused it, or its account cannot be read.
 pub async fn send_missed(
     to: &Arc<SessionHandle>,
     (stanza, position): (Stanza, i64),
     cache: &AccountCache,
 ) -> Result<(), Refused> {
-    if may_block(cache, to) && blocks(cache, to, &stanza).await {
+    if !is_shown(to, &stanza, cache)
+        .await
+        .map_err(|_| Refused::Full)?
+    {
         return Ok(());
     }
     to.mailbox.push(Delivery::room(stanza, position))
@@ -150,30 +183,11 @@ fn may_block(cache: &AccountCache, handle: &SessionHandle) -> bool {
     handle.may_block() || cache.barriers.is_used()
 }
 
-async fn blocks(cache: &AccountCache, handle: &SessionHandle, stanza: &Stanza) -> bool {
-    // An information barrier between the client and the room may have been configured after the client joined.
-    if stanza
-        .from()
-        .is_some_and(|from| cache.barriers.separates(&handle.full, from))
-    {
-        return true;
-    }
-    if !handle.may_block() {
-        return false;
-    }
-    let known = match cache.cached(handle.bare.as_str()) {
-        Some(known) => known,
-        None => cache.load(&handle.bare).await.unwrap_or_default(),
-    };
-    let from = stanza.from();
-    known.is_some_and(|account| from.is_some_and(|from| account.blocks(from)))
-}
-
 /// Records whether a joining client blocks anyone. Broadcasts check the block list only for clients that do.
 pub async fn note_blocks(cache: &AccountCache, handle: &SessionHandle) {
     // Cleared before the lookup, so that a concurrent change of the block list sets it again.
     handle.set_may_block(false);
-    let known = cache.load(&handle.bare).await;
+    let known = cache.load_local(&handle.bare).await;
     let blocks_nobody =
         known.is_ok_and(|known| known.is_none_or(|account| !account.blocks_anybody()));
     if !blocks_nobody {

@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 
 use crate::delivery;
 use crate::moderation::Redaction;
-use crate::room::{Effect, Effects, Frame, Incoming};
+use crate::room::{Effect, Effects, Event, Frame, Incoming};
 use crate::task::{RoomState, Task};
 
 impl Task {
@@ -42,8 +42,15 @@ impl Task {
         match effect {
             Effect::Answer(to, stanza) => self.answer(&to, stanza),
             Effect::Show(to, stanza) => {
-                if delivery::is_shown(&to, &stanza, &self.shared.cache).await {
-                    self.answer(&to, stanza);
+                match delivery::is_shown(&to, &stanza, &self.shared.cache).await {
+                    Ok(true) => self.answer(&to, stanza),
+                    Ok(false) => {}
+                    Err(_) => {
+                        queue.retain(
+                            |next| !matches!(next, Effect::Show(other, _) if other.key == to.key),
+                        );
+                        return self.apply(Event::Lost(to));
+                    }
                 }
             }
             Effect::Send(to, stanza) if stanza.kind() == Kind::Iq => {

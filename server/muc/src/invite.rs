@@ -100,6 +100,7 @@ impl Room {
             if self.config.members_only && affiliation == Affiliation::None && is_account {
                 let member = Entry {
                     affiliation: Affiliation::Member,
+                    nick: self.affiliations.nick_as_member(account.as_str()),
                     ..Entry::unaffiliated(self.affiliations.get(account.as_str()))
                 };
                 ranks.affiliations.push(member.stored(account.as_str()));

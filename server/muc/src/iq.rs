@@ -9,9 +9,10 @@ use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
 use eider_xmpp::payload::disco::{Identity, Info, Item, items};
-use eider_xmpp::payload::muc::Affiliation;
 use eider_xmpp::stanza::{IqType, Stanza};
 
+use crate::access::Refusal;
+use crate::affiliation::Entry;
 use crate::room::{Effect, Effects, Incoming, Room};
 use crate::{nick, refuse};
 
@@ -106,17 +107,15 @@ impl Room {
         })
     }
 
-    /// Handles an archive query, which is allowed for anyone who may join. Without a public log, a user with no affiliation has
-    /// to join first.
+    /// Handles an archive query. XEP-0313 knows only the error `forbidden`.
     fn query_archive(&self, ask: &Incoming, out: &mut Effects) -> Result<(), StanzaError> {
         if !self.is_archived() {
             return Err(refuse(StanzaCondition::ServiceUnavailable));
         }
-        let admitted = self.admits(ask, None);
-        let affiliation = admitted.map_err(|_| refuse(StanzaCondition::Forbidden))?;
-        if !self.config.public_log && !self.is_inside(ask) && affiliation == Affiliation::None {
-            let text = "this room has no public log; join it to read its archive";
-            return Err(refuse(StanzaCondition::Forbidden).text(text));
+        match self.access().read(&ask.from.bare, self.is_inside(ask)) {
+            Ok(()) => {}
+            Err(Refusal::NoPublicLog) => return Err(Refusal::NoPublicLog.into()),
+            Err(_) => return Err(refuse(StanzaCondition::Forbidden)),
         }
         out.0
             .push(Effect::Archive(ask.clone(), self.visible_senders(ask)));
@@ -218,7 +217,7 @@ impl Room {
             None => Ok(self.disco_info()),
             Some("x-roomuser-item") => {
                 let entry = self.affiliations.get(ask.from.bare.as_str());
-                let nick = entry.and_then(|entry| entry.nick.as_deref());
+                let nick = entry.and_then(Entry::reserved_nick);
                 let identity = nick.map(|nick| Identity::new("conference", "text").named(nick));
                 Ok(Info {
                     node: node.map(str::to_owned),

@@ -8,6 +8,7 @@
 
 mod abandoned_rooms;
 mod absent_members;
+mod access;
 mod admin;
 mod affiliation;
 mod anonymity;
@@ -62,12 +63,12 @@ mod task;
 mod tests;
 mod unloading;
 
+pub use access::readable_after;
 pub use config::RoomConfig;
 pub use creating::{settings_of_command, settings_of_group};
 pub use delivery::is_farewell;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::nick;
-pub use hidden_history::readable_after;
 pub use operator_commands::change_stored;
 pub use operator_queries::{OccupantSummary, fields_of};
 pub use service::{Rooms, RoomsParts, name_of};

@@ -176,7 +176,6 @@ impl Task {
     fn readmit(&self, room: &mut Room, inside: &[RoomOccupant], leaver: Option<u64>) -> Effects {
         let (mut effects, mut missing) = (Effects::default(), BTreeMap::new());
         let mut readmitted = Vec::new();
-        let password = room.config.password.clone();
         for stored in inside {
             let Some(key) = nick::key(&stored.nick) else {
                 continue;
@@ -186,8 +185,11 @@ impl Task {
                 continue;
             };
             let presence = Stanza::parse_stored(stored.presence.clone()).ok();
-            let may_enter = room.may_enter(&from.bare, password.as_deref()).is_ok()
-                && self.shared.banned(&from.bare, self.jid.domain()).is_none();
+            let may_enter = room.access().enter(&from.bare, true).is_ok()
+                && self
+                    .shared
+                    .check_ban_lists(&from.bare, self.jid.domain())
+                    .is_ok();
             if let Some(stanza) = presence.filter(|_| may_enter) {
                 let role = Role::from_name(&stored.role);
                 let ask = Incoming { from, stanza };

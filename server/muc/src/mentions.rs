@@ -64,7 +64,7 @@ impl Room {
             Some(nick) if jid.bare() == self.jid => self.affiliations.holder(&nick::key(nick)?)?,
             _ => jid.bare_str(),
         };
-        self.affiliations.member(account)
+        self.affiliations.if_notified(account)
     }
 
     /// Adds the members whose reserved nickname, of one or more words, occurs in the text.
@@ -81,7 +81,7 @@ impl Room {
                 let key = words.trim();
                 match self.affiliations.nicks_from(key).next() {
                     Some((nick, account)) if nick == key => {
-                        found.extend(self.affiliations.member(account));
+                        found.extend(self.affiliations.if_notified(account));
                     }
                     Some((nick, _)) if nick.starts_with(key) => {}
                     _ => break,

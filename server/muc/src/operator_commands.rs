@@ -54,9 +54,9 @@ fn apply_change(
             None => form = form.with(Field::new(*var, FieldKind::TextSingle).value(value)),
         }
     }
-    let was_archived = config.archived;
-    let mut config = config.submit(&form)?.config;
-    config.archived &= was_archived || archives;
+    let before = config;
+    let mut config = before.submit(&form)?.config;
+    config.archived &= before.archived || archives;
     let mut affiliations = Vec::new();
     for (jid, affiliation) in &change.affiliations {
         let affiliation = Affiliation::from_name(affiliation).ok_or_else(|| {
@@ -68,7 +68,7 @@ fn apply_change(
             .map_err(|_| refuse(format!("{jid} is not a valid account address")))?;
         check_holder(&jid, affiliation)?;
         let old = known.get(jid.as_str());
-        let nick = old.and_then(|entry| entry.nick.clone());
+        let nick = known.nick_as_member(jid.as_str());
         let entry = Entry {
             affiliation,
             nick: nick.filter(|_| affiliation > Affiliation::None),
@@ -79,6 +79,7 @@ fn apply_change(
     if known.would_lose_last_owner(&affiliations) {
         return Err(refuse("a room must keep at least one owner"));
     }
+    known.end_for_password(before, &config, &mut affiliations);
     known.end_lapsed(&config, &mut affiliations);
     known.add_subscriptions(&config, &change.subscriptions, &mut affiliations)?;
     Ok((config, affiliations))

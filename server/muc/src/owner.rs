@@ -79,7 +79,7 @@ impl Room {
 
     fn form(&self) -> Element {
         let jids = |affiliation| -> Vec<&str> {
-            let list = self.affiliations.list(affiliation);
+            let list = self.listed(affiliation);
             list.map(|(jid, _)| jid).collect()
         };
         let (admins, owners) = (jids(Affiliation::Admin), jids(Affiliation::Owner));
@@ -115,6 +115,8 @@ impl Room {
                 refuse(StanzaCondition::Conflict).text("a room must keep at least one owner")
             );
         }
+        self.affiliations
+            .end_for_password(&self.config, &submitted.config, &mut affiliations);
         if submitted.config == self.config && affiliations.is_empty() {
             out.result(ask, None);
             return Ok(());

@@ -222,7 +222,7 @@ impl Room {
     }
 
     /// §7.10: the account's reserved nickname and its key, if the room enforces reserved nicknames.
-    fn enforced_nick(&self, ask: &Incoming) -> Option<(String, String)> {
+    pub(crate) fn enforced_nick(&self, ask: &Incoming) -> Option<(String, String)> {
         let entry = self.affiliations.get(ask.from.bare.as_str());
         let entry = entry.filter(|entry| self.config.reserved_nicks && !entry.pending);
         let nick = entry?.nick.clone()?;

@@ -7,14 +7,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use eider_config::Feature;
+use eider_config::{Config, Feature};
+use eider_core::account::cache::CachedAccount;
 use eider_core::push::{InRoom, Mentions, Push, Wake, is_retraction, visible};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
+use eider_xmpp::payload::muc::Affiliation;
 use eider_xmpp::stanza::Stanza;
 use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, timeout_at};
 
+use crate::blocking::wake;
 use crate::nick;
 use crate::room::Room;
 use crate::service::Shared;
@@ -29,12 +32,18 @@ const LOADS_AT_ONCE: usize = 4;
 /// A room's members and occupants that may have registered for push notifications.
 #[derive(Default)]
 pub(crate) struct Wakeable {
-    /// Each with its current or reserved nickname.
-    accounts: Vec<(BareJid, Option<String>)>,
+    accounts: Vec<Candidate>,
     /// The [`versions`] for which the list is valid. A change of affiliations resets the whole list.
     built_for: Option<(u64, u64)>,
     /// When a message last waited for the whole [`LOAD_TIMEOUT`].
     timed_out_at: Option<Instant>,
+}
+
+struct Candidate {
+    account: BareJid,
+    /// Its current or reserved nickname.
+    nick: Option<String>,
+    is_occupant: bool,
 }
 
 fn versions(shared: &Shared, room: &Room) -> Option<(u64, u64)> {
@@ -58,7 +67,7 @@ impl Task {
         }
         // Boxed, so that the task of every room stays small.
         Box::pin(prepare(shared, room)).await;
-        select(shared, push, room, message)
+        Box::pin(select(shared, push, room, message)).await
     }
 }
 
@@ -77,7 +86,7 @@ async fn prepare(shared: &Shared, room: &mut Room) {
         return;
     }
     let mut uncached = Vec::new();
-    for (account, _) in &room.wakeable.accounts {
+    for Candidate { account, .. } in &room.wakeable.accounts {
         if cache.cached(account.as_str()).is_none() {
             uncached.push(account.clone());
         }
@@ -88,7 +97,7 @@ async fn prepare(shared: &Shared, room: &mut Room) {
     let loading = stream::iter(uncached).for_each_concurrent(LOADS_AT_ONCE, load);
     let _ = timeout_at(deadline, loading).await;
     room.wakeable.timed_out_at = (Instant::now() >= deadline).then(Instant::now);
-    room.wakeable.accounts.retain(|(account, _)| {
+    room.wakeable.accounts.retain(|Candidate { account, .. }| {
         let cached = cache.cached(account.as_str());
         cached.is_none_or(|known| known.is_some_and(|known| known.push.is_some()))
     });
@@ -99,25 +108,31 @@ fn list(shared: &Shared, room: &Room) -> Wakeable {
     let built_for = versions(shared, room);
     let may_have_push = |account: &str| shared.cache.registered.may_contain(account);
     let mut nicks = BTreeMap::new();
-    let subscribers = room.affiliations.subscribers.iter().map(String::as_str);
-    let subscribers = subscribers.filter(|account| room.gets_messages(account));
-    for account in room.affiliations.members().chain(subscribers) {
-        if may_have_push(account) {
-            let entry = room.affiliations.get(account);
-            nicks.insert(account, entry.and_then(|entry| entry.nick.as_deref()));
+    for (account, entry) in room.affiliations.notified() {
+        let is_muted = entry.affiliation < Affiliation::Member
+            && entry.subscription.is_some()
+            && !room.gets_messages(account);
+        if may_have_push(account) && !is_muted {
+            nicks.insert(account, (entry.nick.as_deref(), false));
         }
     }
     for (_, occupant) in room.occupants.iter() {
         if may_have_push(occupant.account.as_str()) {
-            nicks.insert(occupant.account.as_str(), Some(occupant.nick()));
+            nicks.insert(occupant.account.as_str(), (Some(occupant.nick()), true));
         }
     }
     let config = shared.config.borrow().clone();
-    let local = nicks.into_iter().filter_map(|(account, nick)| {
-        let account = BareJid::parse(account).ok()?;
-        let is_local = config.host(account.domain()).is_some();
-        is_local.then_some((account, nick.map(str::to_owned)))
-    });
+    let local = nicks
+        .into_iter()
+        .filter_map(|(account, (nick, is_occupant))| {
+            let account = BareJid::parse(account).ok()?;
+            config.host(account.domain())?;
+            Some(Candidate {
+                account,
+                nick: nick.map(str::to_owned),
+                is_occupant,
+            })
+        });
     let accounts = local.collect();
     Wakeable {
         accounts,
@@ -126,8 +141,30 @@ fn list(shared: &Shared, room: &Room) -> Wakeable {
     }
 }
 
+/// Returns a test for whether an account has sent the message.
+fn sender_test<'a>(room: &'a Room, message: &'a Stanza) -> impl Fn(&BareJid) -> bool + 'a {
+    let speaker = message.from().and_then(Jid::resource).and_then(nick::key);
+    let speaker = speaker.and_then(|key| room.occupants.get(&key));
+    // A message from a subscriber or the API has no occupant, but it has the occupant id of its sender's account.
+    let id = message.find("occupant-id", ns::OCCUPANT_ID);
+    move |account| match (speaker, &id) {
+        (Some(speaker), _) => speaker.account == *account,
+        (None, Some(id)) => room.occupant_id(account).as_str().as_bytes() == id.bytes,
+        (None, None) => false,
+    }
+}
+
+/// Whether an absent account may read the room. If that cannot be read, the notification counts as dropped.
+async fn may_notify(shared: &Shared, config: &Config, room: &Room, account: &BareJid) -> bool {
+    let verdict = room.may_notify(&shared.cache, config, account).await;
+    verdict.unwrap_or_else(|_| {
+        shared.metrics.push("dropped");
+        false
+    })
+}
+
 /// Returns the devices of cached accounts. Other accounts are loaded and woken in the background.
-fn select(shared: &Shared, push: &Arc<Push>, room: &Room, message: &Stanza) -> Vec<Wake> {
+async fn select(shared: &Shared, push: &Arc<Push>, room: &Room, message: &Stanza) -> Vec<Wake> {
     if room.wakeable.accounts.is_empty() {
         return Vec::new();
     }
@@ -136,22 +173,19 @@ fn select(shared: &Shared, push: &Arc<Push>, room: &Room, message: &Stanza) -> V
         eider_base::clock::timestamp(),
     );
     let (mentioned, mentions) = (room.mentioned(message), Mentions::of(message));
-    let speaker = message.from().and_then(Jid::resource).and_then(nick::key);
-    let speaker = speaker.and_then(|key| room.occupants.get(&key));
-    // A message from a subscriber or the API has no occupant, but it has the occupant id of its sender's account.
-    let id = message.find("occupant-id", ns::OCCUPANT_ID);
-    let is_sender = |account: &BareJid| match (speaker, &id) {
-        (Some(speaker), _) => speaker.account == *account,
-        (None, Some(id)) => room.occupant_id(account).as_str().as_bytes() == id.bytes,
-        (None, None) => false,
-    };
+    let is_sender = sender_test(room, message);
     let (mut wakes, mut uncached) = (Vec::new(), Vec::new());
-    for (account, nick) in &room.wakeable.accounts {
+    for Candidate {
+        account,
+        nick,
+        is_occupant,
+    } in &room.wakeable.accounts
+    {
         let host = config.host(account.domain());
-        if !host.is_some_and(|host| host.has(Feature::Push))
-            || is_sender(account)
-            || shared.banned(account, room.jid.domain()).is_some()
-        {
+        if !host.is_some_and(|host| host.has(Feature::Push)) || is_sender(account) {
+            continue;
+        }
+        if !is_occupant && !may_notify(shared, &config, room, account).await {
             continue;
         }
         let is_subscribed = room.gets_messages(account.as_str());
@@ -163,13 +197,34 @@ fn select(shared: &Shared, push: &Arc<Push>, room: &Room, message: &Stanza) -> V
             mentions: mentions.clone(),
         };
         match shared.cache.cached(account.as_str()) {
-            Some(Some(known)) => wakes.extend(shared.wake(room, &known, message, place, at)),
+            Some(Some(known)) => {
+                let parties = known
+                    .has_rules()
+                    .then(|| room.parties_of_mention(message, account))
+                    .flatten();
+                wakes.extend(wake(
+                    &known,
+                    &shared.sessions,
+                    parties.as_ref(),
+                    message,
+                    place,
+                    at,
+                ));
+            }
             Some(None) => {}
-            None => uncached.push((account.clone(), place)),
+            None => {
+                let parties = room.parties_of_mention(message, account);
+                let sessions = shared.sessions.clone();
+                let message = message.clone();
+                let select = move |known: &CachedAccount| {
+                    wake(known, &sessions, parties.as_ref(), &message, place, at)
+                };
+                uncached.push((account.clone(), select));
+            }
         }
     }
     if !uncached.is_empty() {
-        push.wake_after_loading(uncached, message.clone(), room.real_sender(message), at);
+        push.wake_after_loading(uncached);
     }
     wakes
 }

@@ -86,9 +86,8 @@ impl Room {
         key: &str,
         out: &mut Effects,
     ) -> bool {
-        let password = self.config.password.clone();
         let is_taken = (self.occupants.get(key)).is_some_and(|one| one.account != session.bare);
-        if is_taken || self.may_enter(&session.bare, password.as_deref()).is_err() {
+        if is_taken || self.access().enter(&session.bare, true).is_err() {
             return false;
         }
         let presence = Stanza::empty(Kind::Presence);
@@ -171,8 +170,8 @@ impl Task {
         let may_be_unknown = self.loaded_at.elapsed() < REJOIN_WINDOW
             && self
                 .shared
-                .banned(&session.bare, self.jid.domain())
-                .is_none();
+                .check_ban_lists(&session.bare, self.jid.domain())
+                .is_ok();
         let Some(room) = self.room() else {
             let mut out = Effects::default();
             out.send(session, not_joined_presence(Some(address)));

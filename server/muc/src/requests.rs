@@ -8,7 +8,7 @@ use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::data_forms::{Field, FieldKind, Form, FormKind};
-use eider_xmpp::payload::muc::{Affiliation, Role};
+use eider_xmpp::payload::muc::{Affiliation, Role, entrants};
 use eider_xmpp::stanza::Fragment;
 
 use crate::affiliation::Entry;
@@ -17,7 +17,10 @@ use crate::occupant::Occupant;
 use crate::room::{Effect, Effects, Incoming, Room};
 use crate::{nick, refuse};
 
-const NICK: &str = "muc#register_roomnick";
+/// The most requests for membership that can await approval. Each admin who joins gets all of them.
+const REQUESTS_MAX: usize = 200;
+
+const NICK: &str = entrants::NICK_FIELD;
 const ALLOW_MEMBER: &str = "muc#register_allow";
 const ALLOW_VOICE: &str = "muc#request_allow";
 const ROOM_NICK: &str = "muc#roomnick";
@@ -39,18 +42,18 @@ impl Room {
     ) -> Result<(), StanzaError> {
         let account = &ask.from.bare;
         let affiliation = self.affiliations.of(account);
-        // A server or gateway that registered itself would make members of all its users.
+        // The entry of a server or gateway would apply to all its users.
         if affiliation == Affiliation::Outcast || account.localpart().is_none() {
             return Err(refuse(StanzaCondition::Forbidden));
         }
         let entry = self.affiliations.get(account.as_str());
-        let is_known = affiliation > Affiliation::None;
+        let reserved = entry.and_then(Entry::reserved_nick);
+        let is_known = affiliation > Affiliation::None || reserved.is_some();
         if !self.config.registration && !is_known {
             return Err(refuse(StanzaCondition::NotAllowed));
         }
         if !set {
-            let nick = entry.and_then(|entry| entry.nick.as_deref());
-            out.result(ask, Some(form_for(is_known, nick)));
+            out.result(ask, Some(form_for(is_known, reserved)));
             return Ok(());
         }
         if query.has("remove", ns::REGISTER) {
@@ -62,28 +65,54 @@ impl Room {
             self.store_entry(ask, account.as_str(), &Entry::unaffiliated(entry), out);
             return Ok(());
         }
+        let new = self.registered(ask, query)?;
+        if entry == Some(&new) {
+            // Some clients register each time they join.
+            out.result(ask, None);
+        } else {
+            self.store_entry(ask, account.as_str(), &new, out);
+        }
+        Ok(())
+    }
+
+    /// The requester's entry after a registration. It reserves a nickname, but never gives an affiliation. For a user who may not
+    /// enter, it is a request for membership, which an admin must approve.
+    fn registered(&self, ask: &Incoming, query: &Element) -> Result<Entry, StanzaError> {
         let form = query.child("x", ns::DATA_FORMS);
         let form = form.and_then(|form| Form::parse(form).ok());
         let form = form.filter(|form| form.kind == FormKind::Submit);
         let nick = form.as_ref().and_then(|form| form.value(NICK));
         let nick = nick
             .ok_or_else(|| refuse(StanzaCondition::BadRequest).text("the nickname is missing"))?;
-        let key = nick::key(nick).ok_or_else(|| refuse(StanzaCondition::NotAcceptable))?;
-        let holder = self.affiliations.holder(&key);
-        if holder.is_some_and(|holder| holder != account.as_str()) {
-            return Err(refuse(StanzaCondition::Conflict));
-        }
-        // A user who could not join needs an admin's approval, because members receive the messages that mention them.
-        let is_occupant = self.occupants.of(ask.from.key).is_some();
-        let lacks_password = self.config.password.is_some() && !is_occupant;
-        let entry = Entry {
-            affiliation: affiliation.max(Affiliation::Member),
-            pending: !is_known && (self.config.members_only || lacks_password),
+        let key = nick::key(nick).filter(|_| self.jid.with_resource(nick).is_ok());
+        let key = key.ok_or_else(|| {
+            refuse(StanzaCondition::NotAcceptable).text("the nickname is invalid or too long")
+        })?;
+        let old = self.affiliations.get(ask.from.bare.as_str());
+        let is_affiliated = self.affiliations.of(&ask.from.bare) > Affiliation::None;
+        let new = Entry {
+            pending: !is_affiliated && self.admits(ask, None).is_err(),
             nick: Some(nick.to_owned()),
-            ..Entry::unaffiliated(entry)
+            ..old.cloned().unwrap_or_default()
         };
-        self.store_entry(ask, account.as_str(), &entry, out);
-        Ok(())
+        // A stranger must not learn which nicknames the members have.
+        if !new.pending {
+            self.check_nick(ask, &key)?;
+        }
+        let is_full = if new.pending {
+            !old.is_some_and(|old| old.pending)
+                && self.affiliations.pending().count() >= REQUESTS_MAX
+        } else {
+            let others = &self.affiliations.unaffiliated;
+            !is_affiliated
+                && !others.contains(ask.from.bare.as_str())
+                && others.len() >= self.bounds.occupants as usize
+        };
+        if is_full {
+            let text = "this room accepts no more registrations; ask one of its admins to add you";
+            return Err(refuse(StanzaCondition::ResourceConstraint).text(text));
+        }
+        Ok(new)
     }
 
     fn store_entry(&self, ask: &Incoming, jid: &str, entry: &Entry, out: &mut Effects) {
@@ -245,7 +274,11 @@ impl Room {
         }
         let key = form.value(NICK).and_then(nick::key);
         let jid = form.value(REAL_JID);
-        let jid = jid.or_else(|| key.and_then(|key| self.affiliations.holder(&key)));
+        let has_nick =
+            |(_, entry): &(&str, &Entry)| entry.nick.as_deref().and_then(nick::key) == key;
+        let mut namesakes = self.affiliations.pending().filter(has_nick);
+        // Without an address, the nickname must identify the request.
+        let jid = jid.or_else(|| Some(namesakes.next().filter(|_| namesakes.next().is_none())?.0));
         let found = jid.and_then(|jid| Some((jid, self.affiliations.get(jid)?)));
         let (jid, waiting) = found
             .filter(|(_, entry)| entry.pending)
@@ -254,6 +287,7 @@ impl Room {
             Some(true) => Entry {
                 affiliation: Affiliation::Member,
                 pending: false,
+                nick: self.affiliations.nick_as_member(jid),
                 ..waiting.clone()
             },
             _ => Entry::unaffiliated(Some(waiting)),

@@ -434,49 +434,9 @@ impl Room {
         )
     }
 
-    /// Checks that an account may join, regardless of its nickname, and returns its affiliation.
-    ///
-    /// # Errors
-    /// The error to reply with (§7.2.17).
-    pub fn may_enter(
-        &self,
-        account: &BareJid,
-        password: Option<&str>,
-    ) -> Result<Affiliation, StanzaError> {
-        let affiliation = self.affiliations.of(account);
-        let refuse = |condition| Err(StanzaError::new(condition));
-        if !self.config.is_open && affiliation != Affiliation::Owner {
-            return refuse(StanzaCondition::ItemNotFound);
-        }
-        if affiliation == Affiliation::Outcast {
-            return refuse(StanzaCondition::Forbidden);
-        }
-        if self.config.members_only && affiliation < Affiliation::Member {
-            return refuse(StanzaCondition::RegistrationRequired);
-        }
-        if self.config.password.is_some() && self.config.password.as_deref() != password {
-            return refuse(StanzaCondition::NotAuthorized);
-        }
-        Ok(affiliation)
-    }
-
     /// §17.2, rule 3: until a room is configured, it does not exist for anyone but its owners.
     fn is_locked(&self, ask: &Incoming) -> bool {
         !self.config.is_open && self.affiliations.of(&ask.from.bare) != Affiliation::Owner
-    }
-
-    /// Like [`Room::may_enter`], for the sender of a request. An occupant or subscriber need not give the password again.
-    pub(crate) fn admits(
-        &self,
-        ask: &Incoming,
-        password: Option<&str>,
-    ) -> Result<Affiliation, StanzaError> {
-        let known_password = self
-            .config
-            .password
-            .as_deref()
-            .filter(|_| self.is_inside(ask));
-        self.may_enter(&ask.from.bare, known_password.or(password))
     }
 
     /// §7.2.9: checks that the room has space for one more occupant.

@@ -10,7 +10,6 @@ use eider_base::errors::storage_error;
 use eider_base::metrics::{Counted, Metrics};
 use eider_config::{ConfigWatch, Host};
 use eider_core::account::cache::AccountCache;
-use eider_core::ban_lists::BanLists;
 use eider_core::messages::delivery::LocalDelivery;
 use eider_core::messages::federation::RemoteDomains;
 use eider_core::messages::message::Message;
@@ -91,7 +90,6 @@ pub struct Shared {
     /// Cancelled when the server shuts down.
     pub(crate) closing: CancellationToken,
     pub(crate) absence_notifiers: Vec<Box<dyn AbsenceNotifier>>,
-    pub(crate) ban_lists: Arc<BanLists>,
     archives: Archives,
     /// The IQ handlers. The reference is weak because some of the handlers hold this service.
     routes: OnceLock<Weak<Routes>>,
@@ -152,7 +150,6 @@ impl Rooms {
             metrics,
             closing: CancellationToken::new(),
             absence_notifiers: vec![Box::new(mentions::MentionNotifier)],
-            ban_lists: Arc::default(),
             routes: OnceLock::new(),
             rooms: Mutex::default(),
             limiter: Mutex::default(),

@@ -6,15 +6,19 @@ use eider_base::fault;
 use eider_base::fault::Point;
 use eider_core::messages::message::{Message, Row};
 use eider_core::messages::writer::{SERVICE_WEIGHT, Stored};
+use eider_core::peers::FeatureLevel;
 use eider_storage::Keep;
-use eider_xmpp::error::StanzaError;
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::payload::hints;
+use eider_xmpp::payload::muc::Affiliation;
 use eider_xmpp::stanza::Stanza;
 use tokio::sync::oneshot;
 
-use crate::change::{Change, Update};
+use crate::affiliation::Entry;
+use crate::change::{Change, RankChanges, Update};
 use crate::moderation::Redaction;
+use crate::refuse;
 use crate::room::{Effects, Event, Room};
 use crate::task::{Committing, RoomState, Task};
 
@@ -78,10 +82,41 @@ impl Task {
         if let Update::RankChanges(ranks) | Update::Config(_, ranks) = update {
             self.shared.check_new_members(room, ranks).await?;
             self.shared.check_new_subscribers(room, ranks).await?;
+            self.check_registration(room, ranks).await?;
         }
-        if matches!(update, Update::Config(new, _) if new.hides_history && !room.config.hides_history)
+        Ok(())
+    }
+
+    /// Checks a user's request for membership, or her reservation of a nickname without one.
+    async fn check_registration(
+        &self,
+        room: &Room,
+        ranks: &RankChanges,
+    ) -> Result<(), StanzaError> {
+        let (Some(by), [row]) = (&ranks.by, &ranks.affiliations[..]) else {
+            return Ok(());
+        };
+        let new = Entry::from(row);
+        let is_registration = new.affiliation == Affiliation::None
+            && new.nick.is_some()
+            && new.subscription.is_none();
+        if !is_registration || row.jid != by.from.bare.as_str() {
+            return Ok(());
+        }
+        let user = &by.from.bare;
+        let account = self.shared.cache.load_local(user).await;
+        if account.map_err(|error| storage_error(&error))?.is_none()
+            && self.shared.config.borrow().host(user.domain()).is_some()
         {
-            self.shared.check_upgraded()?;
+            let text = format!("anonymous users cannot register with {}", room.jid);
+            return Err(refuse(StanzaCondition::NotAllowed).text(text));
+        }
+        // Version 0.2 does not know a row with only a nickname.
+        if !new.pending && !self.shared.sessions.peers.all_support(FeatureLevel::V0_3) {
+            let text = "the server is being upgraded; try again later";
+            return Err(refuse(StanzaCondition::ResourceConstraint)
+                .kind(ErrorType::Wait)
+                .text(text));
         }
         Ok(())
     }

@@ -10,7 +10,7 @@ pub(crate) mod requests;
 pub(crate) mod sessions;
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::OnceLock;
 
 use eider_storage::{RoomAffiliation, RoomSubscription};
@@ -22,6 +22,7 @@ use eider_xmpp::stanza::Stanza;
 use smallvec::SmallVec;
 
 use self::followers::Publication;
+use crate::access::check_affiliation;
 use crate::affiliation::{Affiliations, Entry};
 use crate::change::RankChanges;
 use crate::config::RoomConfig;
@@ -54,11 +55,6 @@ fn subscriber_event(
 pub(crate) fn report_to<'a>(jids: impl Iterator<Item = &'a String>) -> Option<Effect> {
     let accounts: Vec<_> = jids.filter_map(|jid| BareJid::parse(jid).ok()).collect();
     (!accounts.is_empty()).then_some(Effect::Subscribed(accounts, None))
-}
-
-fn is_shut_out(affiliation: Affiliation, config: &RoomConfig) -> bool {
-    affiliation == Affiliation::Outcast
-        || (config.members_only && affiliation < Affiliation::Member)
 }
 
 impl Affiliations {
@@ -102,22 +98,44 @@ impl Affiliations {
         entry.stored(jid)
     }
 
-    /// Adds rows to a change that end the subscriptions of unaffiliated users who could not join after it.
+    /// Adds rows to a change that end the subscriptions and reservations of unaffiliated users who could not join after it.
     pub(crate) fn end_lapsed(&self, config: &RoomConfig, rows: &mut Vec<RoomAffiliation>) {
-        let mut lapsed = Vec::new();
-        for jid in self
-            .subscribers
-            .iter()
-            .filter(|jid| self.own(jid) == Affiliation::None)
-        {
+        let changed: HashMap<&str, &RoomAffiliation> =
+            rows.iter().map(|row| (row.jid.as_str(), row)).collect();
+        let has_lapsed = |jid: &&String| {
             let domain = jid.rsplit('@').next().unwrap_or_default();
-            let changed = rows.iter().rfind(|row| row.jid == domain);
-            let affiliation = changed.map_or(self.own(domain), |row| Entry::from(row).affiliation);
-            if is_shut_out(affiliation, config) && rows.iter().all(|row| row.jid != *jid) {
-                lapsed.push(self.unsubscribed(jid));
-            }
+            let affiliation = changed
+                .get(domain)
+                .map_or(self.own(domain), |row| Entry::from(*row).affiliation);
+            check_affiliation(affiliation, config).is_err() && !changed.contains_key(jid.as_str())
+        };
+        let lapsed: Vec<_> = self
+            .unaffiliated
+            .iter()
+            .filter(has_lapsed)
+            .map(|jid| self.unsubscribed(jid))
+            .collect();
+        rows.extend(lapsed);
+    }
+
+    /// If a change sets a new password, makes it end the subscriptions of everybody but the owners, who can read the password.
+    pub(crate) fn end_for_password(
+        &self,
+        before: &RoomConfig,
+        after: &RoomConfig,
+        rows: &mut Vec<RoomAffiliation>,
+    ) {
+        if after.password.is_none() || after.password == before.password {
+            return;
         }
-        rows.append(&mut lapsed);
+        let mut changed = self.clone();
+        rows.iter().for_each(|row| changed.set(row));
+        let ending = changed.subscribers.difference(&changed.owners);
+        let ended: BTreeMap<&str, _> = ending
+            .map(|jid| (jid.as_str(), changed.unsubscribed(jid)))
+            .collect();
+        rows.retain(|row| !ended.contains_key(row.jid.as_str()));
+        rows.extend(ended.into_values());
     }
 
     /// Adds an operator's changes of subscriptions to the rows of a change.
@@ -146,7 +164,7 @@ impl Affiliations {
             let nodes = Nodes(old.unwrap_or_default().nodes | Nodes::MESSAGES.0);
             let row = match nick {
                 None => after.unsubscribed(account.as_str()),
-                Some(_) if is_shut_out(after.of(&account), config) => {
+                Some(_) if check_affiliation(after.of(&account), config).is_err() => {
                     return Err(invalid("may not join the room; make it a member first"));
                 }
                 Some(nick) => after.subscribed(&account, nick, nodes)?,
@@ -177,7 +195,8 @@ impl Room {
     /// Like [`Room::subscription`], but only if the account could join. An import can leave subscriptions of others.
     fn active_subscription(&self, account: &BareJid) -> Option<RoomSubscription> {
         let subscription = self.subscription(account.as_str());
-        subscription.filter(|_| !is_shut_out(self.affiliations.of(account), &self.config))
+        subscription
+            .filter(|_| check_affiliation(self.affiliations.of(account), &self.config).is_ok())
     }
 
     /// Whether an account is subscribed to the room's messages.
@@ -240,7 +259,7 @@ impl Room {
         for row in &ranks.affiliations {
             let old = self.affiliations.get(&row.jid).cloned().unwrap_or_default();
             let new = Entry::from(row);
-            if old.affiliation != new.affiliation {
+            if old.affiliation != new.affiliation && row.jid != self.jid.as_str() {
                 let message = self.affiliation_message(&row.jid, new.affiliation);
                 let event = sub::wrap(&self.jid, Node::Affiliations, &random_id(), &message);
                 news.push(Effect::Publish(Box::new(Publication {

@@ -35,7 +35,7 @@ pub struct RoomAffiliation {
     pub jid: String,
     /// The affiliation's name in XEP-0045. `none` removes it.
     pub affiliation: String,
-    /// The reserved nickname.
+    /// The reserved nickname. A row with one is kept even with the affiliation `none`.
     pub nick: Option<String>,
     pub reason: Option<String>,
     /// XEP-0317: the user's hats in the room's encoding, or empty. A row with hats is kept even with the affiliation `none`.
@@ -46,9 +46,12 @@ pub struct RoomAffiliation {
 }
 
 impl RoomAffiliation {
-    /// Whether there is no affiliation, hat or subscription, so that no row is needed.
+    /// Whether there is no affiliation, nickname, hat or subscription, so that no row is needed.
     pub fn is_none(&self) -> bool {
-        self.affiliation == "none" && self.hats.is_empty() && self.subscription.is_none()
+        self.affiliation == "none"
+            && self.nick.is_none()
+            && self.hats.is_empty()
+            && self.subscription.is_none()
     }
 
     /// Whether the JID is an owner, admin, member or subscriber.
@@ -115,6 +118,11 @@ pub(crate) fn memberships(newest: &str) -> String {
          AND r.name || '@' || r.service > $3 ORDER BY address LIMIT $4"
     )
 }
+
+/// The statement of [`Rooms::room_owners_and_domain`]. Each engine appends its test for membership in the list `$2`.
+pub(crate) const OWNERS_AND_DOMAIN: &str =
+    "SELECT room, jid, affiliation, nick, reason, hats, since, nodes, subscribed_after
+    FROM room_affiliation WHERE (affiliation = 'owner' OR jid = $1) AND room";
 
 /// An occupant at the time the server stopped, whose session may be resumed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -273,6 +281,13 @@ pub trait Rooms {
         after: &str,
         limit: u32,
     ) -> Result<Vec<RoomMembership>, Error>;
+
+    /// The rows of these rooms' owners, and their rows for a domain. With an account's own row, they decide whether it may read.
+    async fn room_owners_and_domain(
+        &self,
+        rooms: &[AccountId],
+        domain: &str,
+    ) -> Result<Vec<(AccountId, RoomAffiliation)>, Error>;
 
     /// The position just before a room's newest `count` messages, or `after` if that is later.
     async fn room_replay_start(

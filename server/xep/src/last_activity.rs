@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use eider_config::Feature;
 use eider_core::account::cache::CachedAccount;
+use eider_core::account::reach::PrivacyList;
 use eider_core::presence::Presence;
 use eider_core::sessions::Sessions;
 use eider_pubsub::Audience;
@@ -88,8 +89,9 @@ impl LastActivities {
         }
         let account = self.accounts.cache.load(&request.to).await;
         let account = account.map_err(|error| storage_error(&error))?;
-        let denies =
-            |account: &CachedAccount| account.denies(None, &request.from, Traffic::PresenceOut);
+        let denies = |account: &CachedAccount| {
+            !account.allows(&request.from, PrivacyList::Default(Traffic::PresenceOut))
+        };
         if account.as_deref().is_some_and(denies) {
             return Err(StanzaError::new(StanzaCondition::Forbidden));
         }

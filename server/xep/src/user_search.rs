@@ -7,6 +7,7 @@ use std::sync::Arc;
 use eider_base::errors::storage_error;
 use eider_config::Feature;
 use eider_core::account::cache::AccountCache;
+use eider_core::account::reach::PrivacyList;
 use eider_core::account::user_search::{FIELDS, index, terms};
 use eider_storage::{AccountId, Storage};
 use eider_xmpp::element::Element;
@@ -127,7 +128,7 @@ impl UserSearch {
                 continue;
             };
             let cached = self.cache.load(&jid).await?;
-            if cached.is_some_and(|cached| !cached.blocks(&request.from)) {
+            if cached.is_some_and(|cached| cached.allows(&request.from, PrivacyList::Skip)) {
                 found.push((jid, card));
             }
         }

@@ -4,13 +4,12 @@
 use std::sync::Arc;
 
 use eider_base::errors::separated;
-use eider_config::{Config, Feature};
-use eider_core::account::cache::CachedAccount;
+use eider_config::Config;
+use eider_core::account::reach::PrivacyList;
 use eider_core::destination::Destination;
 use eider_core::sessions::SessionHandle;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
-use eider_xmpp::payload::blocking::blocked_error;
 use eider_xmpp::payload::privacy::{Traffic, denied};
 use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
 
@@ -82,18 +81,11 @@ impl Router {
         ) else {
             return Some(self.load(from, stanza, vec![from.bare.clone(), to.bare()]));
         };
-        let (sender, recipient) = (sender.as_deref(), recipient.as_deref());
-        let has_blocking = config
-            .host(to.domain())
-            .is_none_or(|host| host.has(Feature::Blocking));
-        let is_refused = |cache: &CachedAccount| {
-            cache.excludes(&from.full) || cache.refuses(&self.sessions, to, &from.full, Traffic::Iq)
-        };
-        let error = if has_blocking && blocks(sender, to) {
-            blocked_error()
-        } else if (has_blocking && blocks(recipient, &from.full))
-            || recipient.is_some_and(is_refused)
-        {
+        let own = sender.map_or(Ok(()), |sender| sender.check(to, PrivacyList::Skip));
+        let list = PrivacyList::At(&self.sessions, to, Traffic::Iq);
+        let error = if let Err(refusal) = own {
+            refusal.own_error()
+        } else if recipient.is_some_and(|recipient| !recipient.allows(&from.full, list)) {
             StanzaError::new(StanzaCondition::ServiceUnavailable)
         } else {
             return None;
@@ -101,8 +93,4 @@ impl Router {
         refuse(from, stanza, &error);
         Some(Step::Done)
     }
-}
-
-fn blocks(cache: Option<&CachedAccount>, jid: &Jid) -> bool {
-    cache.is_some_and(|cached| cached.blocks(jid))
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use eider_base::slots::{Run, Slot};
 use eider_config::{Config, Feature};
+use eider_core::account::reach::PrivacyList;
 use eider_core::destination::Destination;
 use eider_core::messages::delivery::Recipients;
 use eider_core::messages::message::{Message, Row};
@@ -313,7 +314,7 @@ impl Router {
         }
         // A joined room is not a stranger, and blocked senders must not use up the limits of others.
         if self.presence.may_see(&account, &from.bare()) == Some(true)
-            || cache.is_some_and(|cached| cached.blocks(from))
+            || cache.is_some_and(|cached| !cached.allows(from, PrivacyList::Skip))
         {
             return Ok(());
         }

@@ -8,25 +8,25 @@ use std::sync::Arc;
 use eider_base::errors::{separated, storage_error};
 use eider_config::Config;
 use eider_core::account::cache::{AccountCache, CachedAccount};
+use eider_core::account::reach::{PrivacyList, Refusal};
 use eider_core::destination::Destination;
 use eider_core::roster::contacts::Contacts;
 use eider_core::sessions::SessionHandle;
 use eider_core::spam::addressees::{Addressee, addressees};
+use eider_muc::is_farewell;
 use eider_storage::Trust;
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
-use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
+use eider_xmpp::stanza::{Kind, Stanza};
 use futures_util::future::BoxFuture;
 use smallvec::SmallVec;
 
-use super::Router;
+use super::{Router, read_for};
 
 /// Whether the account's contact policy stops a stanza. An occupant can always leave a room.
 fn is_excluded(account: &CachedAccount, stanza: &Stanza, to: &Jid) -> bool {
-    account.excludes(to)
-        && !(stanza.kind() == Kind::Presence
-            && stanza.presence_type() == Ok(PresenceType::Unavailable))
+    account.check(to, PrivacyList::Skip) == Err(Refusal::ContactPolicy) && !is_farewell(stanza)
 }
 
 /// Whether there is a presence subscription with `jid`. A mere roster item does not count, because the account can add it alone.
@@ -70,10 +70,11 @@ impl Router {
         let (rosters, metrics) = (self.post.rosters.clone(), self.metrics.clone());
         let (from, stanza, to) = (from.clone(), stanza.clone(), to.clone());
         Some(Box::pin(async move {
-            let account = match cache.load(&from.bare).await {
+            let account = match read_for(&from, &stanza, || cache.load(&from.bare)).await {
                 Ok(Some(account)) => account,
-                // Routing needs the account too, and knows which stanzas must wait for the database.
-                Ok(None) | Err(_) => return Ok(()),
+                Ok(None) => return Ok(()),
+                Err(_) if is_farewell(&stanza) => return Ok(()),
+                Err(error) => return Err(storage_error(&error)),
             };
             if is_excluded(&account, &stanza, &to) {
                 return Err(separated());

@@ -24,6 +24,7 @@ use tokio::time::Instant;
 
 use crate::account::groups::exempt_server_admin;
 use crate::account::privacy::CachedLists;
+use crate::ban_lists::BanLists;
 use crate::peers::{Peers, messages};
 use crate::push::{Devices, Registered};
 use crate::spam::Correspondents;
@@ -166,8 +167,9 @@ pub struct CachedAccount {
     pub push: Option<Box<Devices>>,
     pub privacy: Option<Box<CachedLists>>,
     bare: BareJid,
-    blocked: HashSet<String>,
-    barriers: Arc<Barriers>,
+    pub(super) blocked: HashSet<String>,
+    pub(super) barriers: Arc<Barriers>,
+    pub(super) config: ConfigWatch,
 }
 
 impl CachedAccount {
@@ -177,7 +179,7 @@ impl CachedAccount {
         record: LoginRecord,
         push: Option<Box<Devices>>,
         privacy: Option<Box<CachedLists>>,
-        barriers: Arc<Barriers>,
+        cache: &AccountCache,
     ) -> CachedAccount {
         CachedAccount {
             id: record.id,
@@ -190,7 +192,8 @@ impl CachedAccount {
             privacy,
             bare,
             blocked: record.block_list.jids.into_iter().collect(),
-            barriers,
+            barriers: cache.barriers.clone(),
+            config: cache.config.clone(),
         }
     }
 
@@ -225,38 +228,6 @@ impl CachedAccount {
     pub fn is_restricted(&self) -> bool {
         self.status.trust != Trust::Trusted || self.has_policy()
     }
-
-    /// Whether the account's contact policy stops stanzas from and to `jid`.
-    pub fn excludes(&self, jid: &Jid) -> bool {
-        let (policy, barriers) = (&self.status.contact_policy, &self.barriers);
-        self.has_policy() && barriers.excludes(policy, self.bare.domain(), jid.domain())
-    }
-
-    /// Whether the block list has any entries, or the contact policy excludes anybody.
-    pub fn blocks_anybody(&self) -> bool {
-        self.has_policy() || !self.blocked.is_empty()
-    }
-
-    /// Whether stanzas from or to `jid` are blocked (XEP-0191 §2.1, the four forms of a JID). An account never blocks itself,
-    /// even if it blocks its own domain. An address beyond a barrier of its host or outside its contact policy counts as
-    /// blocked, so that existing subscriptions carry nothing across.
-    pub fn blocks(&self, jid: &Jid) -> bool {
-        if self.excludes(jid)
-            || (self.barriers.is_used() && self.barriers.separates(&self.bare.to_jid(), jid))
-        {
-            return true;
-        }
-        if self.blocked.is_empty() || jid.bare_str() == self.bare.as_str() {
-            return false;
-        }
-        self.blocked.contains(jid.as_str())
-            || self.blocked.contains(jid.bare_str())
-            || self.blocked.contains(jid.domain())
-            || jid.resource().is_some_and(|resource| {
-                self.blocked
-                    .contains(&format!("{}/{resource}", jid.domain()))
-            })
-    }
 }
 
 /// A cached account, or `None` if the account does not exist.
@@ -273,6 +244,8 @@ pub struct AccountCache {
     pub registered: Registered,
     /// The configured barriers, which stop all stanzas between certain domains.
     pub barriers: Arc<Barriers>,
+    /// The ban lists, which keep users out of rooms and other servers out of federation.
+    pub ban_lists: Arc<BanLists>,
     /// The addresses that have written to accounts without full trust.
     pub correspondents: Correspondents,
 }
@@ -289,6 +262,7 @@ impl AccountCache {
             peers,
             registered: Registered::default(),
             correspondents: Correspondents::new(entries),
+            ban_lists: Arc::default(),
             barriers: Arc::default(),
         }
     }
@@ -349,12 +323,23 @@ impl AccountCache {
                 record,
                 push,
                 privacy,
-                self.barriers.clone(),
+                self,
             ))
         });
         // The insert fails if `forget` was called in the meantime. The next reader then queries the database again.
         let _ = guard.insert(known.clone());
         Ok(known)
+    }
+
+    /// Like [`AccountCache::load`], but an address that is not on a host of this server costs no query.
+    ///
+    /// # Errors
+    /// Fails if the query fails.
+    pub async fn load_local(&self, account: &BareJid) -> Result<Known, eider_storage::Error> {
+        if self.config.borrow().host(account.domain()).is_none() {
+            return Ok(None);
+        }
+        self.load(account).await
     }
 
     /// Reads the size of an account's offline backlog into [`Owed`]. A recent total is not read again, however many tasks ask.
@@ -434,6 +419,7 @@ impl std::fmt::Debug for AccountCache {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::account::reach::PrivacyList;
 
     fn cached(blocked: &[&str]) -> Arc<CachedAccount> {
         let bare = BareJid::parse("anna@localhost").unwrap();
@@ -449,13 +435,14 @@ mod tests {
             bare,
             blocked: blocked.iter().map(|jid| (*jid).to_owned()).collect(),
             barriers: Arc::default(),
+            config: tokio::sync::watch::channel(Arc::default()).1,
         })
     }
 
     #[test]
     fn an_account_that_blocks_its_domain_does_not_block_itself() {
         let cached = cached(&["localhost"]);
-        let blocks = |jid: &str| cached.blocks(&Jid::parse(jid).unwrap());
+        let blocks = |jid: &str| !cached.allows(&Jid::parse(jid).unwrap(), PrivacyList::Skip);
         assert!(blocks("bert@localhost/x") && blocks("localhost"));
         assert!(!blocks("anna@localhost") && !blocks("anna@localhost/other"));
     }

@@ -11,9 +11,8 @@ use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::privacy::{Item, Subject, Subscription, Traffic, covers};
 use serde::{Deserialize, Serialize};
 
-use crate::account::cache::CachedAccount;
+use crate::sessions::SessionHandle;
 use crate::sessions::privacy::{Privacy, Relation, Relations, denies, needs_roster};
-use crate::sessions::{SessionHandle, Sessions};
 
 /// The name of the default list of an account that has only a block list.
 const BLOCK_LIST_NAME: &str = "blocklist";
@@ -122,7 +121,7 @@ fn may_overlap(subject: &Subject, jid: &Jid) -> bool {
 }
 
 /// An account's privacy lists in the account cache. Block list entries are omitted from the default list, because
-/// [`CachedAccount::blocks`] applies them to all sessions.
+/// the block list applies to all sessions.
 #[derive(Debug)]
 pub struct CachedLists {
     owner: Jid,
@@ -186,6 +185,25 @@ impl CachedLists {
         self.roster.is_some()
     }
 
+    /// Whether the list of `session` denies this kind of stanza from or to `other`. Without a session, the default list applies.
+    pub(super) fn denies(
+        &self,
+        session: Option<&SessionHandle>,
+        other: &Jid,
+        kind: Traffic,
+    ) -> bool {
+        let active = session.and_then(SessionHandle::active_list);
+        let empty = Relations::new();
+        let roster = self.roster.as_ref().unwrap_or(&empty);
+        denies(
+            self.items(active.as_deref()),
+            roster,
+            &self.owner,
+            other,
+            kind,
+        )
+    }
+
     /// The items of the active list, or else of the default list. There are none if the host has disabled privacy lists.
     fn items(&self, active: Option<&str>) -> &[Item] {
         let config = self.config.borrow();
@@ -207,52 +225,4 @@ pub fn apply(lists: Option<&CachedLists>, state: &mut Privacy) {
     state.roster = roster
         .and_then(|all| all.roster.clone())
         .unwrap_or_default();
-}
-
-impl CachedAccount {
-    /// Whether the list of `session` denies this kind of stanza from or to `other`. Without a session, the default list applies.
-    pub fn denies(&self, session: Option<&SessionHandle>, other: &Jid, kind: Traffic) -> bool {
-        let Some(all) = &self.privacy else {
-            return false;
-        };
-        let (active, empty) = (
-            session.and_then(SessionHandle::active_list),
-            Relations::new(),
-        );
-        let roster = all.roster.as_ref().unwrap_or(&empty);
-        denies(
-            all.items(active.as_deref()),
-            roster,
-            &all.owner,
-            other,
-            kind,
-        )
-    }
-
-    /// XEP-0016 §2.2: whether a stanza between the account's address `own` and `other` is denied. The list of the session with
-    /// that address decides. Otherwise the stanza is denied if all sessions that could get it deny it, or, if there are none, if
-    /// the default list does.
-    pub fn refuses(&self, sessions: &Sessions, own: &Jid, other: &Jid, kind: Traffic) -> bool {
-        if self.privacy.is_none() {
-            return false;
-        }
-        let mut all = sessions.of(own.bare_str());
-        if all.iter().any(|session| session.full == *own) {
-            all.retain(|session| session.full == *own);
-        } else if kind == Traffic::Message {
-            all.retain(|session| session.takes_messages());
-        } else {
-            // The server answers an IQ for the account.
-            all.retain(|session| kind != Traffic::Iq && session.priority().is_some());
-        }
-        // A session's own copy of its list still applies after the host has disabled privacy lists.
-        let is_denied_by =
-            |one: &SessionHandle| self.denies(Some(one), other, kind) || one.denies(other, kind);
-        self.blocks(other)
-            || if all.is_empty() {
-                self.denies(None, other, kind)
-            } else {
-                all.iter().all(|one| is_denied_by(one))
-            }
-    }
 }

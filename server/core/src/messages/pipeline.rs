@@ -110,8 +110,7 @@ impl Pipeline {
             is_to_room: matches!(destination, Destination::Component(Component::Rooms, _)),
         };
         let stanza = match self
-            .check_sender_list(&outgoing)
-            .and_then(|()| self.check_invitees(&outgoing, stanza))
+            .check_sender(&outgoing, stanza)
             .and_then(|()| outgoing.apply_sender_rules(stanza))
         {
             Ok(stanza) => stanza,
@@ -277,7 +276,7 @@ impl Pipeline {
         let known = recipient;
         let recipient = known.as_deref();
         if let Some(cached) = recipient {
-            if self.refuses(host, out, cached, &stanza) {
+            if self.refuses(out, cached, &stanza) {
                 return refuse(&stanza, StanzaCondition::ServiceUnavailable);
             }
             self.cache.correspondents.note(cached, out.from, &stanza);

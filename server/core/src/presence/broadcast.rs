@@ -12,6 +12,7 @@ use eider_xmpp::stanza::{Kind, Stanza};
 
 use super::{AccountData, Presence, refuses, send_as_answer, send_as_copy, unavailable_of};
 use crate::account::cache::CachedAccount;
+use crate::account::reach::PrivacyList;
 use crate::peers::{Answer, handled, messages};
 use crate::sessions::SessionHandle;
 use crate::sessions::mailbox::{Delivery, Missed};
@@ -376,7 +377,8 @@ impl Presence {
             let Some(known) = self.cache.cached(contact.as_str()) else {
                 return false;
             };
-            let Some(cache) = known.filter(|cached| !cached.blocks(&viewer_jid)) else {
+            let Some(cache) = known.filter(|cached| cached.allows(&viewer_jid, PrivacyList::Skip))
+            else {
                 return true;
             };
             let Some(contacts) = self.rosters.cached_contacts(cache.id) else {
@@ -443,7 +445,10 @@ impl Presence {
                 let stanzas = stanzas.filter_map(|bytes| Stanza::parse_stored(bytes).ok());
                 for stanza in stanzas {
                     // The request may be older than the block or the contact policy.
-                    if stanza.from().is_some_and(|from| cache.blocks(from)) {
+                    if stanza
+                        .from()
+                        .is_some_and(|from| !cache.allows(from, PrivacyList::Skip))
+                    {
                         continue;
                     }
                     send_as_answer(to, stanza);

@@ -23,14 +23,6 @@ impl Presence {
         Some(peers.ask(peers.remote_slot(to)?, &message()))
     }
 
-    /// Loads a remote session's account without its contacts, because only its block list matters here.
-    async fn load_block_list(&self, session: &SessionHandle) -> AccountData {
-        AccountData {
-            cache: self.cache.load(&session.bare).await.unwrap_or_default(),
-            ..AccountData::default()
-        }
-    }
-
     /// Delivers presence that another member broadcast to a contact whose home is this member.
     pub async fn tell_locally(&self, to: &BareJid, stanza: &Stanza) {
         if let Some(from) = stanza.from()
@@ -48,11 +40,14 @@ impl Presence {
         prelude: u8,
     ) {
         let prelude = Prelude::from_number(prelude);
-        let own = if self.sessions.of(contact.as_str()).is_empty() {
-            AccountData::default()
-        } else {
-            self.load_block_list(viewer).await
-        };
+        // The viewer's contacts do not matter here.
+        let mut own = AccountData::default();
+        if !self.sessions.of(contact.as_str()).is_empty() {
+            match self.cache.load(&viewer.bare).await {
+                Ok(known) => own.cache = known,
+                Err(_) => return self.defer_account(contact.as_str()),
+            }
+        }
         if !self.try_show_contact(contact, viewer, &own, prelude) {
             self.load_and_show(contact, viewer, &own, prelude).await;
         }

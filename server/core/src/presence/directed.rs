@@ -13,6 +13,7 @@ use eider_xmpp::{datetime, ns};
 
 use super::{AccountData, Presence, refuses, send_as_answer, with_caps};
 use crate::account::cache::CachedAccount;
+use crate::account::reach::PrivacyList;
 use crate::destination::Destination;
 use crate::peers::{handled, messages};
 use crate::presence::rules::{Probe, ProbeAnswer};
@@ -77,7 +78,8 @@ impl Presence {
         let stamped = match kind {
             // Add the capabilities, because this can be the first presence that a subscriber gets from an invisible session.
             PresenceType::Available if own.contacts.state(to.bare_str()).from() => {
-                with_caps(from, self.stamped(config, from, stanza).await)
+                let as_broadcast = stanza.rewrite().no_to().build();
+                with_caps(from, self.stamped(config, from, &as_broadcast).await)
             }
             PresenceType::Available => self.stamped(config, from, stanza).await,
             _ => stanza.clone(),
@@ -168,8 +170,9 @@ impl Presence {
         // A probe must not cause the denial of a pending subscription request.
         let is_pending = state.is_some_and(State::pending_in);
         let cache = target.cache.as_deref();
-        let is_denied =
-            cache.is_some_and(|cached| cached.denies(None, &prober, Traffic::PresenceOut));
+        let is_denied = cache.is_some_and(|cached| {
+            !cached.allows(&prober, PrivacyList::Default(Traffic::PresenceOut))
+        });
         match self.probe_answer(from, to, state) {
             ProbeAnswer::Unsubscribed | ProbeAnswer::Offline if is_denied => {}
             ProbeAnswer::Unsubscribed if is_pending => {}
@@ -278,8 +281,9 @@ pub(super) fn enqueue(entry: &Entry, cache: Option<&CachedAccount>, delivery: &D
         // A session normally applies its privacy list itself, but loads it only with its first presence.
         let is_denied = || {
             !handle.privacy.is_loaded()
-                && cache
-                    .is_some_and(|cached| cached.denies(Some(&**handle), from, Traffic::PresenceIn))
+                && cache.is_some_and(|cached| {
+                    !cached.allows(from, PrivacyList::Of(handle, Traffic::PresenceIn))
+                })
         };
         if is_recipient && !is_denied() {
             if delivery.origin == Origin::Direct

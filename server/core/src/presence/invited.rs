@@ -18,6 +18,7 @@ use super::subscriptions::subscription_stanza;
 use super::{Presence, roster_limits};
 use crate::account::changes::AccountChanges;
 use crate::account::invitations::{token, usable};
+use crate::account::reach::PrivacyList;
 use crate::peers::messages;
 use crate::roster::Error;
 use crate::roster::subscription::Request;
@@ -104,7 +105,7 @@ impl Presence {
     async fn make_contacts(self: &Arc<Self>, one: &BareJid, other: &BareJid) -> Option<bool> {
         // Checked first, so that this refusal leaves both rosters unchanged.
         let known = self.cache.load(other).await.ok()?;
-        let is_blocked = known.is_some_and(|known| known.blocks(&one.to_jid()));
+        let is_blocked = known.is_some_and(|known| !known.allows(&one.to_jid(), PrivacyList::Skip));
         let is_done = !is_blocked
             && self.has_rosters(other)
             && self.add_contact(one, other, true).await?

@@ -12,6 +12,7 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::stanza::Stanza;
 
 use super::{Presence, send_as_copy};
+use crate::account::reach::PrivacyList;
 use crate::roster::subscription::Request;
 
 /// A request that was stored this long before a takeover may not have reached the recipient's clients.
@@ -72,7 +73,9 @@ impl Presence {
         for request in self.rosters.requests(cache.id).await? {
             if (taken_at.minus_seconds(UNDELIVERED_SECONDS)..=taken_at).contains(&request.at)
                 && let Ok(stanza) = Stanza::parse_stored(request.stanza)
-                && stanza.from().is_some_and(|from| !cache.blocks(from))
+                && stanza
+                    .from()
+                    .is_some_and(|from| cache.allows(from, PrivacyList::Skip))
             {
                 for session in self.sessions.of(account.as_str()) {
                     if session.priority().is_some() {

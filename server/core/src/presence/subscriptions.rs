@@ -22,7 +22,8 @@ use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 use tokio::time::timeout;
 
-use super::{Presence, refuses, send_as_copy};
+use super::{Presence, send_as_copy};
+use crate::account::reach::PrivacyList;
 use crate::destination::Destination;
 use crate::peers::messages;
 use crate::peers::payload::Follows;
@@ -368,10 +369,11 @@ impl Presence {
         let Some(cache) = self.cache.load(to).await? else {
             return Ok(None);
         };
-        let sender = from.to_jid();
-        if refuses(Some(&cache), &sender)
-            || cache.refuses(&self.sessions, &to.to_jid(), &sender, Traffic::Other)
-        {
+        let own = to.to_jid();
+        if !cache.allows(
+            &from.to_jid(),
+            PrivacyList::At(&self.sessions, &own, Traffic::Other),
+        ) {
             return Ok(None);
         }
         if request == Request::Subscribe

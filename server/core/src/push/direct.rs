@@ -21,7 +21,7 @@ use eider_base::metrics::Metrics;
 use eider_config::Config;
 use eider_config::push_services::PushService;
 use eider_storage::AccountId;
-use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
+use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::push::Enable;
 use futures_util::future::BoxFuture;
@@ -31,7 +31,6 @@ use self::service::Service;
 pub(super) use self::target::Target;
 use super::summary::Summary;
 use super::{Outcome, Push};
-use crate::peers::FeatureLevel;
 
 /// The services that this member has used, with their connections and access tokens.
 #[derive(Default)]
@@ -82,12 +81,6 @@ impl Push {
     /// # Errors
     /// Returns the error for the client.
     pub fn check_direct(&self, host: &str, settings: &Enable) -> Result<Option<Jid>, StanzaError> {
-        if !self.sessions.peers.all_support(FeatureLevel::V0_2) {
-            let error = StanzaError::new(StanzaCondition::ServiceUnavailable).kind(ErrorType::Wait);
-            return Err(
-                error.text("direct push is available once all cluster members are upgraded")
-            );
-        }
         let invalid = |text: &str| StanzaError::new(StanzaCondition::NotAcceptable).text(text);
         let config = self.config.borrow().clone();
         let target = Target::of(host, settings);

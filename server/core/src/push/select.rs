@@ -15,6 +15,7 @@ use super::devices::{Device, Devices};
 use super::summary::{MessageDetails, Silent, Summary, proposal_of, text_of};
 use super::visible::{Visible, is_retraction, visible};
 use crate::account::cache::CachedAccount;
+use crate::account::reach::PrivacyList;
 use crate::sessions::{SessionHandle, Sessions};
 
 /// The most references of one message that are compared with an account.
@@ -280,7 +281,7 @@ fn select(
         Kind::Message => Traffic::Message,
         Kind::Presence | Kind::Iq => Traffic::Other,
     };
-    if wanting.is_empty() || account.blocks(sender) || account.denies(None, sender, traffic) {
+    if wanting.is_empty() || !account.allows(sender, PrivacyList::Default(traffic)) {
         return None;
     }
     let names_chat = wanting.iter().any(|one| one.names_chat());

@@ -115,7 +115,7 @@ impl Follower {
         if position != self.position {
             (self.position, self.is_behind) = (position, false);
         }
-        shared.may_subscribe(account) && shared.banned(account, room.jid.domain()).is_none()
+        shared.may_subscribe(account) && shared.check_ban_lists(account, room.jid.domain()).is_ok()
     }
 }
 
@@ -123,6 +123,7 @@ impl Shared {
     /// Whether block lists, barriers and contact policies let a follower get a message from this real sender.
     pub(super) async fn may_receive(
         &self,
+        room: &Room,
         to: &SessionHandle,
         message: &Stanza,
         sender: Option<&Jid>,
@@ -132,7 +133,10 @@ impl Shared {
         {
             return Ok(false);
         }
-        Ok(delivery::is_shown(to, message, &self.cache).await)
+        if room.access().owners_exclude(&self.cache, &to.bare).await? {
+            return Ok(false);
+        }
+        delivery::is_shown(to, message, &self.cache).await
     }
 }
 
@@ -249,7 +253,7 @@ async fn send(
                 Some((message, sender)) => (message, sender.as_ref()),
                 None => (event, None),
             };
-            match shared.may_receive(to, message, sender).await {
+            match shared.may_receive(room, to, message, sender).await {
                 Ok(true) => {
                     outcome = batch.push(&to.mailbox, Delivery::room(event.clone(), position));
                     delivered += u64::from(outcome.is_ok());

@@ -126,7 +126,7 @@ impl Shared {
             return Ok(());
         };
         let sender = Jid::parse(&row.peer).ok();
-        let is_allowed = self.may_receive(to, &message, sender.as_ref()).await;
+        let is_allowed = self.may_receive(room, to, &message, sender.as_ref()).await;
         if !is_allowed.map_err(|_| Refused::Full)? {
             return Ok(());
         }

@@ -1,7 +1,6 @@
 //! The requests of MUC/Sub: subscribing, unsubscribing, and listing the subscriptions of a room or an account.
 
 use eider_base::errors::storage_error;
-use eider_core::peers::FeatureLevel;
 use eider_core::spec::{Component, Target};
 use eider_storage::RoomAffiliation;
 use eider_xep::archive::Senders;
@@ -90,12 +89,9 @@ impl Room {
             return Err(refuse(StanzaCondition::NotAllowed).text(text));
         }
         let is_new = self.subscription(account.as_str()).is_none();
-        let known_password = self
-            .config
-            .password
-            .as_deref()
-            .filter(|_| by_admin || !is_new);
-        self.may_enter(account, known_password.or(query.attr("password")))?;
+        let knows_password =
+            by_admin || !is_new || self.config.password.as_deref() == query.attr("password");
+        self.access().enter(account, knows_password)?;
         if is_new && self.affiliations.subscribers.len() >= self.bounds.occupants as usize {
             let full = refuse(StanzaCondition::ServiceUnavailable).kind(ErrorType::Wait);
             return Err(full.limit("room_occupants").text("the room is full"));
@@ -158,15 +154,6 @@ fn store(
 }
 
 impl Shared {
-    /// Refuses a change that an older cluster member would ignore.
-    pub(crate) fn check_upgraded(&self) -> Result<(), StanzaError> {
-        if self.sessions.peers.all_support(FeatureLevel::V0_2) {
-            return Ok(());
-        }
-        let error = refuse(StanzaCondition::ResourceConstraint).kind(ErrorType::Wait);
-        Err(error.text("the server is being upgraded; try again later"))
-    }
-
     /// The checks of a new subscription that need more than the room's state.
     pub(crate) async fn check_new_subscribers(
         &self,
@@ -181,12 +168,17 @@ impl Shared {
         if room.subscription(&row.jid).is_some() {
             return Ok(());
         }
-        self.check_upgraded()?;
         let failed = |error: eider_storage::Error| storage_error(&error);
         let account =
             BareJid::parse(&row.jid).map_err(|_| refuse(StanzaCondition::JidMalformed))?;
         self.check_new_member(room, by, account.clone()).await?;
-        if !self.may_subscribe(&account) || self.account(&account).await.map_err(failed)?.is_none()
+        if !self.may_subscribe(&account)
+            || self
+                .cache
+                .load_local(&account)
+                .await
+                .map_err(failed)?
+                .is_none()
         {
             let text = "only accounts of this server can subscribe, if their host allows it (option rooms.subscriptions)";
             return Err(refuse(StanzaCondition::NotAllowed).text(text));

@@ -26,11 +26,12 @@ use tokio::time::{sleep, timeout};
 
 use super::followers::FollowerJob;
 use super::subscriber_event;
+use crate::access::archive_config;
 use crate::catch_up::RETRY_DELAY;
+use crate::delivery;
 use crate::effects::spawn_job;
 use crate::service::{Rooms, Shared};
 use crate::task::{Job, Task, Work};
-use crate::{delivery, readable_after};
 
 /// The most subscriptions of one account that take effect. Only operators can create that many.
 const SEATS_MAX: u32 = 10_000;
@@ -134,8 +135,7 @@ impl Shared {
         let mut kept = HashMap::new();
         for (room, membership) in &stored {
             let nodes = Nodes(membership.entry.subscription.unwrap_or_default().nodes);
-            let is_archived =
-                self.bounds(room.domain()).archives && readable_after(membership).is_some();
+            let is_archived = archive_config(&self.config.borrow(), membership).is_some();
             let subscribed = Subscribed {
                 room: membership.room.id.0,
                 is_replayable: is_archived && nodes == Nodes::MESSAGES,

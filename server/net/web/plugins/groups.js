@@ -22,9 +22,5 @@ export function groups(converse, invitedTo) {
     occupant.getDisplayName = function () {
         return this.get('nick') || state.roster?.get(this.get('jid'))?.getDisplayName() || this.get('jid') || '';
     };
-    // The room of a shared group is its own owner, and would be listed as a participant.
-    api.listen.on('membersFetched', () => {
-        state.chatboxes.forEach((room) => room.occupants?.findWhere({ jid: room.get('jid') })?.destroy());
-    });
     if (invitedTo) api.waitUntil('bookmarksInitialized').then(() => openChat(converse, { jid: invitedTo, isRoom: true }));
 }

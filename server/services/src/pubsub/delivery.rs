@@ -4,6 +4,7 @@
 use std::collections::HashMap;
 
 use eider_base::slots::Slot;
+use eider_core::account::reach::PrivacyList;
 use eider_core::peers::{Answer, handled, messages};
 use eider_core::sessions::federation::Outbound;
 use eider_core::sessions::mailbox::Delivery;
@@ -149,7 +150,9 @@ impl<'a> Batch<'a> {
                     return true;
                 };
                 let parties = account.as_deref().zip(self.message.from());
-                if !parties.is_some_and(|(account, service)| account.blocks(service)) {
+                if parties
+                    .is_none_or(|(account, service)| account.allows(service, PrivacyList::Skip))
+                {
                     push(entry, to, &self.copy(addressee));
                 }
                 false
@@ -183,7 +186,7 @@ impl<'a> Batch<'a> {
                 self.wait(answer).await;
             }
         } else if slot_guard.is_some() {
-            shared.notify_here(to, &copy).await;
+            return shared.notify_here(to, &copy).await.is_ok();
         } else {
             let notice = messages::Notice {
                 to: to.clone(),
@@ -232,30 +235,33 @@ impl Shared {
         }
     }
 
-    /// Notifies the current sessions of an address that this cluster member serves.
-    async fn notify_here(&self, to: &Jid, message: &Stanza) {
+    /// Notifies the current sessions of an address that this cluster member serves. Fails if its account cannot be read.
+    async fn notify_here(&self, to: &Jid, message: &Stanza) -> Result<(), eider_storage::Error> {
         let Some(service) = message.from() else {
-            return;
+            return Ok(());
         };
         if self.ban_lists.takes(to, message)
             || self.sessions.with(to.bare_str(), |entry| entry.is_none())
         {
-            return;
+            return Ok(());
         }
-        let known = self.cache.load(&to.bare()).await;
-        if !known.is_ok_and(|account| account.is_some_and(|account| account.blocks(service))) {
+        let account = self.cache.load(&to.bare()).await?;
+        if account.is_none_or(|account| account.allows(service, PrivacyList::Skip)) {
             self.sessions.with(to.bare_str(), |entry| {
                 if let Some(entry) = entry {
                     push(entry, to, message);
                 }
             });
         }
+        Ok(())
     }
 }
 
 impl PubsubServices {
     /// Delivers a notification from another cluster member to an account or a ban list subscription on this one.
     pub async fn notify_here(&self, to: &Jid, notice: &Stanza) {
-        self.0.notify_here(to, notice).await;
+        if let Err(error) = self.0.notify_here(to, notice).await {
+            tracing::debug!(%to, %error, "cannot read the recipient of a notification that is not stored");
+        }
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use eider_core::account::cache::{AccountCache, CachedAccount};
+use eider_core::account::reach::PrivacyList;
 use eider_core::messages::federation::RemoteDomains;
 use eider_core::peers::messages;
 use eider_core::roster::contacts::Contacts;
@@ -65,8 +66,7 @@ pub(crate) fn local_resources(
 
 /// Whether the account blocks `other`, or its default privacy list denies all stanzas to it.
 fn is_blocked(cached: &CachedAccount, other: &BareJid) -> bool {
-    let other = other.to_jid();
-    cached.blocks(&other) || cached.denies(None, &other, Traffic::Other)
+    !cached.allows(&other.to_jid(), PrivacyList::Default(Traffic::Other))
 }
 
 fn contact(roster: &Contacts, found: &contacts::Contact, cached: &CachedAccount) -> Contact {

@@ -2,6 +2,7 @@
 
 use eider_base::metrics::Metrics;
 use eider_core::account::cache::CachedAccount;
+use eider_core::account::reach::PrivacyList;
 use eider_core::peers::{handled, messages};
 use eider_core::sessions::mailbox::Delivery;
 use eider_pubsub::Notice;
@@ -55,8 +56,7 @@ impl Pep {
             return false;
         }
         let known = self.parts.cache.load(account).await;
-        let accepts =
-            |cached: &CachedAccount| account == service || !cached.blocks(&service.to_jid());
+        let accepts = |cached: &CachedAccount| cached.allows(&service.to_jid(), PrivacyList::Skip);
         !known.is_ok_and(|cached| cached.is_some_and(|cached| accepts(&cached)))
     }
 

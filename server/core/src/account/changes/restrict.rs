@@ -5,6 +5,7 @@ use eider_xmpp::jid::{BareJid, Jid};
 
 use super::{AccountChanges, Change};
 use crate::account::cache::{CachedAccount, Known};
+use crate::account::reach::{PrivacyList, Refusal};
 
 impl AccountChanges {
     /// Loads the account's state before the change, for later comparison. `None` unless the change sets its contact policy.
@@ -49,9 +50,12 @@ impl AccountChanges {
         for session in self.sessions.of(account.as_str()) {
             changed.extend(session.directed());
         }
-        changed.retain(|jid| before.excludes(jid) != now.excludes(jid));
+        let excludes = |account: &CachedAccount, jid: &Jid| {
+            account.check(jid, PrivacyList::Skip) == Err(Refusal::ContactPolicy)
+        };
+        changed.retain(|jid| excludes(before, jid) != excludes(&now, jid));
         let (excluded, admitted): (Vec<Jid>, Vec<Jid>) =
-            changed.into_iter().partition(|jid| now.excludes(jid));
+            changed.into_iter().partition(|jid| excludes(&now, jid));
         self.presence.blocked(account, &excluded).await?;
         self.presence.unblocked(account, &admitted).await
     }

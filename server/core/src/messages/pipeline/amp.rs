@@ -8,6 +8,7 @@ use eider_xmpp::stanza::{Stanza, error_reply};
 use super::outgoing::Outgoing;
 use super::{Next, Pipeline, Sides};
 use crate::account::cache::CachedAccount;
+use crate::account::reach::PrivacyList;
 use crate::destination::Destination;
 use crate::messages::delivery::Recipients;
 use crate::messages::message::Message;
@@ -133,7 +134,8 @@ impl Pipeline {
 
     /// Whether the sender may see the recipient's presence. `None` if the recipient's contacts must be loaded first.
     fn sees_presence(&self, out: &Outgoing<'_>, recipient: Option<&CachedAccount>) -> Option<bool> {
-        let Some(account) = recipient.filter(|account| !account.blocks(out.from)) else {
+        let Some(account) = recipient.filter(|account| account.allows(out.from, PrivacyList::Skip))
+        else {
             return Some(false);
         };
         if out.from.bare_str() == out.to.bare_str() {

@@ -1,11 +1,10 @@
-//! The sender's rules for a message: its block list, the elements that it may not set, and its key for duplicate detection.
+//! The sender's rules for a message: the elements that it may not set, and its key for duplicate detection.
 
 use eider_config::Config;
 use eider_storage::ResendKey;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
-use eider_xmpp::payload::blocking::blocked_error;
 use eider_xmpp::stanza::{Child, Stanza};
 
 use super::Sides;
@@ -32,14 +31,10 @@ fn is_by_account(delay: &Child<'_>) -> bool {
 }
 
 impl Outgoing<'_> {
-    /// Applies the sender's block list, and then strips elements that the sender may not set.
+    /// Refuses invalid addresses, and strips elements that the sender may not set.
     pub(super) fn apply_sender_rules(&self, stanza: &Stanza) -> Result<Stanza, StanzaError> {
         if stanza.bad_to() || stanza.bad_from() {
             return Err(StanzaError::new(StanzaCondition::JidMalformed).kind(ErrorType::Modify));
-        }
-        let to_self = self.to.bare_str() == self.from.bare_str();
-        if !to_self && self.sender.is_some_and(|cached| cached.blocks(self.to)) {
-            return Err(blocked_error());
         }
         Ok(self.stamped(stanza))
     }

@@ -1,26 +1,27 @@
-//! Applies privacy lists (XEP-0016) to messages, and prevents senders from detecting invisible sessions.
+//! Checks that the parties of a message may reach each other, and prevents senders from detecting invisible sessions.
 
 use std::sync::Arc;
 
-use eider_base::errors::separated;
-use eider_config::{Feature, Host};
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
-use eider_xmpp::payload::blocking::blocked_error;
-use eider_xmpp::payload::privacy::{Traffic, denied};
+use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::stanza::Stanza;
 
 use super::Pipeline;
 use super::outgoing::Outgoing;
 use crate::account::cache::CachedAccount;
+use crate::account::reach::{PrivacyList, Refusal};
 use crate::sessions::SessionHandle;
 
 /// The addresses in the `to` or `from` attribute of a message's mediated invitations and declines (XEP-0045 §7.8.2). They are
 /// checked here, because a remote room cannot apply the account's contact policy and lists.
 fn invitation_parties(account: &CachedAccount, stanza: &Stanza, attribute: &str) -> Vec<Jid> {
-    let has_rules = account.blocks_anybody() || account.privacy.is_some();
-    let Some(x) = has_rules.then(|| stanza.child("x", ns::MUC_USER)).flatten() else {
+    let Some(x) = account
+        .has_rules()
+        .then(|| stanza.child("x", ns::MUC_USER))
+        .flatten()
+    else {
         return Vec::new();
     };
     x.children()
@@ -30,8 +31,8 @@ fn invitation_parties(account: &CachedAccount, stanza: &Stanza, attribute: &str)
 }
 
 impl Pipeline {
-    /// Refuses an invitation or a decline for somebody to whom the sender could not write directly.
-    pub(super) fn check_invitees(
+    /// Refuses a message, an invitation or a decline for somebody whom the sender may not reach.
+    pub(super) fn check_sender(
         &self,
         out: &Outgoing<'_>,
         stanza: &Stanza,
@@ -39,40 +40,23 @@ impl Pipeline {
         let Some(account) = out.sender else {
             return Ok(());
         };
-        for invitee in invitation_parties(account, stanza, "to") {
-            if account.excludes(&invitee) || self.cache.barriers.separates(out.from, &invitee) {
-                return Err(separated());
-            } else if account.blocks(&invitee) {
-                return Err(blocked_error());
-            } else if account.refuses(&self.sessions, out.from, &invitee, Traffic::Other) {
-                return Err(denied());
-            }
-        }
-        Ok(())
+        let list = PrivacyList::At(&self.sessions, out.from, Traffic::Other);
+        let check = |other: &Jid| account.check(other, list).map_err(Refusal::own_error);
+        check(out.to)?;
+        invitation_parties(account, stanza, "to")
+            .iter()
+            .try_for_each(check)
     }
 
-    /// Refuses a message that the sender's list denies. The block list has its own error.
-    pub(super) fn check_sender_list(&self, out: &Outgoing<'_>) -> Result<(), StanzaError> {
-        let is_denied = out.sender.is_some_and(|account| {
-            account.refuses(&self.sessions, out.from, out.to, Traffic::Other)
-                && !account.blocks(out.to)
-        });
-        if is_denied { Err(denied()) } else { Ok(()) }
-    }
-
-    /// Whether the recipient's contact policy, block list or privacy lists refuse the message.
+    /// Whether the recipient refuses the message's sender, or an inviter for whom a room forwards it.
     pub(super) fn refuses(
         &self,
-        host: &Host,
         out: &Outgoing<'_>,
         account: &CachedAccount,
         stanza: &Stanza,
     ) -> bool {
-        let refuses = |sender: &Jid| {
-            account.excludes(sender)
-                || (host.has(Feature::Blocking) && account.blocks(sender))
-                || account.refuses(&self.sessions, out.to, sender, Traffic::Message)
-        };
+        let list = PrivacyList::At(&self.sessions, out.to, Traffic::Message);
+        let refuses = |sender: &Jid| !account.allows(sender, list);
         refuses(out.from)
             || invitation_parties(account, stanza, "from")
                 .iter()

@@ -97,6 +97,10 @@ pub const NOBODYS: &[(&str, &str)] = &[
     ("room_list", "by name: those that are public, to anybody"),
     ("room_create_with", "an administrator's"),
     ("room_memberships", "by the account's address"),
+    (
+        "room_owners_and_domain",
+        "the server's own, to decide who may read",
+    ),
     ("room_delivered", "by the account's address"),
     ("room_replay_start", "the server's own, for a subscriber"),
     ("room_list_sole", "the server's own, for a removed account"),
