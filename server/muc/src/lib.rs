@@ -12,6 +12,7 @@ mod access;
 mod admin;
 mod affiliation;
 mod anonymity;
+mod assigned_names;
 mod avatar;
 mod ban_lists;
 mod blocking;

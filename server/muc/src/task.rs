@@ -347,6 +347,9 @@ impl Task {
         if let Some(refusal) = self.check_policies(&event).await {
             return self.carry_out(refusal, done).await;
         }
+        if let Some(refusal) = self.check_assigned_names(&event).await {
+            return self.carry_out(refusal, done).await;
+        }
         let client = match &event {
             Event::Received(ask, _) if ask.stanza.kind() == Kind::Presence => {
                 if ask.stanza.has("x", ns::MUC) {

@@ -7,6 +7,7 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
 use eider_config::Config;
 use eider_core::account::invitations::{Error, Invitation, Kind};
+use eider_core::account::{assigned_names, profile};
 use eider_xmpp::error::ErrorType;
 use eider_xmpp::jid::{BareJid, localpart_from_name};
 
@@ -47,6 +48,9 @@ pub async fn submit(
         Err(problem) => return landing(&pages, &visitor, &invitation, &form, Some(problem)).await,
     };
     let (peer, is_reset) = (visitor.address.ip(), invitation.kind == Kind::Reset);
+    if !is_reset && let Err(problem) = check_display_name(&pages, texts, &invitation, &form).await {
+        return landing(&pages, &visitor, &invitation, &form, Some(problem)).await;
+    }
     let is_new = !is_reset || invitations.is_first_password(&invitation).await;
     let (done, display_name) = if is_reset {
         (invitations.reset(&token, password, peer).await, "")
@@ -77,6 +81,24 @@ pub async fn submit(
     });
     let button = chat::button(&pages, texts, &account, password, room.as_deref());
     finished(&visitor, is_new, &account, button)
+}
+
+/// Refuses a display name that is assigned to somebody else.
+async fn check_display_name(
+    pages: &Pages,
+    texts: &Texts,
+    invitation: &Invitation,
+    form: &Form,
+) -> Result<(), Problem> {
+    let name = profile::chosen(form.get("display_name"))
+        .name
+        .unwrap_or_default();
+    let storage = &*pages.parts.streams.storage;
+    match assigned_names::is_taken(storage, &invitation.host, None, &name).await {
+        Ok(false) => Ok(()),
+        Ok(true) => Err(Problem::input(&texts.display_name_taken)),
+        Err(error) => Err(explain(texts, error.into())),
+    }
 }
 
 /// Creates the account with the user name that was entered, or else with a free one that is derived from the display name.

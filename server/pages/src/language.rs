@@ -149,6 +149,7 @@ texts! {
 
     bad_name,
     name_taken,
+    display_name_taken,
     short_password,
     bad_password,
     passwords_differ,

@@ -10,7 +10,7 @@ use eider_core::presence::{Presence, PresenceStamp};
 use eider_storage::{AccountId, Profile, Storage, VCard};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
-use eider_xmpp::jid::BareJid;
+use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::vcard::{self, Photo, Update};
 use eider_xmpp::stanza::Stanza;
@@ -57,6 +57,8 @@ pub struct Avatars {
     presence: Weak<Presence>,
     /// The hash of each account's avatar, cached for [`Avatars::current`].
     hashes: Cache<AccountId, Option<Arc<str>>>,
+    /// Whether strangers may see each account's avatar.
+    public: Cache<AccountId, bool>,
 }
 
 pub struct AvatarParts {
@@ -72,11 +74,13 @@ impl Avatars {
     /// Clears the cache when this server takes over accounts from another cluster member, where their avatars may have changed.
     pub fn forget_all(&self) {
         self.hashes.clear();
+        self.public.clear();
     }
 
     /// Invalidates the hash of an account whose vCard was replaced in storage.
     pub fn forget(&self, account: AccountId) {
         self.hashes.remove(&account);
+        self.public.remove(&account);
     }
 
     pub fn new(parts: AvatarParts) -> Avatars {
@@ -85,7 +89,12 @@ impl Avatars {
             pep: parts.pep,
             presence: parts.presence,
             hashes: Cache::new(parts.entries),
+            public: Cache::new(parts.entries),
         }
+    }
+
+    pub(crate) fn pep(&self) -> &Pep {
+        &self.pep
     }
 
     /// Rebroadcasts the account's presence with the new hash, after the request is answered.
@@ -104,7 +113,7 @@ impl Avatars {
     }
 
     /// §3.2: publishes the photo of a new vCard as the PEP avatar, or removes the avatar if there is no photo. The hashes are
-    /// those of the old and the new photo.
+    /// those of the old and the new photo. A first photo is public, like the vCard. A later one keeps the avatar's audience.
     pub(crate) async fn vcard_written(
         &self,
         request: &Request,
@@ -123,12 +132,38 @@ impl Avatars {
             None => removal_requests(before),
         };
         for change in changes {
-            let pubsub = Element::new("pubsub", ns::PUBSUB).with_child(change);
-            if let Err(error) = self.pep.publish(account, &pubsub).await {
+            let published = if before.is_empty() {
+                self.publish_for_everybody(account, change).await
+            } else {
+                let pubsub = Element::new("pubsub", ns::PUBSUB).with_child(change);
+                self.pep.publish(account, &pubsub).await
+            };
+            if let Err(error) = published {
                 tracing::debug!(%account, %error, "the avatar does not follow the vCard");
-                return;
+                break;
             }
         }
+        self.public.remove(&id);
+    }
+
+    /// Publishes an item to an open node. A node that is not open is deleted first, so that its older items stay private.
+    async fn publish_for_everybody(
+        &self,
+        account: &BareJid,
+        publish: Element,
+    ) -> Result<(), StanzaError> {
+        let delete =
+            Element::new("delete", ns::PUBSUB_OWNER).with_attr_opt("node", publish.attr("node"));
+        let pubsub = Element::new("pubsub", ns::PUBSUB)
+            .with_child(publish)
+            .with_child(access_model("open"));
+        match self.pep.publish(account, &pubsub).await {
+            Err(error) if error.condition == StanzaCondition::Conflict => {}
+            result => return result,
+        }
+        let delete = Element::new("pubsub", ns::PUBSUB_OWNER).with_child(delete);
+        self.pep.publish(account, &delete).await?;
+        self.pep.publish(account, &pubsub).await
     }
 
     /// Publishes a profile's name (XEP-0172) and photo to the account's contacts, if they differ from the last ones. `before` is
@@ -164,7 +199,7 @@ impl Avatars {
             ));
         }
         for change in changes {
-            let options = (change.name() == "publish").then(only_for_contacts);
+            let options = (change.name() == "publish").then(|| access_model("presence"));
             let pubsub = Element::new("pubsub", ns::PUBSUB)
                 .with_child(change)
                 .with_children(options);
@@ -184,10 +219,20 @@ impl Avatars {
     /// Checks whether a completed pubsub request changed the account's avatar. Any change to the metadata node can: a publish,
     /// retract, purge or delete.
     pub async fn after(&self, request: &Request) {
-        let mut parts = request.payload.children();
-        let is_about_avatar = parts.any(|part| part.attr("node") == Some(ns::AVATAR_METADATA));
+        let is_about = |node: &str| {
+            request
+                .payload
+                .children()
+                .any(|part| part.attr("node") == Some(node))
+        };
         let id = request.session.as_ref().and_then(|session| session.account);
-        if let Some(id) = id.filter(|_| is_about_avatar && request.set && request.is_own()) {
+        let Some(id) = id.filter(|_| request.set && request.is_own()) else {
+            return;
+        };
+        if is_about(ns::AVATAR_DATA) || is_about(ns::AVATAR_METADATA) {
+            self.public.remove(&id);
+        }
+        if is_about(ns::AVATAR_METADATA) {
             self.metadata_changed(request, id).await;
         }
     }
@@ -274,6 +319,22 @@ impl Avatars {
         hash
     }
 
+    /// Whether strangers may see the avatar of the account that sends a presence. False if that cannot be read.
+    async fn is_public(&self, id: AccountId, presence: &Stanza) -> bool {
+        let Some(account) = presence.from().map(Jid::bare) else {
+            return false;
+        };
+        // The host's own address has no subscription and no affiliation.
+        let Ok(stranger) = Jid::parse(account.domain()) else {
+            return false;
+        };
+        let read = self.pep.shows_avatar(&account, &stranger);
+        self.public
+            .get_or_insert_async(&id, Box::pin(read))
+            .await
+            .unwrap_or(false)
+    }
+
     /// Adds the hash of the account's photo to an available presence, unless the client states that it has no photo. An account
     /// without a photo gets an empty `<photo/>` (XEP-0153 §4.1), because contacts would otherwise keep the old one.
     async fn with_photo_hash(&self, id: AccountId, presence: &Stanza) -> Stanza {
@@ -285,6 +346,10 @@ impl Avatars {
             return presence.clone();
         };
         if vcard::parse_update(client_update.as_ref()) == Update::Hash(hash.to_string()) {
+            return presence.clone();
+        }
+        // The hash of a private avatar would identify its owner in an anonymous room.
+        if presence.to().is_some() && !hash.is_empty() && !self.is_public(id, presence).await {
             return presence.clone();
         }
         let update = vcard::update(&hash).into();
@@ -325,8 +390,8 @@ fn removal_requests(hash: &str) -> Vec<Element> {
     vec![publish(ns::AVATAR_METADATA, None, metadata), retract]
 }
 
-/// XEP-0060 §7.1.5: the precondition that only contacts can read a node.
-fn only_for_contacts() -> Element {
+/// XEP-0060 §7.1.5: the precondition that a node has this access model.
+fn access_model(model: &str) -> Element {
     let field = |(name, value): (&str, &str)| {
         Element::new("field", ns::DATA_FORMS)
             .with_attr("var", name)
@@ -334,7 +399,7 @@ fn only_for_contacts() -> Element {
     };
     let fields = [
         ("FORM_TYPE", ns::PUBSUB_PUBLISH_OPTIONS),
-        ("pubsub#access_model", "presence"),
+        ("pubsub#access_model", model),
     ];
     let form = Element::new("x", ns::DATA_FORMS)
         .with_attr("type", "submit")

@@ -2,6 +2,7 @@
 
 pub mod audience;
 mod notices;
+mod profile;
 
 use std::sync::Arc;
 
@@ -193,6 +194,7 @@ impl Pep {
             access: Access::Anyone,
             switch: Some(Feature::Pep),
             handler: handler(&parts, |(bookmarks, avatars), request| async move {
+                avatars.pep().check_names(&request).await?;
                 let answer = bookmarks.pubsub(&request).await?;
                 avatars.after(&request).await;
                 Ok(answer)

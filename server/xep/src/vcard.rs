@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use eider_config::Feature;
+use eider_core::account::assigned_names::{check_chosen, names_in};
 use eider_core::account::cache::AccountCache;
 use eider_core::account::{profile, user_search};
 use eider_core::roster::Rosters;
@@ -73,9 +74,53 @@ impl VCards {
         let found = self.storage.vcard_get(cached.id).await;
         let found = found.map_err(|error| storage_error(&error))?;
         let read = found.and_then(|found| Element::parse_stored(found.xml).ok());
+        let read = match read {
+            Some(card) => Some(self.without_private_photo(request, card).await?),
+            None => None,
+        };
         let visible = self.visible_profile(request, cached.id).await;
         let read = profile::add_to_vcard(read, &visible.map_err(|error| storage_error(&error))?);
         read.map(Some).ok_or_else(|| StanzaError::new(absent))
+    }
+
+    /// XEP-0398 §7: the photo is a copy of the PEP avatar, so only those get it who may read that.
+    async fn without_private_photo(
+        &self,
+        request: &Request,
+        mut card: Element,
+    ) -> Result<Element, StanzaError> {
+        if !request.is_own()
+            && card.has("PHOTO", ns::VCARD)
+            && !self
+                .avatars
+                .pep()
+                .shows_avatar(&request.to, &request.from)
+                .await?
+        {
+            card.retain_children(|child| !child.is("PHOTO", ns::VCARD));
+        }
+        Ok(card)
+    }
+
+    /// Refuses a new name that is assigned to another user. The names of the stored vCard may stay.
+    async fn check_names(
+        &self,
+        request: &Request,
+        account: AccountId,
+        card: &Element,
+    ) -> Result<(), StanzaError> {
+        let names = names_in(card);
+        if names.is_empty() {
+            return Ok(());
+        }
+        let stored = self
+            .storage
+            .vcard_get(account)
+            .await
+            .map_err(|error| storage_error(&error))?;
+        let stored = stored.and_then(|stored| Element::parse_stored(stored.xml).ok());
+        let kept = stored.as_ref().map(names_in).unwrap_or_default();
+        check_chosen(&*self.storage, &request.to, &names, &kept).await
     }
 
     /// The account's profile if the requester is an account of the same host or an approved contact, and otherwise an empty one.
@@ -114,6 +159,7 @@ impl VCards {
         if xml.len() > request.config.limits.vcard_bytes as usize {
             return Err(StanzaError::over("vcard_bytes"));
         }
+        self.check_names(request, account, &card).await?;
         let photo = vcard::photo(&card);
         let photo_hash = photo.as_ref().map(Avatars::hash).unwrap_or_default();
         let written = VCard {
