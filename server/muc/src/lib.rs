@@ -49,6 +49,7 @@ mod rate_limit;
 mod read_position;
 mod recent_occupants;
 mod rejoin;
+mod reports;
 mod requests;
 mod role;
 mod room;

@@ -482,6 +482,7 @@ async fn extend(
     routes.extend(pubsub.routes());
     routes.extend(eider_xep::roster::routes(&parts.rosters, presence));
     let blocking = Arc::new(Blocking {
+        rooms: Box::new(rooms.clone()),
         storage: parts.storage,
         cache: parts.cache,
         presence: presence.clone(),

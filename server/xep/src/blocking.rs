@@ -15,8 +15,9 @@ use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::blocking::{Change, Error, block_list};
-use eider_xmpp::payload::reporting::reports;
+use eider_xmpp::payload::reporting::{Report as Submitted, reports};
 use eider_xmpp::stanza::Stanza;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
 use crate::{
@@ -47,8 +48,20 @@ pub(crate) const REPORTS_SPEC: Spec = Spec {
 /// The limit on reports per account and minute. Beyond it, the block applies but the report is discarded.
 const REPORTS_PER_MINUTE: u32 = 20;
 
+/// Finds out whom a report about a room's messages concerns. The group chat service implements it.
+pub trait RoomReports: Send + Sync {
+    /// Removes the messages of rooms that the reporter may not read. If she may know who wrote them, it names that person in
+    /// place of the nickname. Returns whether the address that she gave should still be blocked.
+    fn examine<'a>(
+        &'a self,
+        reporter: &'a SessionHandle,
+        report: &'a mut Submitted,
+    ) -> BoxFuture<'a, Result<bool, eider_storage::Error>>;
+}
+
 /// Handles block list requests.
 pub struct Blocking {
+    pub rooms: Box<dyn RoomReports>,
     pub storage: Arc<dyn Storage>,
     /// The cached lists, against which every stanza is checked.
     pub cache: Arc<AccountCache>,
@@ -94,8 +107,15 @@ impl Blocking {
         match (request.payload.name(), request.set) {
             ("blocklist", false) => self.list(session, account).await,
             ("block" | "unblock", true) => {
-                let change = Change::parse(&request.payload).map_err(refusal)?;
-                self.change(request, session, account, change).await
+                let mut change = Change::parse(&request.payload).map_err(refusal)?;
+                let mut reports = Vec::new();
+                if let Change::Block(jids) = &mut change {
+                    let examined = self.examine_reports(request, session, jids).await;
+                    reports = examined.map_err(|error| storage_error(&error))?;
+                }
+                self.change(request, session, account, change).await?;
+                self.store_reports(request, session, reports).await;
+                Ok(None)
             }
             _ => Err(StanzaError::new(StanzaCondition::BadRequest)),
         }
@@ -145,7 +165,6 @@ impl Blocking {
             other => storage_error(&other),
         })?;
         if let Change::Block(jids) = &change {
-            self.store_reports(request, session).await;
             let updated = self.presence.blocked(&session.bare, jids).await;
             log_presence(&session.bare, updated);
         }
@@ -171,17 +190,48 @@ impl Blocking {
         }
     }
 
-    /// XEP-0377 §6: stores the reports of a block request. The block applies even if this fails.
-    async fn store_reports(&self, request: &Request, session: &SessionHandle) {
-        let (account, now) = (&session.bare, eider_base::clock::timestamp());
-        for submitted in reports(&request.payload) {
-            let is_within_limit =
-                self.reported
-                    .lock()
-                    .count(account.clone(), 1, REPORTS_PER_MINUTE, now);
-            if !is_within_limit {
-                return tracing::info!(%account, "too many abuse reports from one account in a minute; the rest are discarded");
+    /// The reports of a block request that are within the limit. Where one turns out to concern a person and not a nickname, it
+    /// changes `blocked` accordingly.
+    async fn examine_reports(
+        &self,
+        request: &Request,
+        session: &SessionHandle,
+        blocked: &mut Vec<Jid>,
+    ) -> Result<Vec<Submitted>, eider_storage::Error> {
+        let account = &session.bare;
+        let now = eider_base::clock::timestamp();
+        let mut accepted = Vec::new();
+        for mut report in reports(&request.payload) {
+            if !self
+                .reported
+                .lock()
+                .count(account.clone(), 1, REPORTS_PER_MINUTE, now)
+            {
+                tracing::info!(%account, "too many abuse reports from one account in a minute; the rest are discarded");
+                break;
             }
+            let given = report.jid.clone();
+            if !self.rooms.examine(session, &mut report).await? {
+                blocked.retain(|jid| *jid != given);
+            }
+            if !blocked.contains(&report.jid) {
+                blocked.push(report.jid.clone());
+            }
+            accepted.push(report);
+        }
+        Ok(accepted)
+    }
+
+    /// XEP-0377 §6: stores the reports of a block request. The block applies even if this fails.
+    async fn store_reports(
+        &self,
+        request: &Request,
+        session: &SessionHandle,
+        reports: Vec<Submitted>,
+    ) {
+        let account = &session.bare;
+        let now = eider_base::clock::timestamp();
+        for submitted in reports {
             let report = Report {
                 id: crate::pep::token(),
                 host: account.domain().to_owned(),

@@ -103,7 +103,7 @@ await step("a report leads to the writer, the retraction and a ban", async () =>
   const id = (await zoe.hears(INSULT)).getChild("stanza-id");
   await reportInWebClient("s1001", INSULT);
   await admin.go("Overview");
-  await admin.sees("school-overview", "Phantom");
+  await admin.sees("school-overview", address("s1002"));
   await admin.go("View");
   await admin.sees("school-report", "Bob Stone");
   await admin.open("Retract and ban");

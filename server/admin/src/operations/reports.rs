@@ -327,7 +327,11 @@ async fn messages(context: &Context, report: &Report) -> Result<Vec<Evidence>, F
             continue;
         };
         let message = Stanza::parse_stored(row.bytes).ok();
-        if let Some(message) = message.filter(|message| message.from().is_some_and(is_reported)) {
+        // A report names the writer of a room's message if the reporter may know who that is.
+        let is_by_reported = Some(owner) != reporter && row.peer == report.reported;
+        if let Some(message) =
+            message.filter(|message| is_by_reported || message.from().is_some_and(is_reported))
+        {
             bytes += message.as_bytes().len();
             let in_room =
                 origin(context, &message, id, row.peer).filter(|_| Some(owner) != reporter);

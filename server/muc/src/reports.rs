@@ -1,0 +1,183 @@
+//! XEP-0377: decides which of a room's messages a user may report, and whether her report concerns a nickname or the person.
+//!
+//! This reads the database, so it works on the reporter's cluster member, wherever the room runs.
+
+use std::collections::BTreeSet;
+
+use eider_base::clock;
+use eider_core::account::assigned_names::holders;
+use eider_core::sessions::SessionHandle;
+use eider_storage::{AccountId, ArchivedRow, Error, RoomFound};
+use eider_xep::blocking::RoomReports;
+use eider_xmpp::jid::{BareJid, Jid};
+use eider_xmpp::payload::muc::Affiliation;
+use eider_xmpp::payload::reporting::Report;
+use eider_xmpp::stanza::Stanza;
+use futures_util::future::BoxFuture;
+
+use crate::access::{Access, is_of_same_host};
+use crate::affiliation::Affiliations;
+use crate::config::RoomConfig;
+use crate::nick;
+use crate::service::{Rooms, Shared};
+
+/// The room of a reported message, and the reporter's rights in it.
+struct ReportedRoom {
+    id: AccountId,
+    affiliations: Affiliations,
+    /// The position after which she may read, if she may.
+    reads_after: Option<i64>,
+    /// The position after which she may see real senders, if she may.
+    sees_senders_after: Option<i64>,
+    /// Whether the administrators who get her report also administer the room.
+    is_on_her_host: bool,
+}
+
+impl ReportedRoom {
+    fn may_read(&self, row: &ArchivedRow) -> bool {
+        self.reads_after.is_some_and(|after| row.pos.0 > after)
+    }
+
+    /// The real sender of a message, if the reporter may know it.
+    fn writer(&self, row: &ArchivedRow) -> Option<BareJid> {
+        let is_shown = self.may_read(row)
+            && self
+                .sees_senders_after
+                .is_some_and(|after| row.pos.0 > after);
+        BareJid::parse(&row.peer).ok().filter(|_| is_shown)
+    }
+}
+
+impl Shared {
+    async fn reported_room(
+        &self,
+        reporter: &SessionHandle,
+        jid: &BareJid,
+    ) -> Result<Option<ReportedRoom>, Error> {
+        let name = jid.localpart().unwrap_or_default();
+        let found = self
+            .storage
+            .room_find(jid.domain(), name, clock::timestamp())
+            .await?;
+        let Some(RoomFound::Room(record, rows, _)) = found else {
+            return Ok(None);
+        };
+        let Ok(config) = serde_json::from_slice::<RoomConfig>(&record.settings.config) else {
+            return Ok(None);
+        };
+        let affiliations = Affiliations::new(&rows);
+        let user = &reporter.bare;
+        let is_inside =
+            reporter.is_seated(jid.as_str()) || affiliations.subscribers.contains(user.as_str());
+        let access = Access {
+            jid,
+            config: &config,
+            affiliations: &affiliations,
+        };
+        let server = self.config.borrow().clone();
+        let may_read = access
+            .may_read(&self.cache, &server, user, is_inside)
+            .await?;
+        // An occupant gets new messages even if she may read none of the history.
+        let since = affiliations.start_of(user).map(|since| since.0);
+        let start = if config.hides_history {
+            since.or(is_inside.then_some(i64::MIN))
+        } else {
+            Some(i64::MIN)
+        };
+        let is_moderator = affiliations.of(user) >= Affiliation::Admin;
+        let shown_after = if is_moderator || config.anonymous_up_to == 0 {
+            i64::MIN
+        } else {
+            config.anonymous_up_to
+        };
+        Ok(Some(ReportedRoom {
+            id: record.id,
+            reads_after: start.filter(|_| may_read),
+            sees_senders_after: (is_moderator || config.shows_jids).then_some(shown_after),
+            is_on_her_host: is_of_same_host(jid, user),
+            affiliations,
+        }))
+    }
+
+    /// Whether a nickname lastingly stands for a user, because she has reserved it or it is her assigned name.
+    async fn owns_nick(
+        &self,
+        room: &ReportedRoom,
+        user: &BareJid,
+        nick: &str,
+    ) -> Result<bool, Error> {
+        let holder = nick::key(nick).and_then(|key| room.affiliations.holder(&key));
+        Ok(holder == Some(user.as_str()) || holders(&*self.storage, nick).await?.contains(user))
+    }
+
+    async fn examine(&self, reporter: &SessionHandle, report: &mut Report) -> Result<bool, Error> {
+        let ids = &self.ids.messages;
+        let mut room = None;
+        let mut writers = BTreeSet::new();
+        for id in std::mem::take(&mut report.messages) {
+            if ids
+                .locate(&id)
+                .is_none_or(|(owner, _)| Some(owner) == reporter.account)
+            {
+                report.messages.push(id);
+                continue;
+            }
+            let Some((owner, row)) = ids.row(&*self.storage, &id).await? else {
+                continue;
+            };
+            let message = Stanza::parse_stored(row.bytes.clone()).ok();
+            let Some(from) = message.as_ref().and_then(|message| message.from()) else {
+                continue;
+            };
+            // Reading a room is expensive, so one report covers one room.
+            if room.is_none() {
+                room = Some(self.reported_room(reporter, &from.bare()).await?);
+            }
+            let Some(room) = room
+                .as_ref()
+                .and_then(Option::as_ref)
+                .filter(|room| room.id == owner)
+            else {
+                continue;
+            };
+            let writer = room.writer(&row);
+            let is_by_nick =
+                [from.as_str(), from.bare_str(), from.domain()].contains(&report.jid.as_str());
+            // Somebody who has left or was banned can still report to the room's own administrators.
+            if (is_by_nick && (room.may_read(&row) || room.is_on_her_host))
+                || writer
+                    .as_ref()
+                    .is_some_and(|writer| writer.as_str() == report.jid.as_str())
+            {
+                writers.insert(
+                    writer
+                        .filter(|_| *from == report.jid)
+                        .map(|writer| writer.to_string()),
+                );
+                report.messages.push(id);
+            }
+        }
+        let writer = writers.pop_first().filter(|_| writers.is_empty()).flatten();
+        let writer = writer.and_then(|writer| BareJid::parse(&writer).ok());
+        let writer = writer
+            .filter(|writer| *writer != reporter.bare && writer.as_str() != report.jid.bare_str());
+        let (Some(writer), Some(Some(room))) = (writer, room) else {
+            return Ok(true);
+        };
+        let given: Jid = std::mem::replace(&mut report.jid, writer.to_jid());
+        // Blocking the nickname hides the writer's messages in the room, but would hit whoever uses it next.
+        self.owns_nick(&room, &writer, given.resource().unwrap_or_default())
+            .await
+    }
+}
+
+impl RoomReports for Rooms {
+    fn examine<'a>(
+        &'a self,
+        reporter: &'a SessionHandle,
+        report: &'a mut Report,
+    ) -> BoxFuture<'a, Result<bool, Error>> {
+        Box::pin(self.0.examine(reporter, report))
+    }
+}
