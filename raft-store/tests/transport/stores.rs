@@ -15,6 +15,7 @@ use raft_store::tasks::Tasks;
 use raft_store::transport::registry::RESERVED_PREFIX;
 use raft_store::transport::{BoxFuture, JoinSecret, TcpParts, TcpSettings, TcpTransport};
 use raft_store::{Error, Expect, Parts, Settings, Store, open};
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::member::{Cluster, DIR, Date, Impatient, Member, TODAY, disk, eventually};
@@ -53,6 +54,30 @@ impl FoundingRecord for Record {
     }
 }
 
+/// One member's access to the founding record. Its reads wait until the test allows them.
+struct HeldRecord {
+    record: Arc<Record>,
+    allowed: watch::Receiver<bool>,
+}
+
+impl FoundingRecord for HeldRecord {
+    fn read(&self) -> BoxFuture<'_, Result<Option<Founding>, RecordError>> {
+        let mut allowed = self.allowed.clone();
+        Box::pin(async move {
+            let _ = allowed.wait_for(|allowed| *allowed).await;
+            self.record.read().await
+        })
+    }
+
+    fn create(&self, founding: Founding) -> BoxFuture<'_, Result<Created, RecordError>> {
+        self.record.create(founding)
+    }
+
+    fn replace(&self, old: ClusterId, new: Founding) -> BoxFuture<'_, Result<bool, RecordError>> {
+        self.record.replace(old, new)
+    }
+}
+
 /// What members of one cluster have in common.
 struct World {
     record: Arc<Record>,
@@ -67,8 +92,29 @@ impl World {
         }
     }
 
-    /// A store on `disk`, and its port.
+    /// A store on `disk`, and its port. Only a store without `peers` may found the cluster: it knows no address, so it could
+    /// not join a later store that had claimed the founding record before it.
     async fn open(&self, disk: &Arc<SimDisk>, peers: &[String]) -> (Store, Arc<TcpTransport>) {
+        self.open_with(disk, peers, self.record.clone(), peers.is_empty())
+            .await
+    }
+
+    /// A first store that cannot read the founding record until `true` is sent, and its address.
+    async fn open_slow(&self) -> (Store, [String; 1], watch::Sender<bool>) {
+        let (allow, allowed) = watch::channel(false);
+        let record = self.record.clone();
+        let held = Arc::new(HeldRecord { record, allowed });
+        let (store, port) = self.open_with(&disk("slow"), &[], held, true).await;
+        (store, [port.local_address().to_string()], allow)
+    }
+
+    async fn open_with(
+        &self,
+        disk: &Arc<SimDisk>,
+        peers: &[String],
+        founding: Arc<dyn FoundingRecord>,
+        may_found: bool,
+    ) -> (Store, Arc<TcpTransport>) {
         let tcp = TcpSettings {
             listen: "127.0.0.1:0".parse().expect("an address"),
             dir: DIR.into(),
@@ -85,6 +131,7 @@ impl World {
         let port = Arc::new(port);
         let mut settings = Settings::new(DIR);
         settings.segment_bytes = 1 << 20;
+        settings.may_found = may_found;
         settings.info.addresses = vec![port.local_address().to_string()];
         let fixed: Box<dyn Discovery> = Box::new(Fixed(peers.to_vec()));
         let parts = Parts {
@@ -92,7 +139,7 @@ impl World {
             random: Arc::new(SystemRandom),
             clock: Arc::new(SystemClock),
             transport: port.clone(),
-            founding: self.record.clone(),
+            founding,
             discovery: Arc::new([fixed]),
             spawner: Arc::new(Threads),
             tasks: Tasks::system(),
@@ -165,6 +212,39 @@ async fn the_key_of_a_removed_member_is_forgotten() {
     }
     assert_eq!(own_keys(&store).await, 2, "the authority and its own");
     store.shutdown().await;
+    other.shutdown().await;
+}
+
+fn waits_for(store: &Store, what: &str) -> bool {
+    let waiting = store.belonging().waiting;
+    waiting.is_some_and(|waiting| waiting.what.contains(what))
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_store_that_may_not_found_waits_for_a_slow_founder() {
+    let world = World::new();
+    let (slow, peers, allow) = world.open_slow().await;
+    let (other, _port) = world.open(&disk("other"), &peers).await;
+    eventually(|| waits_for(&other, "not allowed to found")).await;
+    allow.send_replace(true);
+    other.ready(soon()).await.expect("a member");
+    assert_eq!(own_keys(&slow).await, 3, "the authority and two keys");
+    slow.shutdown().await;
+    other.shutdown().await;
+}
+
+/// A member gets its certificate by dialling, so it does not help that the founder knows its address.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_store_that_knows_no_address_of_the_founder_reports_that_it_waits() {
+    let world = World::new();
+    let (slow, peers, allow) = world.open_slow().await;
+    let record = world.record.clone();
+    let (other, _port) = world.open_with(&disk("other"), &peers, record, true).await;
+    other.ready(soon()).await.expect("founded");
+    allow.send_replace(true);
+    eventually(|| waits_for(&slow, "a member of cluster")).await;
+    assert_eq!(own_keys(&slow).await, 0);
+    slow.shutdown().await;
     other.shutdown().await;
 }
 
