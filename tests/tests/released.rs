@@ -1,6 +1,6 @@
-//! What released versions stored is there for the people of this one, on both engines, and their configurations load.
+//! This version reads the data of every release on both engines, and loads its configuration.
 //!
-//! `tests/released/README.md` says what lies there and when a folder is added.
+//! `tests/released/README.md` describes the files, and when a directory is added.
 
 use std::fs::File;
 use std::net::Ipv4Addr;
@@ -11,7 +11,9 @@ use anyhow::{Context, Result, ensure};
 use bytes::Buf;
 use eider_storage::{Config, Members, PostgresConfig};
 use eider_tests::harness::postgres::Postgres;
-use eider_tests::harness::{Kind, Peer, Server, free_port, repository, temporary_directory};
+use eider_tests::harness::{
+    Kind, Peer, Server, WEBHOOK_SECRET, Webhook, free_port, repository, temporary_directory,
+};
 use eider_tests::load::certs;
 use eider_tests::scripts::client::{Client, Way};
 use eider_tests::scripts::parse;
@@ -32,11 +34,22 @@ use crate::waiting::until;
 const PASSWORD: &str = "compat-pass-1";
 /// Of the clusters.
 const JOIN_SECRET: &str = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
-/// The member record of release 5b4d526, without the fields that describe the machine.
-const UNSUPPORTED_RECORD: &str = concat!(
-    "\x01",
-    r#"{"version":"0.1.0","part":{"spreads":true,"takes":false,"domains":true,"client_address":null}}"#
-);
+/// The member records of the two builds of 0.1.0, 5b4d526 and deedcc91, without the fields that describe the machine.
+const UNSUPPORTED_RECORDS: [&str; 2] = [
+    concat!(
+        "\x01",
+        r#"{"version":"0.1.0","part":{"spreads":true,"takes":false,"domains":true,"client_address":null}}"#
+    ),
+    concat!(
+        "\x01",
+        r#"{"version":"0.1.0","part":{"spreads":true,"takes":false,"domains":true,"avoids_gaps":true,"sasl2":true,"#,
+        r#""takes_vote":true,"client_address":null}}"#
+    ),
+];
+const REFUSAL: &str = "is too old to run beside this version: first upgrade every member to 0.2.0, \
+    or stop all members and then start this version";
+/// The port in the URL of the stored hook `crm`. `free_port` never returns it.
+const HOOK_PORT: u16 = 14_911;
 /// Where a segment of the log says how long it is.
 const LENGTH_AT: usize = 44;
 /// The host whose certificate a cluster may have ordered.
@@ -53,15 +66,29 @@ fn releases() -> Result<Vec<PathBuf>> {
     Ok(folders)
 }
 
-/// Everyone of the script logs in with the password of then, and finds what it says.
-async fn find(server: &Server, folder: &Path) -> Result<()> {
+/// Checks all data of the release in `folder`. The directory `secrets` has the secrets of the database that the server runs on.
+async fn check(server: &Server, folder: &Path, secrets: &Path) -> Result<()> {
+    let values: Values = toml::from_str(&read_optional(&secrets.join("values.toml"))?)?;
+    if let Some(device) = values.get("push_device") {
+        check_push(server, device).await?;
+    }
+    if let Some(secret) = values.get("hook_secret") {
+        check_hook(server, secret).await?;
+    }
+    find(server, folder, values).await?;
+    check_token(server, secrets).await
+}
+
+/// The script's users log in with their stored passwords, and find what it says.
+async fn find(server: &Server, folder: &Path, mut values: Values) -> Result<()> {
+    values.insert("host".to_owned(), server.domain.clone());
     let text = std::fs::read_to_string(folder.join("people.script"))?;
     let mut run = Run {
         servers: &[server],
         remote: None,
         way: Way::default(),
         turns: 0,
-        values: Values::from([("host".to_owned(), server.domain.clone())]),
+        values,
         clients: Default::default(),
         exchange: Exchange::default(),
     };
@@ -111,9 +138,48 @@ async fn check_token(server: &Server, folder: &Path) -> Result<()> {
     Ok(())
 }
 
+/// The device that Paul registered with the service `backend` still gets notifications.
+async fn check_push(server: &Server, device: &str) -> Result<()> {
+    let mut service = Webhook::start().await?;
+    let url = &service.url;
+    server.change_config(&format!(
+        "[[push.services]]\nkind = 'webhook'\nname = 'backend'\nurl = '{url}'\nkey = '{WEBHOOK_SECRET}'"
+    ))?;
+    server.command(&["reload".to_owned()], "").await?;
+    let test = ["push", "test", "paul@localhost"].map(str::to_owned);
+    let receive = async { anyhow::Ok(service.call().await?.answer(200, "")) };
+    let (_, notification) = tokio::try_join!(server.command(&test, ""), receive)?;
+    ensure!(notification["device_id"] == device, "{notification}");
+    Ok(())
+}
+
+/// The hook `crm` still signs its requests with its stored secret. No script causes its events, so the server connects only while
+/// this test has the port, which the tests take in turn.
+async fn check_hook(server: &Server, secret: &str) -> Result<()> {
+    let mut receiver = None;
+    let listens = async || {
+        receiver = Webhook::start_on(HOOK_PORT).await.ok();
+        Ok(receiver.is_some())
+    };
+    until("the hook's port is free", listens).await?;
+    let mut receiver = receiver.context("no receiver")?;
+    let test = ["hook", "test", "crm"].map(str::to_owned);
+    let receive = async {
+        let call = receiver.call().await?;
+        call.verify(secret)?;
+        anyhow::Ok(call.answer(200, ""))
+    };
+    tokio::try_join!(server.command(&test, ""), receive)?;
+    Ok(())
+}
+
 /// The configuration that a release's data depends on.
 fn options(folder: &Path) -> Result<String> {
-    let file = folder.join("server.toml");
+    read_optional(&folder.join("server.toml"))
+}
+
+/// The text of a file, which is empty if there is no such file.
+fn read_optional(file: &Path) -> Result<String> {
     Ok(if file.exists() {
         std::fs::read_to_string(file)?
     } else {
@@ -171,8 +237,7 @@ async fn databases_open_on_sqlite() -> Result<()> {
         std::fs::copy(folder.join("eider.sqlite"), file)?;
         bring_files(&folder, &server)?;
         server.run()?;
-        find(&server, &folder).await?;
-        check_token(&server, &folder).await?;
+        check(&server, &folder, &folder).await?;
     }
     Ok(())
 }
@@ -189,8 +254,7 @@ async fn backups_are_restored_into_postgres() -> Result<()> {
         server.command(&["restore".to_owned(), backup], "").await?;
         bring_files(folder, &server)?;
         server.run()?;
-        find(&server, folder).await?;
-        check_token(&server, &folder.join("cluster")).await?;
+        check(&server, folder, &folder.join("cluster")).await?;
     }
     Ok(())
 }
@@ -212,6 +276,7 @@ async fn stopped_clusters_are_upgraded() -> Result<()> {
         let server = Server::start(Kind::Eider, &config)?;
         server.terminate()?;
         server.change_config(&member_options(&url, port))?;
+        bring_archive(kept, &database, &format!("archive{number}"), &server)?;
         copy(&kept.join("files"), &server.directory.join("data/cluster"))?;
         bring_files(folder, &server)?;
         server.change_config(&format!(
@@ -219,20 +284,31 @@ async fn stopped_clusters_are_upgraded() -> Result<()> {
             server.directory.join("data/uploads").display()
         ))?;
         server.run()?;
-        find(&server, folder).await?;
-        check_token(&server, kept).await?;
+        check(&server, folder, kept).await?;
         shows(&server, &ordered).await?;
     }
     Ok(())
 }
 
-/// The hosts of a released cluster.
+/// The hosts of a released cluster, if they are not the harness's.
 fn hosts(has_ordered: bool) -> String {
-    let ordered = match has_ordered {
-        true => format!(", {{ name = '{ORDERED}' }}"),
+    match has_ordered {
+        true => format!("hosts = [{{ name = 'localhost' }}, {{ name = '{ORDERED}' }}]"),
         false => String::new(),
-    };
-    format!("hosts = [{{ name = 'localhost' }}{ordered}]")
+    }
+}
+
+/// If the cluster had an archive database, loads it into the new database `name`, and configures it.
+fn bring_archive(cluster: &Path, postgres: &Postgres, name: &str, server: &Server) -> Result<()> {
+    let dump = cluster.join("archive.sql");
+    if !dump.exists() {
+        return Ok(());
+    }
+    let url = postgres.database(name)?;
+    postgres.load(name, File::open(dump)?)?;
+    server.change_config(&format!(
+        "[[storage.archives]]\nname = 'one'\ndsn = '{url}'"
+    ))
 }
 
 /// Puts what users had uploaded where the server has it.
@@ -265,14 +341,21 @@ fn member_options(url: &str, port: u16) -> String {
     )
 }
 
-/// The database is already migrated, as in a cluster whose previous upgrade is unfinished.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_refuses_to_start_beside_an_unsupported_one() -> Result<()> {
     let database = Postgres::start(&["fsync=off"])?;
-    let url = database.database("unsupported")?;
+    for (number, record) in UNSUPPORTED_RECORDS.into_iter().enumerate() {
+        let url = database.database(&format!("unsupported{number}"))?;
+        refuses_beside(&url, record).await.context(record)?;
+    }
+    Ok(())
+}
+
+/// The database is already migrated, as in a cluster whose previous upgrade is unfinished.
+async fn refuses_beside(url: &str, record: &'static str) -> Result<()> {
     let old = Peer::start(None, JOIN_SECRET).await?;
-    old.publish(UNSUPPORTED_RECORD).await?;
-    let mut config = PostgresConfig::new(&url);
+    old.publish(record).await?;
+    let mut config = PostgresConfig::new(url);
     let members = Members::open(&config).await?;
     members.found(old.run.cluster, old.id).await?;
     members
@@ -281,12 +364,9 @@ async fn a_member_refuses_to_start_beside_an_unsupported_one() -> Result<()> {
     config.run = Some(old.run);
     let connected = eider_storage::open(&Config::Postgres(config)).await?;
 
-    let started = Server::start(Kind::Eider, &member_options(&url, free_port()?));
+    let started = Server::start(Kind::Eider, &member_options(url, free_port()?));
     let refusal = format!("{:#}", started.err().context("the member has started")?);
-    ensure!(
-        refusal.contains("(deedcc91), or stop all members"),
-        "{refusal}"
-    );
+    ensure!(refusal.contains(REFUSAL), "{refusal}");
     connected.close().await;
     old.end().await;
     Ok(())
@@ -295,13 +375,21 @@ async fn a_member_refuses_to_start_beside_an_unsupported_one() -> Result<()> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_unsupported_member_that_starts_later_is_fenced() -> Result<()> {
     let database = Postgres::start(&["fsync=off"])?;
-    let (url, port) = (database.database("unsupported")?, free_port()?);
-    let server = Server::start(Kind::Eider, &member_options(&url, port))?;
-    let members = Members::open(&PostgresConfig::new(&url)).await?;
+    for (number, record) in UNSUPPORTED_RECORDS.into_iter().enumerate() {
+        let url = database.database(&format!("unsupported{number}"))?;
+        fences(&url, record).await.context(record)?;
+    }
+    Ok(())
+}
+
+async fn fences(url: &str, record: &'static str) -> Result<()> {
+    let port = free_port()?;
+    let server = Server::start(Kind::Eider, &member_options(url, port))?;
+    let members = Members::open(&PostgresConfig::new(url)).await?;
     let old = Peer::start(Some((Ipv4Addr::LOCALHOST, port).into()), JOIN_SECRET).await?;
     members.register(old.run).await?;
 
-    old.publish(UNSUPPORTED_RECORD).await?;
+    old.publish(record).await?;
     let is_logged = async || Ok(server.log_of_run().contains("too old to run beside"));
     until("the old member is fenced", is_logged).await?;
     ensure!(members.register(old.run).await == Err(eider_storage::Error::Fenced));

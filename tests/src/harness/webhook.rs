@@ -71,7 +71,11 @@ pub struct Webhook {
 
 impl Webhook {
     pub async fn start() -> Result<Self> {
-        let port = free_port()?;
+        Self::start_on(free_port()?).await
+    }
+
+    /// Listens on this port of 127.0.0.1. Fails if it is in use.
+    pub async fn start_on(port: u16) -> Result<Self> {
         let listener = TcpListener::bind(("127.0.0.1", port)).await?;
         let (sender, calls) = mpsc::unbounded_channel();
         let receive = move |uri: Uri, headers: HeaderMap, body: String| {
