@@ -6,7 +6,6 @@ use eider_core::account::assigned_names::holders;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
-use eider_xmpp::payload::muc::entrants::entrants;
 use eider_xmpp::payload::muc::{Affiliation, Join, Role};
 use eider_xmpp::stanza::{Kind, PresenceType};
 
@@ -14,63 +13,51 @@ use crate::access::is_of_same_host;
 use crate::affiliation::Entry;
 use crate::change::{Change, NewRole, RankChanges};
 use crate::room::{Effect, Effects, Event, Incoming, Room};
+use crate::service::Shared;
 use crate::task::{RoomState, Task};
 use crate::{nick, refuse};
 
-/// The most nicknames in a request that the room accepts. Each costs a query.
-const NICKS_MAX: usize = eider_xmpp::payload::muc::admin::ITEMS_MAX;
 const TAKEN: &str =
     "this nickname, or a similar one, is the name of somebody who belongs to this room";
 
 impl Room {
-    /// The new nicknames that a request asks for, each with its user. There are none if the room refuses the request anyway,
-    /// because an error about a nickname would tell a stranger who belongs to the room.
-    fn wanted_nicks(&self, ask: &Incoming) -> Vec<(BareJid, String)> {
-        let (stanza, sender) = (&ask.stanza, &ask.from.bare);
-        match stanza.kind() {
-            Kind::Presence if stanza.presence_type() == Ok(PresenceType::Available) => {
-                let wanted = stanza.to().and_then(Jid::resource).map(str::to_owned);
-                let nick = self.enforced_nick(ask).map(|(nick, _)| nick).or(wanted);
-                let current = self.occupants.key_of(ask.from.key);
-                let Some(nick) = nick.filter(|nick| nick::key(nick).as_ref() != current) else {
-                    return Vec::new();
-                };
-                let join = stanza.child("x", ns::MUC).map(|x| Join::parse(&x));
-                let is_admitted = current.is_some()
-                    || join.is_some_and(|join| self.admits(ask, join.password.as_deref()).is_ok());
-                Vec::from_iter(is_admitted.then(|| (sender.clone(), nick)))
-            }
-            Kind::Iq => {
-                let subscribe = stanza.child("subscribe", ns::MUC_SUB);
-                let password = subscribe.as_ref().and_then(|query| query.attr("password"));
-                let affiliation = self.affiliations.of(sender);
-                if affiliation < Affiliation::Member && self.admits(ask, password).is_err() {
-                    return Vec::new();
-                }
-                let all = entrants(stanza).into_iter();
-                let all = all.filter_map(|one| {
-                    Some((
-                        one.jid.map_or_else(|| sender.clone(), |jid| jid.bare()),
-                        one.nick?,
-                    ))
-                });
-                // The room reads one nickname for the sender, and lets only admins name others.
-                let mut all: Vec<_> = all
-                    .filter(|(user, _)| user == sender || affiliation >= Affiliation::Admin)
-                    .collect();
-                all.truncate(NICKS_MAX);
-                all
-            }
-            Kind::Presence | Kind::Message => Vec::new(),
+    /// The new nickname that a presence asks for. There is none if the room refuses the sender anyway, because an error about a
+    /// nickname would tell a stranger who belongs to the room.
+    fn wanted_nick(&self, ask: &Incoming) -> Option<String> {
+        let stanza = &ask.stanza;
+        if stanza.kind() != Kind::Presence || stanza.presence_type() != Ok(PresenceType::Available)
+        {
+            return None;
         }
+        let wanted = stanza.to().and_then(Jid::resource).map(str::to_owned);
+        let nick = self.enforced_nick(ask).map(|(nick, _)| nick).or(wanted)?;
+        let current = self.occupants.key_of(ask.from.key);
+        if current.is_some() {
+            return (nick::key(&nick).as_ref() != current).then_some(nick);
+        }
+        let join = Join::parse(&stanza.child("x", ns::MUC)?);
+        self.admits(ask, join.password.as_deref())
+            .is_ok()
+            .then_some(nick)
     }
 
-    /// Whether a user belongs to the room. Occupants count only if their addresses are no secret.
-    fn includes(&self, user: &BareJid) -> bool {
-        self.affiliations.of(user) >= Affiliation::Member
-            || self.subscription(user.as_str()).is_some()
-            || (self.config.shows_jids
-                && self.occupants.iter().any(|(_, one)| one.account == *user))
+    /// Whether a nickname is closed to a user, given the accounts that have been assigned it.
+    fn is_closed(&self, user: &str, nick: &str, holders: &[BareJid]) -> bool {
+        let has_reserved =
+            nick::key(nick).is_some_and(|key| self.affiliations.holder(&key) == Some(user));
+        let belongs = |holder: &BareJid| {
+            // Another host's administrator could assign any name to somebody who has merely walked in.
+            if !is_of_same_host(&self.jid, holder) {
+                return !has_reserved
+                    && self.affiliations.own(holder.as_str()) >= Affiliation::Member;
+            }
+            // Occupants count only if their addresses are no secret.
+            self.affiliations.of(holder) >= Affiliation::Member
+                || self.subscription(holder.as_str()).is_some()
+                || (self.config.shows_jids
+                    && self.occupants.iter().any(|(_, one)| one.account == *holder))
+        };
+        holders.iter().all(|holder| holder.as_str() != user) && holders.iter().any(belongs)
     }
 
     /// Takes a nickname from those who use it or have reserved it, unless they are among its `holders`. They may have chosen it
@@ -109,36 +96,70 @@ impl Room {
     }
 }
 
+impl Shared {
+    async fn holders(&self, nick: &str) -> Result<Vec<BareJid>, StanzaError> {
+        let holders = holders(&*self.storage, nick).await;
+        holders.map_err(|error| storage_error(&error))
+    }
+
+    /// Checks the nicknames that a change reserves, whichever request has caused it. An operator may give any nickname. The
+    /// nickname of an approved request is dropped instead, because the approval is not about it.
+    pub(crate) async fn check_reservations(
+        &self,
+        room: &Room,
+        ranks: &mut RankChanges,
+    ) -> Result<(), StanzaError> {
+        for row in &mut ranks.affiliations {
+            let old = room.affiliations.get(&row.jid);
+            let new = Entry::from(&*row);
+            let Some(nick) = new
+                .reserved_nick()
+                .filter(|nick| old.and_then(Entry::reserved_nick) != Some(nick))
+            else {
+                continue;
+            };
+            let was_requested =
+                old.is_some_and(|old| old.nick == new.nick) && new.subscription.is_none();
+            if (was_requested || ranks.by.is_some())
+                && room.is_closed(&row.jid, nick, &self.holders(nick).await?)
+            {
+                if !was_requested {
+                    return Err(refuse(StanzaCondition::Conflict).text(TAKEN));
+                }
+                row.nick = None;
+            }
+        }
+        Ok(())
+    }
+}
+
 impl Task {
-    /// Checks the nicknames that an event asks for. Returns the reply if one is refused.
-    pub(crate) async fn check_assigned_names(&mut self, event: &Event) -> Option<Effects> {
+    /// Checks the nickname of a join or a nickname change. Returns the reply if it is refused.
+    pub(crate) async fn check_assigned_name(&mut self, event: &Event) -> Option<Effects> {
         let (Event::Received(ask, _), RoomState::Room(room)) = (event, &self.state) else {
             return None;
         };
-        for (user, nick) in room.wanted_nicks(ask) {
-            if let Err(error) = Box::pin(self.claim_nick(&user, &nick)).await {
-                let mut out = Effects::default();
-                out.refuse(ask, &error.by(self.jid.to_jid()));
-                return Some(out);
-            }
-        }
-        None
+        let nick = room.wanted_nick(ask)?;
+        let error = Box::pin(self.claim_nick(&ask.from.bare, &nick))
+            .await
+            .err()?;
+        let mut out = Effects::default();
+        out.refuse(ask, &error.by(self.jid.to_jid()));
+        Some(out)
     }
 
     async fn claim_nick(&mut self, user: &BareJid, nick: &str) -> Result<(), StanzaError> {
-        let holders = holders(&*self.shared.storage, nick).await;
-        let holders = holders.map_err(|error| storage_error(&error))?;
+        let holders = self.shared.holders(nick).await?;
         let (Some(room), Some(key)) = (self.room(), nick::key(nick)) else {
             return Ok(());
         };
-        if !holders.contains(user) {
-            if holders.iter().any(|holder| room.includes(holder)) {
-                return Err(refuse(StanzaCondition::Conflict).text(TAKEN));
-            }
-        } else if is_of_same_host(&room.jid, user)
+        if room.is_closed(user.as_str(), nick, &holders) {
+            return Err(refuse(StanzaCondition::Conflict).text(TAKEN));
+        }
+        if holders.contains(user)
+            && is_of_same_host(&room.jid, user)
             && room.affiliations.of(user) >= Affiliation::Member
         {
-            // Only for the room's own host, or another host's administrator could take any nickname by assigning it.
             let out = room.release_nick(key, &holders)?;
             self.carry_out_all(out, &mut None).await;
         }

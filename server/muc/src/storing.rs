@@ -78,11 +78,12 @@ impl Task {
 
     /// Checks a user's change against the block lists and policies of the affected accounts, which the state machine cannot
     /// read.
-    async fn check_change(&self, room: &Room, update: &Update) -> Result<(), StanzaError> {
+    async fn check_change(&self, room: &Room, update: &mut Update) -> Result<(), StanzaError> {
         if let Update::RankChanges(ranks) | Update::Config(_, ranks) = update {
             self.shared.check_new_members(room, ranks).await?;
             self.shared.check_new_subscribers(room, ranks).await?;
             self.check_registration(room, ranks).await?;
+            self.shared.check_reservations(room, ranks).await?;
         }
         Ok(())
     }
@@ -126,14 +127,14 @@ impl Task {
         let RoomState::Room(room) = &self.state else {
             return Effects::default();
         };
-        room.complete(&mut change, &mut update);
-        if let Some(by) = update.by()
-            && let Err(error) = Box::pin(self.check_change(room, &update)).await
-        {
+        if let Err(error) = Box::pin(self.check_change(room, &mut update)).await {
             let mut out = Effects::default();
-            out.refuse(by, &error);
+            if let Some(by) = update.by() {
+                out.refuse(by, &error);
+            }
             return out;
         }
+        room.complete(&mut change, &mut update);
         let (id, storage) = (room.id(), &self.shared.storage);
         let stored = match &change {
             Change::Set(settings, affiliations) => {

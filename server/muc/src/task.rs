@@ -344,10 +344,21 @@ impl Task {
                 return self.carry_out(out, done).await;
             }
         };
+        self.handle_event(event, is_chat, done).await;
+    }
+
+    /// Checks an event against the rules that need I/O, and then lets the room handle it. `is_chat` is true for ordinary
+    /// messages, which change no roles.
+    async fn handle_event(
+        &mut self,
+        event: Event,
+        is_chat: bool,
+        done: Option<oneshot::Sender<Stored>>,
+    ) {
         if let Some(refusal) = self.check_policies(&event).await {
             return self.carry_out(refusal, done).await;
         }
-        if let Some(refusal) = self.check_assigned_names(&event).await {
+        if let Some(refusal) = self.check_assigned_name(&event).await {
             return self.carry_out(refusal, done).await;
         }
         let client = match &event {

@@ -14,11 +14,32 @@ fn is_invisible(c: char) -> bool {
         | '\u{FFF0}'..='\u{FFF8}' | '\u{1BCA0}'..='\u{1BCA3}' | '\u{1D173}'..='\u{1D17A}' | '\u{E0000}'..='\u{E0FFF}')
 }
 
+/// Appends the form of a character outside ASCII. Its two cases can look like different letters: the Cyrillic capital "М" looks
+/// like "M", but the small "м" like nothing in ASCII. So its own shape decides first, and then that of the other case.
+fn push_lookalike(folded: &mut String, c: char) {
+    let shape = |text: String| skeleton(&text).collect::<String>();
+    let lower = shape(c.to_lowercase().collect());
+    // The table has "l" for all capitals that look like "I".
+    let capital = |text: String| {
+        Some(shape(text))
+            .filter(|shape| shape.is_ascii())
+            .map(|shape| shape.replace('l', "i"))
+    };
+    let chosen = if c.is_uppercase() {
+        capital(c.into())
+    } else if c.is_lowercase() && !lower.is_ascii() {
+        capital(c.to_uppercase().collect())
+    } else {
+        None
+    };
+    folded.extend(chosen.unwrap_or(lower).chars().flat_map(char::to_lowercase));
+}
+
 /// Maps look-alike texts to the same text. ASCII is only lowercased, because Unicode's table of confusable characters would
 /// equate "Arnie" and "Amie".
 pub fn fold(text: &str) -> String {
     let mut folded = String::with_capacity(text.len());
-    for c in text.nfkc().flat_map(char::to_lowercase) {
+    for c in text.nfkc() {
         match c {
             _ if c.is_whitespace() || c == BLANK => {
                 if !folded.ends_with(' ') {
@@ -26,8 +47,8 @@ pub fn fold(text: &str) -> String {
                 }
             }
             _ if c.is_control() || is_invisible(c) => {}
-            _ if c.is_ascii() => folded.push(c),
-            _ => folded.extend(skeleton(c.encode_utf8(&mut [0; 4])).flat_map(char::to_lowercase)),
+            _ if c.is_ascii() => folded.push(c.to_ascii_lowercase()),
+            _ => push_lookalike(&mut folded, c),
         }
     }
     folded
@@ -52,6 +73,11 @@ mod tests {
             ("paypal", "p\u{430}ypal"),
             ("third witch", "third \u{2003}witch"),
             ("admin", "\u{430}dmin"),
+            ("Ms Weber", "\u{41c}s Weber"),
+            ("Nina", "\u{39d}ina"),
+            ("Ida", "\u{406}da"),
+            ("МАРТЫН", "мартын"),
+            ("ÖZGÜR", "özgür"),
             ("admin", "ad\u{AD}min\u{3164}"),
             ("\u{2764}", "\u{2764}\u{FE0F}"),
         ] {
@@ -66,6 +92,8 @@ mod tests {
             ("Arnie", "Amie"),
             ("Ann A", "Anna"),
             ("Pau1", "Paul"),
+            ("王小明", "王晓明"),
+            ("Мила", "Нила"),
             ("Ann 🦊", "Ann 🐺"),
         ] {
             assert_ne!(key(one), key(other), "{one} {other}");

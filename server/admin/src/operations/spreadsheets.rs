@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use super::groups::{GroupAdd, GroupList, GroupSet};
 use super::profiles::ProfileSet;
 use super::text_limit::TEXT_BYTES_MAX;
-use super::users::{UserAdd, UserFind, UserList};
+use super::users::{UserAdd, UserList};
 use super::{Context, Declaration, Entry, Needs, Operation, Request, authorize, parse_output};
 use crate::groups::{GROUPS_MAX, MEMBERS_MAX};
 use crate::protocol::{Failure, FailureKind, Reply};
@@ -170,6 +170,18 @@ async fn existing_groups(context: &Context, host: &str) -> Result<Vec<Group>, Fa
     Ok(all)
 }
 
+/// An account's assigned name, which is empty if it has none or its user chose it. `None` if there is no such account.
+async fn assigned_name(context: &Context, address: &str) -> Result<Option<String>, Failure> {
+    let id = match context.account_id(&context.account(address)?).await {
+        Ok(id) => id,
+        Err(failure) if failure.kind == FailureKind::NotFound => return Ok(None),
+        Err(failure) => return Err(failure),
+    };
+    let profile = context.storage().profile_get(id).await?;
+    let name = profile.name.filter(|_| !profile.is_name_chosen);
+    Ok(Some(name.unwrap_or_default()))
+}
+
 /// The requests of an import, which are all checked before the first one runs.
 #[derive(Default)]
 struct Plan {
@@ -181,7 +193,7 @@ struct Plan {
 }
 
 impl Plan {
-    /// Plans the requests for one row. `current_name` is the account's display name, or `None` if the account does not exist.
+    /// Plans the requests for one row. `current_name` is the account's assigned name, or `None` if the account does not exist.
     fn add_person(
         &mut self,
         context: &Context,
@@ -349,17 +361,7 @@ impl UserImport {
         }
         let mut accounts = context.storage().account_count(&host.name).await?;
         for person in &sheet.people {
-            // Run directly, so that `accounts:write` is enough.
-            let current_name = match (UserFind {
-                account: person.account.clone(),
-            })
-            .run(context)
-            .await
-            {
-                Ok(info) => Some(info.name.unwrap_or_default()),
-                Err(failure) if failure.kind == FailureKind::NotFound => None,
-                Err(failure) => return Err(failure),
-            };
+            let current_name = assigned_name(context, &person.account).await?;
             if current_name.is_none() {
                 accounts += 1;
                 if let Some(limit) = host

@@ -7,8 +7,9 @@ use std::time::Duration;
 use eider_base::errors::storage_error;
 use eider_storage::{AccountId, Error, Profile, Storage};
 use eider_xmpp::element::Element;
-use eider_xmpp::error::{StanzaCondition, StanzaError};
+use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::BareJid;
+use eider_xmpp::stanza::{Child, Stanza};
 use eider_xmpp::{nick, ns};
 
 /// The most names in one profile. Each costs a query.
@@ -113,6 +114,11 @@ pub async fn check_chosen(
         return Err(StanzaError::new(StanzaCondition::NotAcceptable).text(text));
     }
     for name in names.iter().filter(|name| !kept.contains(name)) {
+        // With these characters, a name that is written backwards would be shown forwards.
+        if name.contains(['\u{202d}', '\u{202e}']) {
+            let text = "a name must not override the direction of text";
+            return Err(StanzaError::new(StanzaCondition::NotAcceptable).text(text));
+        }
         let is_taken = is_taken(storage, account.domain(), Some(account), name).await;
         if is_taken.map_err(|error| storage_error(&error))? {
             let text =
@@ -121,6 +127,25 @@ pub async fn check_chosen(
         }
     }
     Ok(())
+}
+
+/// Removes the nicknames (XEP-0172 §4.1) from a user's contact request if one is not hers to choose. The request stays valid.
+pub(crate) async fn without_taken_nick(
+    storage: &dyn Storage,
+    sender: &BareJid,
+    request: &Stanza,
+) -> Result<Stanza, StanzaError> {
+    let is_nick = |child: &Child<'_>| child.is("nick", ns::NICK);
+    let names: Vec<String> = request
+        .children()
+        .filter(is_nick)
+        .map(|nick| nick.element().text())
+        .collect();
+    match check_chosen(storage, sender, &names, &[]).await {
+        Ok(()) => Ok(request.clone()),
+        Err(error) if error.kind == ErrorType::Wait => Err(error),
+        Err(_) => Ok(request.rewrite().strip(&is_nick).build()),
+    }
 }
 
 /// Decides whether the names that version 0.2 has stored were assigned or chosen. It runs until it is dropped.

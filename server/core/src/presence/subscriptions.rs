@@ -23,6 +23,7 @@ use futures_util::future::BoxFuture;
 use tokio::time::timeout;
 
 use super::{Presence, send_as_copy};
+use crate::account::assigned_names::without_taken_nick;
 use crate::account::reach::PrivacyList;
 use crate::destination::Destination;
 use crate::peers::messages;
@@ -141,6 +142,7 @@ impl Presence {
         if from.denies(&to.to_jid(), Traffic::Other) {
             return Err(denied());
         }
+        let stanza = without_taken_nick(self.cache.storage(), &from.bare, stanza).await?;
         let stamped = stanza.rewrite();
         let stanza = stamped.from(from.bare.clone()).to(to.clone()).build();
         let is_remote = matches!(destination, Destination::Remote);

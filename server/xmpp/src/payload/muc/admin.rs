@@ -6,8 +6,7 @@ use crate::ns;
 use crate::payload::muc::{Affiliation, Role};
 
 /// The maximum number of changes in one request.
-/// The most changes in one request.
-pub const ITEMS_MAX: usize = 1024;
+const ITEMS_MAX: usize = 1024;
 
 /// Which list is asked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
