@@ -21,10 +21,10 @@ use crate::{nick, refuse};
 const REQUESTS_MAX: usize = 200;
 
 const NICK: &str = entrants::NICK_FIELD;
-const ALLOW_MEMBER: &str = "muc#register_allow";
+const ALLOW_MEMBER: &str = entrants::ALLOW_FIELD;
 const ALLOW_VOICE: &str = "muc#request_allow";
 const ROOM_NICK: &str = "muc#roomnick";
-const REAL_JID: &str = "muc#jid";
+const REAL_JID: &str = entrants::JID_FIELD;
 const ROLE: &str = "muc#role";
 
 fn registration(kind: FormKind) -> Form {

@@ -4,10 +4,14 @@
 use crate::element::Element;
 use crate::jid::Jid;
 use crate::ns;
+use crate::payload::data_forms::Form;
 use crate::stanza::{IqType, Kind, Stanza};
 
 /// The field of a registration form that holds the nickname (XEP-0045 §7.10).
 pub const NICK_FIELD: &str = "muc#register_roomnick";
+/// The fields of the form with which an admin approves a registration (XEP-0045 §9.9).
+pub const JID_FIELD: &str = "muc#jid";
+pub const ALLOW_FIELD: &str = "muc#register_allow";
 /// The fields of a configuration form that list a room's admins and owners (XEP-0045 §10.2).
 pub const ADMINS_FIELD: &str = "muc#roomconfig_roomadmins";
 pub const OWNERS_FIELD: &str = "muc#roomconfig_roomowners";
@@ -37,7 +41,8 @@ impl Entrant {
     }
 }
 
-/// The entrants of a stanza, if its recipient is a room: by a join, an invitation, a registration, a subscription (MUC/Sub), a new
+/// The entrants of a stanza, if its recipient is a room: by a join, an invitation, a registration or its approval,
+/// a subscription (MUC/Sub), a new
 /// affiliation, or the lists in a configuration form.
 pub fn entrants(stanza: &Stanza) -> Vec<Entrant> {
     match stanza.kind() {
@@ -50,9 +55,8 @@ pub fn entrants(stanza: &Stanza) -> Vec<Entrant> {
                 .iter()
                 .flat_map(Element::children)
                 .filter(|one| one.name() == "invite");
-            invitations
-                .filter_map(|one| Entrant::named(one.attr("to")?, None))
-                .collect()
+            let invitees = invitations.filter_map(|one| Entrant::named(one.attr("to")?, None));
+            invitees.chain(approved(stanza)).collect()
         }
         Kind::Iq if stanza.iq_type() == Ok(IqType::Set) => {
             let is_for_rooms = |namespace: &str| {
@@ -69,6 +73,15 @@ pub fn entrants(stanza: &Stanza) -> Vec<Entrant> {
         }
         Kind::Presence | Kind::Iq => Vec::new(),
     }
+}
+
+/// XEP-0045 §9.9: the user whose request for membership a message approves.
+fn approved(message: &Stanza) -> Option<Entrant> {
+    let form = Form::parse(&message.child("x", ns::DATA_FORMS)?).ok()?;
+    let jid = form
+        .value(JID_FIELD)
+        .filter(|_| form.boolean(ALLOW_FIELD) == Some(true))?;
+    Entrant::named(jid, form.value(NICK_FIELD))
 }
 
 fn of_request(query: &Element) -> Vec<Entrant> {
