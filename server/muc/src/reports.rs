@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use eider_base::clock;
 use eider_core::account::assigned_names::holders;
 use eider_core::sessions::SessionHandle;
-use eider_storage::{AccountId, ArchivedRow, Error, RoomFound};
+use eider_storage::{AccountId, ArchivedRow, Error, MessageKind, RoomFound};
 use eider_xep::blocking::RoomReports;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::muc::Affiliation;
@@ -100,15 +100,18 @@ impl Shared {
         }))
     }
 
-    /// Whether a nickname lastingly stands for a user, because she has reserved it or it is her assigned name.
-    async fn owns_nick(
+    /// Whether a nickname stands for somebody else than `user`, who has reserved it or been assigned it as a name.
+    async fn is_anothers_nick(
         &self,
         room: &ReportedRoom,
         user: &BareJid,
         nick: &str,
     ) -> Result<bool, Error> {
-        let holder = nick::key(nick).and_then(|key| room.affiliations.holder(&key));
-        Ok(holder == Some(user.as_str()) || holders(&*self.storage, nick).await?.contains(user))
+        let reserved_by = nick::key(nick).and_then(|key| room.affiliations.holder(&key));
+        let holders = holders(&*self.storage, nick).await?;
+        let is_member = |holder: &BareJid| room.affiliations.of(holder) >= Affiliation::Member;
+        Ok(reserved_by.is_some_and(|jid| jid != user.as_str())
+            || (!holders.contains(user) && holders.iter().any(is_member)))
     }
 
     async fn examine(&self, reporter: &SessionHandle, report: &mut Report) -> Result<bool, Error> {
@@ -123,7 +126,11 @@ impl Shared {
                 report.messages.push(id);
                 continue;
             }
-            let Some((owner, row)) = ids.row(&*self.storage, &id).await? else {
+            let found = ids.row(&*self.storage, &id).await?;
+            // Administrators are shown no other messages from outside the reporter's own archive.
+            let Some((owner, row)) = found.filter(|(_, row)| row.kind == MessageKind::Groupchat)
+            else {
+                report.messages.push(id);
                 continue;
             };
             let message = Stanza::parse_stored(row.bytes.clone()).ok();
@@ -166,9 +173,9 @@ impl Shared {
             return Ok(true);
         };
         let given: Jid = std::mem::replace(&mut report.jid, writer.to_jid());
-        // Blocking the nickname hides the writer's messages in the room, but would hit whoever uses it next.
-        self.owns_nick(&room, &writer, given.resource().unwrap_or_default())
-            .await
+        // Only blocking the nickname hides the writer's messages in the room.
+        let nick = given.resource().unwrap_or_default();
+        Ok(!self.is_anothers_nick(&room, &writer, nick).await?)
     }
 }
 

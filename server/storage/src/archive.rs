@@ -242,6 +242,17 @@ pub struct PageRequest {
     pub count_max: u32,
 }
 
+impl PageRequest {
+    /// Only the oldest matching row.
+    pub const FIRST_ROW: PageRequest = PageRequest {
+        direction: Direction::Forward,
+        anchor: None,
+        limit: 1,
+        bytes_max: 0,
+        count_max: 0,
+    };
+}
+
 /// A row that was read from an archive.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ArchivedRow {

@@ -4,7 +4,7 @@ mod forward;
 
 use eider_base::clock;
 use eider_storage::{
-    ArchiveFilter, Direction, MessageKind, PageRequest, Position, Report, ReportMark, Timestamp,
+    ArchiveFilter, MessageKind, PageRequest, Position, Report, ReportMark, Timestamp,
 };
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::Jid;
@@ -12,6 +12,7 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::forwarding;
 use eider_xmpp::stanza::Stanza;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::{Context, Declaration, Entry, Needs, Operation, Paging, host_of};
 use crate::accounts::date;
@@ -103,10 +104,16 @@ impl Operation for ReportShow {
     }
 }
 
+/// The parts of a report that only a caller who may read reports gets.
+fn report_details() -> Value {
+    json!({ "reporter": "", "reported": "", "reason": "", "text": "", "messages": [] })
+}
+
 impl Operation for ReportClose {
     type Output = ReportInfo;
-    const DECLARATION: Declaration =
-        Declaration::changes("reports", "report-close").needs(Needs::Database);
+    const DECLARATION: Declaration = Declaration::changes("reports", "report-close")
+        .withholding(report_details)
+        .needs(Needs::Database);
     concerns!(host);
     audit!(id, host);
 
@@ -294,13 +301,6 @@ async fn messages(context: &Context, report: &Report) -> Result<Vec<Evidence>, F
     let is_reported = |from: &Jid| {
         [from.as_str(), from.bare_str(), from.domain()].contains(&report.reported.as_str())
     };
-    let page = PageRequest {
-        direction: Direction::Forward,
-        anchor: None,
-        limit: 1,
-        bytes_max: 0,
-        count_max: 0,
-    };
     let (mut found, mut bytes) = (Vec::new(), 0);
     let mut own = std::collections::HashMap::new();
     if let Some(reporter) = reporter {
@@ -317,7 +317,7 @@ async fn messages(context: &Context, report: &Report) -> Result<Vec<Evidence>, F
             ..ArchiveFilter::default()
         };
         let row = storage
-            .archive_query(owner, &filter, &page)
+            .archive_query(owner, &filter, &PageRequest::FIRST_ROW)
             .await?
             .rows
             .pop();

@@ -8,9 +8,7 @@
 use std::collections::HashMap;
 
 use eider_base::sealed_ids::SealedIds;
-use eider_storage::{
-    AccountId, ArchiveFilter, ArchivedRow, Direction, Error, PageRequest, Position, Storage,
-};
+use eider_storage::{AccountId, ArchiveFilter, ArchivedRow, Error, PageRequest, Position, Storage};
 use eider_xmpp::payload::stanza_id;
 use eider_xmpp::stanza::Stanza;
 use eider_xmpp::{datetime, ns};
@@ -111,15 +109,8 @@ impl StanzaIds {
             ids: Some(vec![Position(position)]),
             ..ArchiveFilter::default()
         };
-        let page = PageRequest {
-            direction: Direction::Forward,
-            anchor: None,
-            limit: 1,
-            bytes_max: 0,
-            count_max: 0,
-        };
         let row = storage
-            .archive_query(owner, &filter, &page)
+            .archive_query(owner, &filter, &PageRequest::FIRST_ROW)
             .await?
             .rows
             .pop();

@@ -2,9 +2,7 @@
 //! server.
 
 use eider_core::messages::stanza_ids::StanzaIds;
-use eider_storage::{
-    AccountId, ArchiveFilter, ArchivedRow, Direction, PageRequest, Position, Storage,
-};
+use eider_storage::{AccountId, ArchiveFilter, ArchivedRow, PageRequest, Position, Storage};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::BareJid;
@@ -12,14 +10,6 @@ use eider_xmpp::payload::{mam, rsm};
 use eider_xmpp::stanza::Stanza;
 
 use crate::storage_error;
-
-const FIRST_ROW: PageRequest = PageRequest {
-    direction: Direction::Forward,
-    anchor: None,
-    limit: 1,
-    bytes_max: 0,
-    count_max: 0,
-};
 
 /// All ids that a query refers to.
 pub(super) fn named_ids(query: &mam::Query, page: &rsm::Request) -> Vec<String> {
@@ -61,7 +51,9 @@ async fn id_at(
             ids: Some(vec![position]),
             ..ArchiveFilter::default()
         };
-        let found = storage.archive_query(owner, &filter, &FIRST_ROW).await;
+        let found = storage
+            .archive_query(owner, &filter, &PageRequest::FIRST_ROW)
+            .await;
         row = found.map_err(|error| storage_error(&error))?.rows.pop();
     }
     Ok(match row {
@@ -85,7 +77,9 @@ pub async fn metadata(
             after: hidden_up_to,
             ..ArchiveFilter::default()
         };
-        let page = storage.archive_query(owner, &visible, &FIRST_ROW).await;
+        let page = storage
+            .archive_query(owner, &visible, &PageRequest::FIRST_ROW)
+            .await;
         found.first = page
             .map_err(failed)?
             .rows
