@@ -7,9 +7,9 @@ use eider_core::account::cache::AccountCache;
 use eider_core::messages::delivery::{LocalDelivery, Stored};
 use eider_core::messages::stanza_ids::imported_time;
 use eider_core::sessions::SessionHandle;
+use eider_muc::is_withdrawn_mention;
 use eider_storage::{AccountId, ArchivedRow, Position, Storage};
-use eider_xmpp::ns;
-use eider_xmpp::payload::{amp, delay, mentions};
+use eider_xmpp::payload::{amp, delay};
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 
@@ -136,16 +136,12 @@ impl OwedMessages {
         })
     }
 
-    /// Whether a message is a mention notification (XEP-0452) whose text the room's archive has lost. Asking the archive covers
-    /// moderation, retraction, clearing and erasure alike.
-    async fn is_withdrawn(&self, message: &Stanza) -> Result<bool, eider_storage::Error> {
-        let ids = self.delivery.ids();
-        let Some(id) = mentions::original_id(message).filter(|id| ids.locate(id).is_some()) else {
-            return Ok(false);
-        };
-        let row = ids.row(&*self.storage, &id).await?;
-        let original = row.and_then(|(_, row)| Stanza::parse_stored(row.bytes).ok());
-        Ok(original.is_none_or(|original| original.has("retracted", ns::RETRACTION)))
+    /// Whether a message is a copy of a room's message that has since been retracted or deleted.
+    pub(crate) async fn is_withdrawn(
+        &self,
+        message: &Stanza,
+    ) -> Result<bool, eider_storage::Error> {
+        is_withdrawn_mention(&*self.storage, self.delivery.ids(), message).await
     }
 
     /// Builds the stanza for a row. A row that cannot be parsed is logged and skipped, so that it does not block the others.

@@ -71,6 +71,7 @@ pub use creating::{settings_of_command, settings_of_group};
 pub use delivery::is_farewell;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::nick;
+pub use mentions::is_withdrawn_mention;
 pub use operator_commands::change_stored;
 pub use operator_queries::{OccupantSummary, fields_of};
 pub use service::{Rooms, RoomsParts, name_of};

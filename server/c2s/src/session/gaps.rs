@@ -19,7 +19,8 @@ pub(super) struct Gaps {
     pub known: Option<Gap>,
     /// Runs after a failover. A resumption waits for it.
     pub check: Option<Box<ArchiveCheck>>,
-    /// Returns whether the account's subscribed rooms can replay all that the session has missed. A resumption waits for it.
+    /// Returns whether the account's subscribed rooms can replay all that the session has missed, and no room has withdrawn a
+    /// queued mention. A resumption waits for it.
     pub replay_check: Option<JoinHandle<bool>>,
     /// Whether client state indication is holding back a stanza that a failover would lose.
     holds_back: bool,

@@ -3,6 +3,7 @@
 use eider_base::tasks;
 use eider_core::sessions::control::Resume;
 use eider_core::sessions::mailbox::Delivery;
+use eider_xmpp::ns;
 use eider_xmpp::payload::muc::sub;
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
@@ -24,11 +25,35 @@ impl Session {
             && delivery.gap_if_dropped().is_none()
     }
 
-    /// Starts to check whether the subscribed rooms can still replay everything that a resuming client has missed.
+    /// Starts to check whether the subscribed rooms can still replay everything that a resuming client has missed, and whether
+    /// the mentions in its queue still stand. The queue cannot lose a stanza, so otherwise the client has to log in again.
     pub(super) fn check_replay(&mut self, resume: &Resume) {
-        if matches!(resume, Resume::Asked { .. }) {
-            self.gaps.replay_check = self.parts.router.rooms().can_replay(&self.handle);
+        if !matches!(resume, Resume::Asked { .. }) {
+            return;
         }
+        let replay = self.parts.router.rooms().can_replay(&self.handle);
+        let queue = self.sm.iter().flat_map(|sm| sm.unacknowledged());
+        let stored = queue.filter(|sent| sent.debt.is_some());
+        let stored = stored.filter_map(|sent| Stanza::parse_stored(sent.bytes.clone()).ok());
+        let mentions: Vec<Stanza> = stored
+            .filter(|stanza| stanza.has("mentions", ns::MENTIONS))
+            .collect();
+        if mentions.is_empty() {
+            self.gaps.replay_check = replay;
+            return;
+        }
+        let owed = self.parts.catch_up.clone();
+        self.gaps.replay_check = Some(tasks::spawn(async move {
+            for mention in &mentions {
+                if owed.is_withdrawn(mention).await.unwrap_or(true) {
+                    return false;
+                }
+            }
+            match replay {
+                Some(replay) => replay.await.unwrap_or_default(),
+                None => true,
+            }
+        }));
     }
 
     /// Stops the events of subscribed rooms for a hibernating session, so that those rooms can be unloaded.
