@@ -1,6 +1,7 @@
 //! XEP-0227 §4.5 and §4.11: offline messages and archives, with the stanza-ids that clients know.
 
 use eider_core::messages::stanza_ids::{imported_id, imported_time};
+use eider_muc::is_withdrawn_mention;
 use eider_storage::{
     AccountId, ArchiveFilter, ArchivedRow, Direction, LoginRecord, PageRequest, Position,
 };
@@ -44,6 +45,10 @@ impl Export {
                 let Some(message) = self.message(account.id, jid, row) else {
                     continue;
                 };
+                if is_withdrawn_mention(&*self.storage, &self.ids, &message.stanza).await? {
+                    self.done.messages -= 1;
+                    continue;
+                }
                 let delay = delay::fragment(host, message.at);
                 let id = stanza_id::fragment(jid, &message.id);
                 let mut stanza = message.stanza.rewrite().append(&delay);
