@@ -47,6 +47,12 @@ impl Router {
                 return self.request(target, config, host, from, to, stanza);
             }
             Destination::Component(Component::Rooms, _) => {
+                // The room checks a request to an occupant, because it knows who that is.
+                if to.is_bare()
+                    && let Some(step) = self.check_blocking(config, from, to, stanza)
+                {
+                    return step;
+                }
                 let (rooms, from) = (self.rooms.clone(), from.clone());
                 let stanza = stanza.addressed(&from.full, to);
                 return Step::Run(Box::pin(async move {
