@@ -35,7 +35,7 @@ impl Export {
         out.open("affiliations", &[]);
         for one in affiliations
             .into_iter()
-            .filter(|one| one.affiliation != "none" || one.subscription.is_some())
+            .filter(|one| one.affiliation != "none" || one.nick.is_some())
         {
             out.element(&affiliation(one), ns::EIDER_EXPORT);
             out.drain().await?;

@@ -290,9 +290,10 @@ fn affiliation(given: &Affiliation, config: &Config) -> Result<(Key, Option<Stri
     let can_subscribe =
         nick.is_some() && jid.localpart().is_some() && config.host(jid.domain()).is_some();
     let nodes = given.nodes.as_deref().filter(|_| can_subscribe);
-    if given.affiliation != "none" || given.nodes.is_none() {
+    let is_reservation = nick.is_some() && jid.localpart().is_some();
+    if given.affiliation != "none" || (given.nodes.is_none() && !is_reservation) {
         eider_muc::importing::check_affiliation(&jid, &given.affiliation)?;
-    } else if !can_subscribe {
+    } else if given.nodes.is_some() && !can_subscribe {
         return Err("a subscription needs a local account and a nickname".to_owned());
     }
     let text = match nodes {

@@ -97,7 +97,7 @@ impl RoomValues {
                 let found = self
                     .affiliations
                     .get(jid)
-                    .filter(|one| one.affiliation != NONE || one.subscription.is_some());
+                    .filter(|one| one.affiliation != NONE || one.nick.is_some());
                 found.map(|one| match one.subscription {
                     Some(RoomSubscription { nodes, .. }) => {
                         encode(&(&one.affiliation, &one.nick, &one.reason, nodes))
