@@ -7,6 +7,7 @@
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use eider_base::metrics::Metrics;
 use eider_storage::{AccountId, PushDue, Timestamp};
@@ -21,6 +22,8 @@ use super::visible::Visible;
 const DEVICES_MAX: usize = 100_000;
 /// The most chats whose events wait for one device.
 const CHATS_MAX: usize = 8;
+/// How long a waiting event's own copy of the text is used.
+const TEXT_KEPT: Duration = Duration::from_secs(60);
 
 /// An account and one of its devices.
 pub(super) type Key = (AccountId, i64);
@@ -89,6 +92,16 @@ impl Events {
 }
 
 impl PendingEvent {
+    /// The summary to send at `now`. After a long wait it lacks the text, which the archive may have lost meanwhile. Direct
+    /// notifications then read the text from the archive, as they do after a restart.
+    pub fn summary_at(&self, now: Instant) -> Arc<Summary> {
+        let mut summary = self.summary.clone();
+        if now >= self.since + TEXT_KEPT {
+            Arc::make_mut(&mut summary).text = None;
+        }
+        summary
+    }
+
     fn is_in(&self, chat: &Jid) -> bool {
         self.summary.sender.bare_str() == chat.bare_str()
     }
@@ -322,5 +335,23 @@ mod tests {
         let refused = queue.add((KEY.0, -1), event.clone(), true);
         assert!(matches!(refused, Added::Full));
         assert!(matches!(queue.add(KEY, event, true), Added::Merged));
+    }
+
+    #[test]
+    fn an_event_that_has_waited_long_is_sent_without_its_copy_of_the_text() {
+        let summary = Summary {
+            text: Some("hello".to_owned()),
+            silent: None,
+            ..Summary::silent(
+                crate::push::summary::Silent::Clear,
+                Jid::parse("anna@example.org").unwrap(),
+            )
+        };
+        let event = PendingEvent {
+            summary: Arc::new(summary),
+            since: Instant::now(),
+        };
+        assert!(event.summary_at(event.since).text.is_some());
+        assert!(event.summary_at(event.since + TEXT_KEPT).text.is_none());
     }
 }

@@ -8,7 +8,7 @@ use eider_base::{clock, random};
 use eider_storage::Timestamp;
 use eider_xmpp::jid::BareJid;
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::Push;
 use super::app_server::Outcome;
@@ -152,8 +152,9 @@ impl Sender {
             }
         }
         let (push, account) = (&self.push, (&self.account, self.key.0));
+        let summary = pending.summary_at(Instant::now());
         let outcome = tokio::select! {
-            outcome = push.publish(account, device, &pending.summary) => outcome,
+            outcome = push.publish(account, device, &summary) => outcome,
             // An incoming call interrupts the wait for the app server's answer. This event is sent again after the call.
             () = other_call(self.events.clone(), pending) => return None,
         };
