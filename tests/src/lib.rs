@@ -8,3 +8,4 @@ pub mod hostile;
 pub mod load;
 pub mod loss;
 pub mod scripts;
+pub mod visibility;

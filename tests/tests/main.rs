@@ -54,5 +54,6 @@ mod start;
 mod tidy;
 mod upkeep;
 mod uploads;
+mod visibility;
 mod waiting;
 mod web;

@@ -1,0 +1,218 @@
+//! The model test of who may see what (`docs/reference/who-sees-what.md`).
+//!
+//! A *life* is a random sequence of steps by six people on two hosts and a remote server. Every message and profile value is
+//! unique. After each step, the test reads by the routes that the step can affect, and the model says for each reader and value
+//! whether it must, may or must not appear. A failing life is shrunk, and printed as a story.
+//!
+//! `model.rs` and `rules.rs` are the specification, and share no code with the server. `steps.rs` lists what people can do, and
+//! `routes.rs` how they can read. Lives share their servers, and use fresh names.
+
+mod cast;
+mod checks;
+mod life;
+mod model;
+mod receivers;
+mod routes;
+mod rules;
+mod site;
+mod steps;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+use clap::builder::PossibleValuesParser;
+use futures_util::future::{join_all, try_join_all};
+use raft_store::random::{Random as _, Seeded, SystemRandom};
+use serde_json::{Value, json};
+
+// The modules share one vocabulary, and import it from here.
+use self::model::Verdict::{May, Must, MustNot};
+use self::{cast::*, checks::*, life::*, model::*, receivers::*, routes::*, site::*, steps::*};
+use crate::scripts::{client::Client, xml::Node};
+
+/// How long a value that must appear may take. Only a failing life waits this long.
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// The same while a failure is shrunk, where a mistake only spoils the story.
+const REPLAY_TIMEOUT: Duration = Duration::from_secs(2);
+/// Shrinking stops after this time, with the shortest story so far.
+const SHRINK_TIME: Duration = Duration::from_secs(240);
+
+/// Plays random lives against Eider, and checks who sees what. `EIDER_BINARY` selects another binary.
+#[derive(clap::Parser)]
+#[command(name = "visibility")]
+pub struct Options {
+    /// The seed of the first life; the next life has the next number. By default, a random one.
+    #[arg(long)]
+    seed: Option<u64>,
+    /// The number of lives.
+    #[arg(long, default_value_t = 10)]
+    lives: u64,
+    /// Start new lives for this many minutes, instead of a fixed number.
+    #[arg(long, conflicts_with = "lives")]
+    minutes: Option<u64>,
+    /// The number of random steps in a life. The limit keeps each archive within one page.
+    #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u8).range(1..=150))]
+    steps: u8,
+    /// Run a cluster of this many members on PostgreSQL, instead of one server on SQLite.
+    #[arg(long)]
+    members: Option<u8>,
+    /// Take only these kinds of step, separated by commas.
+    #[arg(long, value_delimiter = ',', value_parser = kind_names())]
+    only: Vec<String>,
+    /// Leave out these kinds of step, so that a known fault does not hide others.
+    #[arg(long, value_delimiter = ',', value_parser = kind_names(), hide_possible_values = true)]
+    without: Vec<String>,
+    /// Ignore leaks on these routes, for example ApiConversations or Export.
+    #[arg(long, value_delimiter = ',')]
+    without_routes: Vec<String>,
+    /// Read by every route after each step, not only by those that the step can affect.
+    #[arg(long)]
+    every_route: bool,
+    /// Continue after a failure. Only the first failure of each sort gets a story.
+    #[arg(long)]
+    keep_going: bool,
+    /// Print a failing life as it is.
+    #[arg(long)]
+    no_shrink: bool,
+}
+
+fn kind_names() -> PossibleValuesParser {
+    PossibleValuesParser::new(KINDS.iter().map(|kind| kind.name))
+}
+
+impl Options {
+    fn allows(&self, kind: &Kind) -> bool {
+        let is_in = |names: &[String]| names.iter().any(|name| name == kind.name);
+        (self.only.is_empty() || is_in(&self.only)) && !is_in(&self.without)
+    }
+}
+
+/// A life that has failed.
+struct Failure {
+    steps: Vec<Step>,
+    story: String,
+    /// The [`Violation::sort`], or `None` for an error of the test itself.
+    sort: Option<String>,
+}
+
+/// Runs the test, and prints each failure as a story.
+pub async fn run(options: Options) -> Result<()> {
+    let first = options.seed.unwrap_or_else(|| SystemRandom.below(1 << 40));
+    let mut site = Site::start(options.members).await?;
+    site.unchecked_routes.clone_from(&options.without_routes);
+    let began = Instant::now();
+    let mut sorts = BTreeSet::new();
+    let mut failed = Vec::new();
+    let lives = options.minutes.map_or(options.lives, |_| u64::MAX);
+    let minutes = options.minutes.unwrap_or(u64::MAX);
+    for seed in first..first.saturating_add(lives) {
+        let mut life = Life::begin(&site, TIMEOUT).await?;
+        let outcome = live(&mut life, seed, &options).await;
+        let seconds = began.elapsed().as_secs();
+        let steps = life.steps.len();
+        let reads = life.reads;
+        let heading = format!("{seconds:>4} s: seed {seed}, {steps} steps, {reads} reads");
+        if let Some(mut failure) = conclude(life, outcome).await? {
+            println!("{heading}: {}", failure.sort.as_deref().unwrap_or("error"));
+            failed.push(seed);
+            if failure.sort.is_none() || sorts.insert(failure.sort.clone()) {
+                if failure.sort.is_some() && !options.no_shrink {
+                    failure = shrink(&site, failure).await?;
+                }
+                println!("{}\n", failure.story);
+            }
+        } else {
+            println!("{heading}: passed");
+        }
+        if began.elapsed().as_secs() / 60 >= minutes || !(failed.is_empty() || options.keep_going) {
+            break;
+        }
+    }
+    let advice = "repeat one with --lives 1 --seed SEED";
+    ensure!(failed.is_empty(), "the seeds {failed:?} failed; {advice}");
+    Ok(())
+}
+
+/// Draws and takes the steps of one life.
+async fn live(life: &mut Life<'_>, seed: u64, options: &Options) -> Result<()> {
+    let random = Seeded::new(seed, "visibility");
+    let mut kinds = Vec::new();
+    life.reads_everything = options.every_route;
+    for kind in KINDS.iter().filter(|kind| options.allows(kind)) {
+        // Most lives leave out some kinds, so that the others meet more often ("swarm testing").
+        let takes_all = seed.is_multiple_of(3) || !options.only.is_empty();
+        if takes_all || BASIC.contains(&kind.name) || random.below(2) == 0 {
+            kinds.extend(vec![kind; kind.weight]);
+        }
+    }
+    ensure!(!kinds.is_empty(), "the options leave no kind of step");
+    for step in opening(&random) {
+        life.take(step).await?;
+    }
+    for _ in 0..options.steps {
+        let kind = kinds[random.below(kinds.len() as u64) as usize];
+        // Most draws make no sense, such as leaving a room that one is not in.
+        for _ in 0..20 {
+            if life.take(Step::draw(kind, &random)).await? {
+                break;
+            }
+        }
+    }
+    for step in closing(&random).filter(|step| options.allows(step.kind)) {
+        life.take(step).await?;
+    }
+    life.check_end().await
+}
+
+/// Writes the story of a failure, and cleans up.
+async fn conclude(life: Life<'_>, outcome: Result<()>) -> Result<Option<Failure>> {
+    let failure = outcome.err().map(|error| Failure {
+        steps: life.steps.clone(),
+        story: format!("{INTRODUCTION}{}\nThen: {error:#}", life.story),
+        sort: error.downcast().ok().map(|found: Violation| found.sort),
+    });
+    let story = failure.as_ref().map_or("", |failure| &failure.story);
+    life.clean_up().await.context(story.to_owned())?;
+    Ok(failure)
+}
+
+/// Removes ever shorter runs of steps while the life still fails in the same way (delta debugging).
+///
+/// A property-testing library would also simplify each step's arguments, with thousands of replays. Here a replay takes
+/// seconds, and steps that have lost their precondition are skipped, so a few dozen replays leave a short story.
+async fn shrink(site: &Site, mut best: Failure) -> Result<Failure> {
+    let began = Instant::now();
+    let mut length = best.steps.len().div_ceil(2);
+    let sort = best.sort.clone().unwrap_or_default();
+    let needs_end = ["Push", "Hook", "Export"].iter().any(|r| sort.ends_with(r));
+    while length > 0 {
+        let mut end = best.steps.len();
+        let before = best.steps.len();
+        while end > 0 && began.elapsed() < SHRINK_TIME {
+            let start = end.saturating_sub(length);
+            let fewer = [&best.steps[..start], &best.steps[end..]].concat();
+            let mut life = Life::begin(site, REPLAY_TIMEOUT).await?;
+            let outcome = replay(&mut life, fewer, needs_end).await;
+            let failure = conclude(life, outcome).await?;
+            best = failure.filter(|new| new.sort == best.sort).unwrap_or(best);
+            end = start.min(best.steps.len());
+        }
+        // Removing one step can make another one needless.
+        if length > 1 || best.steps.len() == before {
+            length /= 2;
+        }
+    }
+    Ok(best)
+}
+
+async fn replay(life: &mut Life<'_>, steps: Vec<Step>, needs_end: bool) -> Result<()> {
+    for step in steps {
+        life.take(step).await?;
+    }
+    match needs_end {
+        true => life.check_end().await,
+        false => life.read(Topic::All).await,
+    }
+}

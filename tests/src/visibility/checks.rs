@@ -1,0 +1,244 @@
+//! Compares what people can read with the model.
+//!
+//! No verdict depends on timing. A value that must appear is awaited. A stanza that arrives late is allowed if its session was
+//! entitled to it at any time, so a lost right is tested by the next login or request.
+
+use super::*;
+
+/// The text of the last push notification of a life.
+const SENTINEL: &str = "the-end";
+/// How long the queue of a device may take. It sends one notification a second.
+const PUSH_TIMEOUT: Duration = Duration::from_secs(90);
+pub const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Who reads which value by which route. The hook of host B counts as its first person.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Sighting(pub Person, pub Route, pub ValueId);
+
+/// The server has done something that the model forbids.
+#[derive(Debug)]
+pub struct Violation {
+    /// What is wrong, without names. Shrinking keeps it the same.
+    pub sort: String,
+    details: String,
+}
+
+impl std::fmt::Display for Violation {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(out, "{}\n      {:.1500}", self.sort, self.details)
+    }
+}
+
+impl Violation {
+    pub fn error(sort: String, details: &str) -> anyhow::Error {
+        let details = details.to_owned();
+        anyhow::Error::msg(Violation { sort, details })
+    }
+}
+
+const LEAK: &str = "a value leaks";
+const GAP: &str = "a value is missing";
+
+impl Sighting {
+    fn fault(self, fault: &str, evidence: &str) -> anyhow::Error {
+        let Sighting(reader, route, value) = self;
+
+        let reader = NAME[reader];
+        let name = route.name();
+        let of = match route {
+            Route::RoomArchive(id) | Route::RoomSearch(id) | Route::ApiRoom(id) => ROOM_NAME[id],
+            Route::Card(owner) | Route::Pep(owner, _) => NAME[owner],
+            _ => reader,
+        };
+        let details = format!("step {value} wrote it; {reader} reads {name} of {of}: {evidence}");
+        Violation::error(format!("{fault} on the route {name}"), &details)
+    }
+}
+
+/// Polls for a condition that has no event of its own.
+pub struct Wait(Instant);
+
+impl Wait {
+    pub fn new(timeout: Duration) -> Wait {
+        Wait(Instant::now() + timeout)
+    }
+
+    /// Pauses, and returns whether there is time for another attempt.
+    pub async fn goes_on(&self) -> bool {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        Instant::now() < self.0
+    }
+}
+
+impl Life<'_> {
+    pub async fn check_step(&mut self) -> Result<()> {
+        self.check_sessions().await?;
+        for room in 0..ROOMS {
+            let wait = Wait::new(self.timeout);
+            while let Some(fault) = self.wrong_occupant(room).await? {
+                let error = Violation::error("the occupants are wrong".to_owned(), &fault);
+                ensure!(wait.goes_on().await, error);
+            }
+        }
+        self.model.settle();
+        let topic = self.reads_everything.then_some(Topic::All);
+        self.read(topic.unwrap_or(self.step.topic)).await?;
+        self.check_receivers(&mut Vec::new())
+    }
+
+    /// Reads a topic by every route that takes a request.
+    pub async fn read(&mut self, topic: Topic) -> Result<()> {
+        let mut sessions = std::mem::take(&mut self.sessions);
+        let readers = EVERYBODY.zip(&mut sessions);
+        let counts = join_all(readers.map(|(who, own)| self.read_as(who, own, topic))).await;
+        self.sessions = sessions;
+        self.reads += counts.into_iter().sum::<Result<usize>>()?;
+        Ok(())
+    }
+
+    /// Repeats each request until everything that must appear has done so. Returns the number of routes.
+    async fn read_as(&self, who: Person, own: &mut [Client], topic: Topic) -> Result<usize> {
+        let routes = requests(&self.model, who, topic, self.step);
+        for &route in &routes {
+            let wait = Wait::new(self.timeout);
+            let mut found = BTreeSet::new();
+            loop {
+                let parts = self.fetch(who, route, own.first_mut()).await?;
+                for part in &parts {
+                    found.extend(self.allowed_in(part, who, route)?);
+                }
+                let Some(gap) = self.due(who, route).find(|one| !found.contains(one)) else {
+                    break;
+                };
+                ensure!(wait.goes_on().await, gap.fault(GAP, &parts.concat()));
+            }
+        }
+        Ok(routes.len())
+    }
+
+    fn due(&self, reader: Person, route: Route) -> impl Iterator<Item = Sighting> {
+        let all = self.model.sightings(reader, route);
+        all.filter(|one| self.model.expect(*one) == Must)
+    }
+
+    /// The values in a text. Fails if one of them must not be there.
+    fn allowed_in(&self, text: &str, reader: Person, route: Route) -> Result<Vec<Sighting>> {
+        let is_unchecked = || self.site.unchecked_routes.contains(&route.name());
+        let check = |value| match Sighting(reader, route, value) {
+            one if self.permitted.contains(&one) || self.model.expect(one) != MustNot => Ok(one),
+            one if is_unchecked() => Ok(one),
+            one => Err(one.fault(LEAK, text)),
+        };
+        self.names.values_in(text).into_iter().map(check).collect()
+    }
+
+    /// Checks the stanzas that sessions have got without asking, and waits for those that they must get.
+    async fn check_sessions(&mut self) -> Result<()> {
+        let mut due = Vec::new();
+        let wait = Wait::new(self.timeout);
+        self.permitted.retain(|one| one.1 != Route::History);
+        self.received.retain(|one| streams().all(|of| of != one.1));
+        for person in EVERYBODY.filter(|person| self.model.is_online(*person)) {
+            for one in streams().flat_map(|route| self.model.sightings(person, route)) {
+                let verdict = self.model.expect(one);
+                self.permitted.extend((verdict != MustNot).then_some(one));
+                due.extend((verdict == Must).then_some(one));
+            }
+        }
+        loop {
+            try_join_all(self.sessions.iter_mut().flatten().map(Client::barrier)).await?;
+            for person in EVERYBODY {
+                self.take_stanzas(person)?;
+            }
+            let Some(gap) = due.iter().find(|one| !self.received.contains(one)) else {
+                return Ok(());
+            };
+            ensure!(wait.goes_on().await, gap.fault(GAP, "nothing"));
+        }
+    }
+
+    fn take_stanzas(&mut self, person: Person) -> Result<()> {
+        for at in 0..self.sessions[person].len() {
+            self.sessions[person][at].log.clear();
+            for stanza in std::mem::take(&mut self.sessions[person][at].queue) {
+                let route = route_of(&stanza, at > 0, self.model.joined[person].is_some());
+                let found = self.allowed_in(&stanza.to_string(), person, route)?;
+                self.received.extend(found);
+            }
+        }
+        Ok(())
+    }
+
+    /// Compares the occupants of a room with the model, and learns the outcome where the model leaves it open.
+    async fn wrong_occupant(&mut self, id: RoomId) -> Result<Option<String>> {
+        let room = &mut self.model.rooms[id];
+        let name = ROOM_NAME[id];
+        if !room.exists {
+            return Ok(None);
+        }
+        let query = format!("room-occupants?room={}", self.names.room(id));
+        let answer = self.site.api(Host::A, &query, Value::Null).await?;
+        // The removal of its last member deletes a members-only room.
+        let has_members = room.people.iter().any(|one| one.rank >= Rank::Member);
+        if answer.status == 404 && room.is_members_only && !has_members {
+            self.model.destroy(id);
+            return Ok(None);
+        }
+        for (person, one) in room.people.iter_mut().enumerate() {
+            match (one.seat, answer.body.contains(&self.names.jid(person))) {
+                _ if answer.status != 200 => return Ok(Some(answer.body)),
+                (MustNot, true) => return Ok(Some(format!("{} is in {name}", NAME[person]))),
+                (Must, false) => return Ok(Some(format!("{} is not in {name}", NAME[person]))),
+                (seat, is_there) => one.seat = seat & is_there,
+            }
+        }
+        Ok(None)
+    }
+
+    /// Checks what the push service and the hook have received. Removes those from `waiting` whose sentinel has arrived.
+    fn check_receivers(&mut self, waiting: &mut Vec<Person>) -> Result<()> {
+        let mut records = self.site.records.lock();
+        for event in std::mem::take(&mut records.hook_events) {
+            let found = self.allowed_in(&event, FIRST[1], Route::Hook)?;
+            self.received.extend(found);
+        }
+        for push in std::mem::take(&mut records.notifications) {
+            let text = push.to_string();
+            let is_for = |one: &Person| push["account"] == self.names.jid(*one);
+            let Some(person) = LOCALS.into_iter().find(is_for) else {
+                continue;
+            };
+            let found = self.allowed_in(&text, person, Route::Push)?;
+            self.received.extend(found);
+            waiting.retain(|one| *one != person || !text.contains(SENTINEL));
+        }
+        Ok(())
+    }
+
+    /// Reads by every route, including the slow ones: exports, push notifications and the hook.
+    pub async fn check_end(&mut self) -> Result<()> {
+        let mut waiting = Vec::from_iter(LOCALS.filter(|one| self.model.is_enabled(*one)));
+        let mut due = Vec::from_iter(self.due(FIRST[1], Route::Hook));
+        // A device's notifications are sent in order, so none is left once this one has arrived.
+        for &person in &waiting {
+            let message = json!({ "to": self.names.jid(person), "body": SENTINEL });
+            self.site.call(Host::A, "message-send", message).await?;
+            due.extend(self.due(person, Route::Push));
+        }
+        self.read(Topic::AllAndExports).await?;
+        let wait = Wait::new(PUSH_TIMEOUT);
+        while !waiting.is_empty() {
+            ensure!(
+                wait.goes_on().await,
+                "the last push notification is missing"
+            );
+            self.check_receivers(&mut waiting)?;
+        }
+        let wait = Wait::new(self.timeout);
+        while let Some(gap) = due.iter().find(|one| !self.received.contains(one)) {
+            ensure!(wait.goes_on().await, gap.fault(GAP, "nothing"));
+            self.check_receivers(&mut waiting)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,230 @@
+//! One life: its sessions, its model and its story, and the means by which steps act.
+
+use std::sync::atomic::Ordering;
+
+use super::*;
+
+pub struct Life<'a> {
+    pub site: &'a Site,
+    pub names: Names,
+    pub model: Model,
+    /// For each person who is online, the main session and perhaps a tablet.
+    pub sessions: [Vec<Client>; PEOPLE],
+    /// The current step. It can change its arguments, for example to act as a room's owner.
+    pub step: Step,
+    /// The steps that were taken. The story has a line for each.
+    pub steps: Vec<Step>,
+    pub story: String,
+    /// The stanzas that a current session was entitled to at some time. They may still be under way.
+    pub permitted: BTreeSet<Sighting>,
+    /// What sessions, the push service and the hook have received.
+    pub received: BTreeSet<Sighting>,
+    /// How long a value that must appear may take.
+    pub timeout: Duration,
+    pub reads: usize,
+    pub reads_everything: bool,
+    /// The answer to the last request, for the report of an unexpected outcome.
+    answer: String,
+}
+
+impl<'a> Life<'a> {
+    /// Creates the accounts, and logs everybody in.
+    pub async fn begin(site: &'a Site, timeout: Duration) -> Result<Self> {
+        let mut life = Self {
+            site,
+            names: Names(site.lives.fetch_add(1, Ordering::Relaxed)),
+            model: Model::default(),
+            sessions: Default::default(),
+            step: Step::draw(&KINDS[0], &Seeded::new(0, "")),
+            steps: Vec::new(),
+            story: String::new(),
+            permitted: BTreeSet::new(),
+            received: BTreeSet::new(),
+            timeout,
+            reads: 0,
+            reads_everything: false,
+            answer: String::new(),
+        };
+        try_join_all(EVERYBODY.map(|person| life.add_account(person))).await?;
+        life.log_in(&Vec::from_iter(EVERYBODY)).await?;
+        Ok(life)
+    }
+
+    /// Creates an account whose phone has registered for push notifications, and is asleep.
+    pub async fn add_account(&self, person: Person) -> Result<()> {
+        let jid = self.names.jid(person);
+        let host = HOST[person].domain();
+        self.site.add_account(HOST[person], &jid).await?;
+        if is_local(person) {
+            let mut phone = self.site.connect(&jid, "phone", person).await?;
+            let fields = [("service", "webhook"), ("device_id", &jid)];
+            let x = form(&format!("{PUBSUB}#publish-options"), &fields);
+            let xml = format!("<enable xmlns='urn:xmpp:push:0' jid='{host}' node='n'>{x}</enable>");
+            request(&mut phone, "set", &jid, &xml).await?;
+            phone.close().await?;
+        }
+        Ok(())
+    }
+
+    async fn open_sessions(&self, person: Person) -> Result<Vec<Client>> {
+        let jid = self.names.jid(person);
+        let mut sessions = Vec::new();
+        let carbons = "<enable xmlns='urn:xmpp:carbons:2'/>";
+        for at in 0..=usize::from(FIRST.contains(&person)) {
+            let resource = ["desk", "tablet"][at];
+            let mut client = self.site.connect(&jid, resource, person + at).await?;
+            request(&mut client, "set", &jid, carbons).await?;
+            let presence = format!("<presence><priority>{}</priority></presence>", 1 - at);
+            client.send(presence.as_bytes()).await?;
+            client.barrier().await?;
+            sessions.push(client);
+        }
+        Ok(sessions)
+    }
+
+    pub async fn log_in(&mut self, people: &[Person]) -> Result<()> {
+        let opened = try_join_all(people.iter().map(|person| self.open_sessions(*person))).await?;
+        for (&person, sessions) in people.iter().zip(opened) {
+            self.sessions[person] = sessions;
+            self.model.accounts[person].status = Status::Online;
+            self.permitted.retain(|sighting| sighting.0 != person);
+        }
+        Ok(())
+    }
+
+    pub async fn log_out(&mut self, person: Person) -> Result<()> {
+        for mut client in std::mem::take(&mut self.sessions[person]) {
+            client.close().await?;
+        }
+        self.model.log_out(person, Status::Offline);
+        Ok(())
+    }
+
+    /// Takes a step and checks the result. Returns false if the step makes no sense now, and was skipped.
+    pub async fn take(&mut self, step: Step) -> Result<bool> {
+        let told = self.story.len();
+        self.step = step;
+        self.model.advance(self.steps.len() + 1);
+        let outcome = (step.kind.take)(self, step).await;
+        if self.story.len() == told {
+            return outcome.map(|()| false);
+        }
+        self.steps.push(step);
+        outcome?;
+        if !KEEPS_PUSH_QUEUE.contains(&step.kind.name) {
+            self.model.push_disturbed = self.model.now;
+        }
+        self.model.settle();
+        self.check_step().await?;
+
+        Ok(true)
+    }
+
+    /// Adds the current step to the story. `$who`, `$whom` and `$room` stand for its arguments, `$admin` for the API or a
+    /// command, `$actor` for either `$who` or `$admin`, and `[a|b]` for a choice by its `on`.
+    pub fn tell(&mut self, sentence: &str) {
+        let step = self.step;
+        let admin = ["the API", "a command"][usize::from(step.via == Via::Command)];
+        let actor = ["$admin", "$who"][usize::from(step.via == Via::Client)];
+        let text = sentence.replace("$actor", actor).replace("$admin", admin);
+        let text = text.replace("$whom", NAME[step.whom]);
+        let text = text.replace("$who", NAME[step.who]);
+        self.story += &format!("\n{:>4}. ", self.model.now);
+        for part in text
+            .replace("$room", ROOM_NAME[step.room])
+            .split(['[', ']'])
+        {
+            self.story += part.split_once('|').map_or(part, |(a, b)| step.or(a, b));
+        }
+    }
+
+    /// Compares the outcome of a request with the model's verdict, and passes it on.
+    pub fn judge(&mut self, verdict: Verdict, is_accepted: bool) -> Result<bool> {
+        self.story += if is_accepted { "" } else { " (refused)" };
+        let fault = match (verdict, is_accepted) {
+            (Must, false) => "is refused, but must succeed",
+            (MustNot, true) => "succeeds, but must be refused",
+            _ => return Ok(is_accepted),
+        };
+        let sort = format!("the step {} {fault}", self.step.kind.name);
+        Err(Violation::error(sort, &self.answer))
+    }
+
+    /// Sends an IQ of the type `set` as `$who`, judges the outcome, and returns whether it succeeded.
+    pub async fn set(&mut self, to: &str, payload: &str, verdict: Verdict) -> Result<bool> {
+        let answer = request(&mut self.sessions[self.step.who][0], "set", to, payload).await?;
+        self.answer = answer.to_string();
+        self.judge(verdict, answer.attr("type") == Some("result"))
+    }
+
+    /// Sends a message or presence as `$who`, and returns whether it caused no error. `tag` is its name with any attributes. A
+    /// ping on the same path shows that it has arrived.
+    pub async fn send(&mut self, tag: &str, to: &str, payload: &str) -> Result<bool> {
+        let id = self.message_id(self.model.now);
+        let name = tag.split(' ').next();
+        let name = name.unwrap_or(tag);
+        let stanza = format!("<{tag} id='{id}' to='{to}'>{payload}</{name}>");
+        let desk = &mut self.sessions[self.step.who][0];
+        desk.send(stanza.as_bytes()).await?;
+        let bare = to.split('/').next().unwrap_or(to);
+        request(desk, "get", bare, "<ping xmlns='urn:xmpp:ping'/>").await?;
+        desk.barrier().await?;
+        let mut answers = desk.queue.iter().filter(|one| one.attr("id") == Some(&id));
+        let error = answers.find(|one| one.attr("type") == Some("error"));
+        self.answer = error.map(Node::to_string).unwrap_or_default();
+        Ok(error.is_none())
+    }
+
+    /// The name that is assigned to somebody other than `$who`, who then becomes `$whom`.
+    pub fn steal_name(&mut self, fits: impl Fn(Person) -> bool) -> Option<String> {
+        let mut others = EVERYBODY.filter(|one| *one != self.step.who && fits(*one));
+        let name = others.find_map(|one| self.model.profile(one, Field::Name))?;
+        self.step.whom = self.model.profiles[&name].owner;
+        Some(self.names.value(name))
+    }
+
+    /// The `id` of the message that a step has sent.
+    pub fn message_id(&self, step: ValueId) -> String {
+        format!("m{}-{step}", self.names.0)
+    }
+
+    /// Runs an operation through the API, or as the equivalent command, and returns whether it succeeded.
+    pub async fn try_order(&mut self, name: &str, fields: Value, command: &str) -> Result<bool> {
+        if self.step.via == Via::Command {
+            let words = Vec::from_iter(command.split_whitespace().map(str::to_owned));
+            let outcome = self.site.members[0].command(&words, "").await;
+            self.answer = format!("{outcome:?}");
+            return Ok(outcome.is_ok());
+        }
+        let answer = self.site.api(Host::A, name, fields).await?;
+        self.answer = answer.body;
+        Ok(answer.status == 200)
+    }
+
+    /// The same for an operation that must succeed.
+    pub async fn order(&mut self, name: &str, fields: Value, command: &str) -> Result<()> {
+        let is_accepted = self.try_order(name, fields, command).await?;
+        self.judge(Must, is_accepted).map(drop)
+    }
+
+    /// Leaves the servers as the next life expects them. The group and the accounts may be gone already.
+    pub async fn clean_up(mut self) -> Result<()> {
+        let site = self.site;
+        let options = json!({ "isolated": false, "features_off": [] });
+        self.sessions = Default::default();
+        if self.model.is_isolated || self.model.without_blocking.contains(&true) {
+            for host in [Host::A, Host::B] {
+                let arguments = json!({ "host": host.domain(), "options": options });
+                site.call(host, "host-set", arguments).await?;
+            }
+        }
+        let group = json!({ "group": self.names.group() });
+        site.api(Host::A, "group-remove", group).await?;
+        for person in EVERYBODY {
+            let account = json!({ "account": self.names.jid(person) });
+            site.api(HOST[person], "user-remove", account).await?;
+        }
+        *site.records.lock() = Records::default();
+        Ok(())
+    }
+}

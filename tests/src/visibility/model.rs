@@ -1,0 +1,309 @@
+//! The state of the model: what has happened in a life, as far as it decides who may see or do something.
+
+use super::*;
+
+/// Whether a value appears, a request succeeds or a fact holds. `&` and `|` combine verdicts and conditions, so `May & is_open`
+/// is "must not" unless it is open.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Verdict {
+    #[default]
+    MustNot,
+    /// The manual leaves it open, or it depends on timing.
+    May,
+    Must,
+}
+
+impl From<bool> for Verdict {
+    fn from(holds: bool) -> Verdict {
+        if holds { Must } else { MustNot }
+    }
+}
+
+impl<T: Into<Verdict>> std::ops::BitAnd<T> for Verdict {
+    type Output = Verdict;
+    fn bitand(self, other: T) -> Verdict {
+        self.min(other.into())
+    }
+}
+
+impl<T: Into<Verdict>> std::ops::BitOr<T> for Verdict {
+    type Output = Verdict;
+    fn bitor(self, other: T) -> Verdict {
+        self.max(other.into())
+    }
+}
+
+/// "Must" if the condition holds, and otherwise "may".
+pub fn sure_if(condition: bool) -> Verdict {
+    May | condition
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub enum Status {
+    #[default]
+    Offline,
+    Online,
+    Disabled,
+    Removed,
+}
+
+#[derive(Default)]
+pub struct Account {
+    pub status: Status,
+    pub created: ValueId,
+    /// The contact policy, if it is `host` or `server`.
+    pub policy: Option<&'static str>,
+    pub blocked: BTreeSet<Address>,
+    /// The people whose subscription requests it has approved.
+    pub approved: [Verdict; PEOPLE],
+    pub is_in_group: bool,
+    /// The access models of its PEP nodes.
+    pub access: BTreeMap<Field, &'static str>,
+}
+
+/// An affiliation.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Rank {
+    Outcast,
+    #[default]
+    None,
+    Member,
+    Admin,
+    Owner,
+}
+
+/// What a person or a domain is to a room.
+#[derive(Clone, Copy, Default)]
+pub struct Standing {
+    pub rank: Rank,
+    /// Whether the person is an occupant. That is uncertain once a barrier, a policy or a block stands in the way.
+    pub seat: Verdict,
+    pub voice: Verdict,
+    pub has_nickname: Verdict,
+    pub has_registered: bool,
+    pub subscribed: Option<ValueId>,
+    /// When the membership or the subscription began.
+    pub since: Option<ValueId>,
+}
+
+impl Standing {
+    /// The end of a membership also ends the subscription, and may free the nickname.
+    pub fn set_rank(&mut self, rank: Rank) {
+        self.rank = rank;
+        self.has_nickname = self.has_nickname & May;
+        self.subscribed.take_if(|_| rank < Rank::Member);
+    }
+}
+
+#[derive(Default)]
+pub struct Room {
+    pub exists: bool,
+    pub was_destroyed: bool,
+    pub is_members_only: bool,
+    pub is_moderated: bool,
+    pub has_no_public_log: bool,
+    pub hides_history: bool,
+    pub password: Option<String>,
+    pub people: [Standing; PEOPLE],
+    pub domains: [Standing; 3],
+}
+
+impl Room {
+    /// A person's own affiliation, or else that of their domain.
+    pub fn rank(&self, person: Person) -> Rank {
+        match self.people[person].rank {
+            Rank::None => self.domains[HOST[person] as usize].rank,
+            own => own,
+        }
+    }
+
+    pub fn shuts_out(&self, person: Person) -> bool {
+        let rank = self.rank(person);
+        !self.exists || rank == Rank::Outcast || (self.is_members_only && rank == Rank::None)
+    }
+
+    /// Whether a person is an occupant or a subscriber.
+    pub fn has_inside(&self, person: Person) -> Verdict {
+        self.people[person].seat | self.people[person].subscribed.is_some()
+    }
+}
+
+/// What one person is due of one message. Most of it is decided when the message is sent.
+#[derive(Clone, Copy, Default)]
+pub struct Share {
+    /// A copy in the person's own archive or offline messages: of a chat message, or of a mention notification.
+    pub copy: Verdict,
+    /// Delivery as an occupant.
+    pub live: Verdict,
+    pub push: Verdict,
+    /// The route by which it must arrive as soon as the person is online.
+    pub owed: Option<Route>,
+}
+
+impl Share {
+    pub fn lose(&mut self) {
+        self.copy = MustNot;
+        self.owed = None;
+    }
+}
+
+pub struct Message {
+    pub author: Person,
+    /// Whether an administrator has sent it in the author's name.
+    pub is_by_admin: bool,
+    pub to: Address,
+    /// The message that this one corrects.
+    pub original: Option<ValueId>,
+    pub mentions_everybody: bool,
+    /// Whether it has been retracted. Some archives keep it all the same.
+    pub is_retracted: bool,
+    /// Whether the archive of its room has it.
+    pub is_in_room: bool,
+    /// Whether the hook of host B is notified.
+    pub hook: Verdict,
+    pub shares: [Share; PEOPLE],
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Field {
+    /// A text in the vCard.
+    Note,
+    Avatar,
+    /// An item of a PEP node.
+    Diary,
+    /// An administrator assigns the display name and the email address.
+    Name,
+    Email,
+    /// The name of a node of the host's pubsub service.
+    OpenNode,
+    PrivateNode,
+}
+
+pub struct Profile {
+    pub owner: Person,
+    pub field: Field,
+    /// False once it is replaced, or its account is removed.
+    pub is_current: bool,
+    /// Whether it is an avatar that has always been open.
+    pub is_in_card: bool,
+}
+
+#[derive(Default)]
+pub struct Model {
+    /// The number of the current step.
+    pub now: ValueId,
+    pub accounts: [Account; PEOPLE],
+    pub rooms: [Room; ROOMS],
+    pub messages: BTreeMap<ValueId, Message>,
+    pub profiles: BTreeMap<ValueId, Profile>,
+    pub is_isolated: bool,
+    pub without_blocking: [bool; 3],
+    /// Who is on the ban list of host A.
+    pub listed: [bool; PEOPLE],
+    /// Whom the `room_join` filter refuses.
+    pub filtered: [bool; PEOPLE],
+    /// The room that a person has joined in the current step.
+    pub joined: [Option<RoomId>; PEOPLE],
+    /// The last step that can have replaced or cancelled a queued push notification.
+    pub push_disturbed: ValueId,
+}
+
+impl Model {
+    pub fn is_online(&self, person: Person) -> bool {
+        self.accounts[person].status == Status::Online
+    }
+
+    pub fn is_enabled(&self, person: Person) -> bool {
+        self.exists(person) && self.accounts[person].status != Status::Disabled
+    }
+
+    pub fn exists(&self, person: Person) -> bool {
+        self.accounts[person].status != Status::Removed
+    }
+
+    /// The current value of a field.
+    pub fn profile(&self, owner: Person, field: Field) -> Option<ValueId> {
+        let is_it = |one: &Profile| one.owner == owner && one.field == field && one.is_current;
+        Some(*self.profiles.iter().find(|(_, one)| is_it(one))?.0)
+    }
+
+    /// Starts the next step. The previous one has delivered what was owed to those who are online.
+    pub fn advance(&mut self, now: ValueId) {
+        self.now = now;
+        self.joined = [None; PEOPLE];
+        for message in self.messages.values_mut() {
+            for (share, account) in message.shares.iter_mut().zip(&self.accounts) {
+                share.owed.take_if(|_| account.status == Status::Online);
+            }
+        }
+    }
+
+    pub fn log_out(&mut self, person: Person, status: Status) {
+        self.accounts[person].status = status;
+        (0..ROOMS).for_each(|room| self.leave(person, room));
+    }
+
+    /// An occupant who is cut off from a room cannot tell it that they leave.
+    pub fn leave(&mut self, person: Person, room: RoomId) {
+        let seat = &mut self.rooms[room].people[person].seat;
+        *seat = May & (*seat == May);
+    }
+
+    /// A new account with the same name inherits nothing. Block lists and the ban list keep the address.
+    pub fn remove(&mut self, person: Person) {
+        self.accounts[person] = Account::default();
+        self.log_out(person, Status::Removed);
+        for (other, account) in self.accounts.iter_mut().enumerate() {
+            account.approved[person] = account.approved[person] & May & !is_local(other);
+        }
+        for room in &mut self.rooms {
+            room.people[person].seat = std::mem::take(&mut room.people[person]).seat;
+        }
+        for message in self.messages.values_mut() {
+            message.shares[person].lose();
+        }
+        for profile in self.profiles.values_mut() {
+            profile.is_current &= profile.owner != person;
+        }
+    }
+
+    /// Removes messages from the archives of their rooms, and with them every copy on this server.
+    pub fn lose_in_rooms(&mut self, is_lost: impl Fn(ValueId, &Message) -> bool) {
+        for (value, message) in &mut self.messages {
+            if message.is_in_room && is_lost(*value, message) {
+                message.is_in_room = false;
+                LOCALS.for_each(|person| message.shares[person].lose());
+            }
+        }
+    }
+
+    pub fn destroy(&mut self, room: RoomId) {
+        self.lose_in_rooms(|_, message| message.to == Address::Room(room));
+        self.rooms[room] = Room::default();
+        self.rooms[room].was_destroyed = true;
+    }
+
+    /// Draws the consequences of a step for occupants and subscribers.
+    pub fn settle(&mut self) {
+        for (id, person) in (0..ROOMS).flat_map(|id| EVERYBODY.map(move |person| (id, person))) {
+            let room = &self.rooms[id];
+            let mut one = self.rooms[id].people[person];
+            one.subscribed.take_if(|_| room.shuts_out(person));
+            one.has_nickname = one.has_nickname & sure_if(!room.shuts_out(person));
+            let is_welcome = !room.shuts_out(person) && !self.is_listed(person, id);
+            let is_undisturbed = self.reaches_room(person, id) && !self.meets_policy(person, id);
+            one.seat = one.seat & is_welcome & sure_if(is_undisturbed);
+            // An occupant's role can lag behind the room's settings.
+            let voice = Must & (!room.is_moderated || room.rank(person) >= Rank::Member);
+            let is_lagging = one.seat != MustNot && one.voice != voice;
+            one.voice = if is_lagging { May } else { voice };
+            self.rooms[id].people[person] = one;
+        }
+        for room in &mut self.rooms {
+            for one in room.people.iter_mut().chain(&mut room.domains) {
+                let takes_part = one.rank >= Rank::Member || one.subscribed.is_some();
+                one.since = takes_part.then(|| one.since.unwrap_or(self.now));
+            }
+        }
+    }
+}

@@ -1,0 +1,177 @@
+//! The routes by which somebody can read a value. A new route needs a variant, a request, and its rule in `rules.rs`.
+
+use std::path::Path;
+
+use self::Route::*;
+use super::*;
+
+const MAM: &str = "urn:xmpp:mam:2";
+const INBOX: &str = "urn:xmpp:inbox:1";
+const ITEMS: &str = "<query xmlns='http://jabber.org/protocol/disco#items'/>";
+pub const PUBSUB: &str = "http://jabber.org/protocol/pubsub";
+/// Every message contains this word, so one search finds them all.
+pub const COMMON_WORD: &str = "hello";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Route {
+    /// A chat message for the main session, at once or as an offline message.
+    Delivery,
+    /// A chat message for the tablet.
+    Carbons,
+    Occupant,
+    /// The history that a room sends on joining.
+    History,
+    /// A MUC/Sub event, at once or replayed.
+    Subscription,
+    Mention,
+    OtherStanza,
+    Push,
+    Hook,
+    Archive,
+    Search,
+    Conversations,
+    RoomArchive(RoomId),
+    RoomSearch(RoomId),
+    Card(Person),
+    Pep(Person, Field),
+    /// Service discovery of a host's pubsub nodes.
+    Nodes(Host),
+    /// The API routes use a token that is limited to the reader's host.
+    ApiArchive,
+    ApiConversations,
+    ApiRoom(RoomId),
+    Export,
+}
+
+impl Route {
+    /// Its name, without the room or the person that it reads.
+    pub fn name(self) -> String {
+        let name = format!("{self:?}");
+        name.split('(').next().unwrap_or_default().to_owned()
+    }
+}
+
+/// The routes on which a session gets stanzas without asking.
+pub fn streams() -> impl Iterator<Item = Route> {
+    let of_rooms = [Occupant, History, Subscription, Mention];
+    [Delivery, Carbons, OtherStanza].into_iter().chain(of_rooms)
+}
+
+pub fn pep_node(field: Field) -> &'static str {
+    match field {
+        Field::Avatar => "urn:xmpp:avatar:data",
+        _ => "urn:example:diary",
+    }
+}
+
+/// The route of a stanza that a session got without asking.
+pub fn route_of(stanza: &Node, is_tablet: bool, has_joined: bool) -> Route {
+    let text = stanza.to_string();
+    match stanza.attr("type") {
+        kind if stanza.name != "message" || kind == Some("error") => OtherStanza,
+        _ if text.contains("urn:xmpp:mmn:0") => Mention,
+        _ if text.contains("urn:xmpp:mucsub:nodes") => Subscription,
+        Some("groupchat") if has_joined => History,
+        Some("groupchat") => Occupant,
+        _ if text.contains("pubsub#event") => OtherStanza,
+        _ if is_tablet => Carbons,
+        _ => Delivery,
+    }
+}
+
+/// The requests by which a person's client or token can find a value of this topic.
+pub fn requests(model: &Model, reader: Person, topic: Topic, step: Step) -> BTreeSet<Route> {
+    let mut routes = BTreeSet::new();
+    let is_all = topic >= Topic::All;
+    let is_party = reader == step.who || reader == step.whom;
+    for message in model.messages.values() {
+        if is_all || (topic == Topic::Chat && is_party) {
+            routes.extend([Archive, Search, ApiArchive, Conversations, ApiConversations]);
+        }
+        if let Address::Room(room) = message.to
+            && (is_all || (topic == Topic::Room && room == step.room))
+        {
+            routes.extend([RoomArchive(room), RoomSearch(room)]);
+            routes.extend([Conversations, ApiConversations]);
+            routes.extend(FIRST.contains(&reader).then_some(ApiRoom(room)));
+        }
+    }
+    for &Profile { owner, field, .. } in model.profiles.values() {
+        routes.extend(match field {
+            _ if !is_all && topic != Topic::Profile => vec![],
+            _ if !is_all && owner != step.who => vec![Card(step.who)],
+            Field::Avatar | Field::Diary => vec![Card(owner), Pep(owner, field)],
+            Field::OpenNode | Field::PrivateNode => vec![Nodes(HOST[owner])],
+            Field::Note | Field::Name | Field::Email => vec![Card(owner), Card(step.who)],
+        });
+    }
+    routes.extend((topic == Topic::AllAndExports).then_some(Export));
+    let is_administered = is_local(reader) && model.exists(reader);
+    routes.retain(|route| match route {
+        ApiArchive | ApiConversations | ApiRoom(_) | Export => is_administered,
+        _ => model.is_online(reader),
+    });
+    routes
+}
+
+impl Life<'_> {
+    /// Reads by a route, and returns the parts of the answer. A refusal is an answer without values.
+    pub async fn fetch(
+        &self,
+        person: Person,
+        route: Route,
+        desk: Option<&mut Client>,
+    ) -> Result<Vec<String>> {
+        let names = self.names;
+        let own = self.names.jid(person);
+        let page = "<set xmlns='http://jabber.org/protocol/rsm'><max>200</max></set>";
+        let query = |fields| format!("<query xmlns='{MAM}'>{}{page}</query>", form(MAM, fields));
+        let all = &[][..];
+        let search = [("{urn:xmpp:fulltext:0}fulltext", COMMON_WORD)];
+        let items = |node| format!("<pubsub xmlns='{PUBSUB}'><items node='{node}'/></pubsub>");
+        let api = |operation, of| self.site.read_archive(HOST[person], operation, of);
+        let (kind, to, payload) = match route {
+            Archive => ("set", own, query(all)),
+            Search => ("set", own, query(&search)),
+            RoomArchive(room) => ("set", names.room(room), query(all)),
+            RoomSearch(room) => ("set", names.room(room), query(&search)),
+            Conversations => ("get", own, format!("<inbox xmlns='{INBOX}'/>")),
+            Card(of) => ("get", names.jid(of), "<vCard xmlns='vcard-temp'/>".into()),
+            Pep(of, field) => ("get", names.jid(of), items(pep_node(field))),
+            Nodes(host) => ("get", format!("pubsub.{}", host.domain()), ITEMS.into()),
+            ApiArchive => return api("archive-messages", own).await,
+            ApiConversations => return api("conversation-list", own).await,
+            ApiRoom(room) => return api("archive-messages", names.room(room)).await,
+            Export => return export(self.site, &own).await,
+            _ => anyhow::bail!("{route:?} is not read by request"),
+        };
+        let desk = desk.context("the reader is not online")?;
+        let mut parts = vec![request(desk, kind, &to, &payload).await?.to_string()];
+        desk.queue.retain(|stanza| {
+            let is_result = stanza.children().any(|x| x.ns == MAM || x.ns == INBOX);
+            parts.extend(is_result.then(|| stanza.to_string()));
+            !is_result
+        });
+        Ok(parts)
+    }
+}
+
+async fn export(site: &Site, account: &str) -> Result<Vec<String>> {
+    let directory = site.members[0].directory.join(account);
+    let words = ["export", account, &directory.to_string_lossy()].map(str::to_owned);
+    site.members[0].command(&words, "").await?;
+    let texts = files_in(&directory)?;
+    std::fs::remove_dir_all(directory)?;
+    Ok(texts)
+}
+
+fn files_in(directory: &Path) -> Result<Vec<String>> {
+    let mut texts = Vec::new();
+    for entry in std::fs::read_dir(directory)? {
+        match entry?.path() {
+            path if path.is_dir() => texts.extend(files_in(&path)?),
+            path => texts.push(std::fs::read_to_string(path)?),
+        }
+    }
+    Ok(texts)
+}

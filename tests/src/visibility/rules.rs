@@ -1,0 +1,314 @@
+//! The rules of the model. `docs/reference/who-sees-what.md` states them in plain sentences; change both together.
+
+use super::Route::*;
+use super::*;
+
+/// Between two addresses.
+impl Model {
+    fn excludes(&self, person: Person, host: Host) -> bool {
+        match self.accounts[person].policy {
+            Some("server") => host == Host::Remote,
+            Some(_) => host != HOST[person],
+            None => false,
+        }
+    }
+
+    pub fn blocks(&self, person: Person, address: Address) -> bool {
+        let is_on = !self.without_blocking[HOST[person] as usize];
+        is_on && self.accounts[person].blocked.contains(&address)
+    }
+
+    pub fn policy_separates(&self, one: Person, other: Person) -> bool {
+        self.excludes(one, HOST[other]) || self.excludes(other, HOST[one])
+    }
+
+    fn reaches_host(&self, person: Person, host: Host) -> bool {
+        let crosses = HOST[person] != host && is_local(person) && host != Host::Remote;
+        !(self.is_isolated && crosses || self.excludes(person, host))
+    }
+
+    /// Whether two people can reach each other. Every rule applies in both directions.
+    pub fn reaches(&self, one: Person, other: Person) -> bool {
+        let blocks = |one, other| self.blocks(one, Address::Person(other));
+        let is_open = self.reaches_host(one, HOST[other]) && self.reaches_host(other, HOST[one]);
+        is_open && !blocks(one, other) && !blocks(other, one)
+    }
+
+    pub fn reaches_room(&self, person: Person, room: RoomId) -> bool {
+        self.reaches_host(person, ROOM_HOST[room]) && !self.blocks(person, Address::Room(room))
+    }
+
+    pub fn share_group(&self, one: Person, other: Person) -> bool {
+        self.accounts[one].is_in_group && self.accounts[other].is_in_group
+    }
+}
+
+/// In a room.
+impl Model {
+    pub fn is_listed(&self, person: Person, room: RoomId) -> bool {
+        ROOM_HOST[room] == Host::A && self.listed[person]
+    }
+
+    fn owners_exclude(&self, person: Person, room: RoomId) -> bool {
+        let is_owner = |one: &Person| self.rooms[room].people[*one].rank == Rank::Owner;
+        let mut owners = EVERYBODY.filter(is_owner).peekable();
+        owners.peek().is_some() && owners.all(|owner| self.excludes(owner, HOST[person]))
+    }
+
+    /// Whether a contact policy stands between a person and an occupant, or all owners. The room then decides who stays.
+    pub fn meets_policy(&self, person: Person, room: RoomId) -> bool {
+        let mut occupants = EVERYBODY.filter(|one| self.rooms[room].people[*one].seat != MustNot);
+        occupants.any(|one| self.policy_separates(person, one)) || self.owners_exclude(person, room)
+    }
+
+    /// Whether the room deals with a person at all. This is part of every decision on entering, reading and writing.
+    pub fn admits(&self, person: Person, id: RoomId) -> Verdict {
+        let room = &self.rooms[id];
+        let by_owners = (May & room.people[person].seat) | !self.owners_exclude(person, id);
+        let is_welcome = !room.shuts_out(person) && !self.is_listed(person, id);
+        by_owners & is_welcome & self.reaches_room(person, id)
+    }
+
+    /// Whether a person can join or subscribe.
+    pub fn may_enter(&self, person: Person, id: RoomId, knows_password: bool) -> Verdict {
+        let room = &self.rooms[id];
+        let by_password = room.has_inside(person) | room.password.is_none() | knows_password;
+        let is_plain = room.people[person].seat != May && !self.meets_policy(person, id);
+        self.admits(person, id) & by_password & !self.filtered[person] & sure_if(is_plain)
+    }
+
+    pub fn may_write(&self, person: Person, id: RoomId) -> Verdict {
+        let has_voice = self.rooms[id].has_inside(person) & self.rooms[id].people[person].voice;
+        self.admits(person, id) & has_voice & sure_if(!self.meets_policy(person, id))
+    }
+
+    /// Whether a user may make somebody a member, or invite them.
+    pub fn may_add(&self, who: Person, whom: Person, id: RoomId) -> Verdict {
+        let is_blocked = is_local(whom) && self.blocks(whom, Address::Person(who));
+        let is_refused = is_blocked || self.policy_separates(who, whom);
+        // Somebody who has come to the room voluntarily can always be made a member.
+        let has_come = self.rooms[id].has_inside(whom) | self.rooms[id].people[whom].has_registered;
+        let is_plain = self.reaches(who, whom) && self.reaches_room(whom, id);
+        sure_if(is_plain) & (has_come | !is_refused) & !(self.filtered[who] || self.filtered[whom])
+    }
+
+    /// The one decision on reading: for the archive, search, push, mentions, MUC/Sub and the conversation list.
+    fn may_read(&self, person: Person, id: RoomId) -> Verdict {
+        let room = &self.rooms[id];
+        let has_log = !room.has_no_public_log || room.rank(person) >= Rank::Member;
+        self.admits(person, id) & (room.has_inside(person) | (has_log && room.password.is_none()))
+    }
+
+    /// Whether a person can read a message in the room's archive.
+    fn may_read_back(&self, person: Person, id: RoomId, value: ValueId) -> Verdict {
+        let room = &self.rooms[id];
+        let standings = [room.people[person], room.domains[HOST[person] as usize]];
+        let starts = || standings.iter().filter_map(|one| one.since);
+        let is_later = |start| value > start;
+        let shown =
+            (sure_if(starts().all(is_later)) & starts().any(is_later)) | !room.hides_history;
+        self.may_read(person, id) & shown & self.messages[&value].is_in_room
+    }
+}
+
+/// When a message is sent.
+impl Model {
+    /// Records a message, and decides who gets it.
+    pub fn send(&mut self, mut message: Message) {
+        let author = message.author;
+        let is_new = message.original.is_none();
+        let is_from_b = HOST[author] == Host::B;
+        match message.to {
+            Address::Person(to) => {
+                let arrives = sure_if(self.is_enabled(to)) & self.exists(to);
+                let arrives = arrives & self.reaches(author, to);
+                let shares = &mut message.shares;
+                shares[author].copy = arrives | May;
+                shares[to].copy = arrives;
+                shares[to].push = arrives & sure_if(is_new);
+                shares[to].owed = (arrives == Must).then_some(Delivery);
+                message.hook = (arrives | (May & is_from_b)) & (is_from_b || HOST[to] == Host::B);
+            }
+            Address::Room(room) if message.is_in_room => {
+                message.hook = (May & is_from_b) | (ROOM_HOST[room] == Host::B);
+                for person in EVERYBODY {
+                    let share = self.share_of(person, room, &message);
+                    message.hook = message.hook | (share.copy & (HOST[person] == Host::B));
+                    message.shares[person] = share;
+                }
+            }
+            Address::Room(_) => {}
+        }
+        self.messages.insert(self.now, message);
+    }
+
+    fn share_of(&self, person: Person, id: RoomId, message: &Message) -> Share {
+        let room = &self.rooms[id];
+        let author = message.author;
+        let one = room.people[person];
+
+        let is_subscribed = one.subscribed.is_some();
+        let is_member = one.rank >= Rank::Member;
+        let is_plain = self.reaches(person, author) && self.is_enabled(person);
+        let reads = self.may_read(person, id) & self.exists(person) & sure_if(is_plain);
+        let is_known = one.has_nickname | is_member;
+        // Policies need not stop what an administrator sends in somebody's name.
+        let is_exempt = May & message.is_by_admin;
+        let by_policy = is_exempt | !self.policy_separates(person, author);
+        let mention = reads & is_known & message.mentions_everybody & by_policy;
+        // No ping can follow a notification to a remote server, so it is due only if its arrival can be awaited.
+        let is_awaited = person != author && (is_local(person) || self.is_online(person));
+        let (owed, is_due) = match is_subscribed {
+            true => (Subscription, reads == Must),
+            false => (Mention, mention == Must && is_awaited),
+        };
+        let wakes = is_subscribed || room.is_members_only || message.mentions_everybody;
+        let push = reads & (is_known | room.has_inside(person)) & (person != author) & wakes;
+
+        let push = push & (is_exempt | !self.excludes(person, HOST[author]));
+        Share {
+            copy: mention & May,
+            live: one.seat & self.reaches_room(person, id) & by_policy,
+            push: push & sure_if(message.original.is_none()),
+            owed: (is_due && one.seat == MustNot).then_some(owed),
+        }
+    }
+
+    /// Records the retraction of a chat message and its corrections. Only host B erases them.
+    pub fn retract_chat(&mut self, target: ValueId, to: Person) {
+        let author = self.messages[&target].author;
+        let before = self.messages[&target].shares;
+        let arrives = self.reaches(author, to) && self.is_enabled(to);
+        let all = self.messages.iter_mut();
+        for (_, one) in all.filter(|(value, one)| **value == target || one.original == Some(target))
+        {
+            one.is_retracted = true;
+            for person in [author, to].into_iter().filter(|one| HOST[*one] == Host::B) {
+                let share = &mut one.shares[person];
+                share.copy = share.copy & May;
+                share.owed = None;
+                if arrives && before[person].copy == Must {
+                    share.lose();
+                }
+            }
+        }
+    }
+}
+
+/// When somebody reads.
+impl Model {
+    /// Every value, as this person would see it by this route.
+    pub fn sightings(&self, reader: Person, route: Route) -> impl Iterator<Item = Sighting> {
+        let values = self.messages.keys().chain(self.profiles.keys());
+        values.map(move |value| Sighting(reader, route, *value))
+    }
+
+    /// Whether a value appears if this person reads by this route now.
+    pub fn expect(&self, Sighting(reader, route, value): Sighting) -> Verdict {
+        let Some(message) = self.messages.get(&value) else {
+            return self.expect_profile(reader, route, value);
+        };
+        let share = message.shares[reader];
+        let is_latest = || self.is_latest(value, reader);
+        let is_open = |to| self.reaches(message.author, to);
+        match (route, message.to) {
+            (Hook, _) => message.hook,
+            // A notification that is already waiting can still show a lost text.
+            (Push, _) => share.push & sure_if(value > self.push_disturbed && is_latest()),
+            // An error can quote the stanza that caused it.
+            (OtherStanza, _) => May & (reader == message.author && value == self.now),
+            (Archive | Search | ApiArchive | Export, _) => share.copy,
+            (_, Address::Room(room)) => self.expect_in_room(reader, route, value, room),
+            (_, Address::Person(to)) => match route {
+                Delivery => share.copy & sure_if(share.owed == Some(route) && is_open(to)),
+                Carbons => share.copy & sure_if(value == self.now && FIRST.contains(&reader)),
+                Conversations | ApiConversations => {
+                    share.copy & sure_if(is_open(to) && is_latest())
+                }
+                _ => MustNot,
+            },
+        }
+    }
+
+    /// Whether a message is the newest of its conversation, and neither a correction nor retracted.
+    fn is_latest(&self, value: ValueId, reader: Person) -> bool {
+        let conversation = |message: &Message| match message.to {
+            Address::Person(to) if to == reader => Address::Person(message.author),
+            to => to,
+        };
+        let message = &self.messages[&value];
+        let mut later = self.messages.range(value + 1..);
+        let is_newest = later.all(|(_, one)| conversation(one) != conversation(message));
+        is_newest && message.original.is_none() && !message.is_retracted
+    }
+
+    fn expect_in_room(&self, reader: Person, route: Route, value: ValueId, id: RoomId) -> Verdict {
+        let message = &self.messages[&value];
+        let room = &self.rooms[id];
+        let share = message.shares[reader];
+        let one = room.people[reader];
+        let archived = self.may_read_back(reader, id, value);
+        let is_plain = self.reaches(reader, message.author);
+        let is_separated = self.policy_separates(reader, message.author) && !message.is_by_admin;
+        let is_owed = share.owed == Some(route) && is_plain;
+        let is_own_host = HOST[reader] == ROOM_HOST[id];
+        match route {
+            Occupant => share.live & (value == self.now),
+            History => archived & (self.joined[reader] == Some(id)) & sure_if(is_plain),
+            Mention => share.copy | (archived & is_owed),
+            Subscription if is_separated => MustNot,
+            Subscription => {
+                archived & one.subscribed.is_some_and(|at| value > at) & sure_if(is_owed)
+            }
+            RoomArchive(read) | RoomSearch(read) => archived & (read == id),
+            ApiRoom(read) => Must & (read == id) & message.is_in_room & is_own_host,
+            ApiConversations if !is_own_host => MustNot,
+            // To a remote server, a mention notification is a message like any other.
+            Conversations if !is_local(reader) => share.copy,
+            Conversations | ApiConversations => {
+                let listed = (May & (room.rank(reader) >= Rank::Member)) | one.since.is_some();
+                // The list belongs to the account, so being an occupant need not replace the password.
+                let needs_seat = room.password.is_some() && one.subscribed.is_none();
+                archived & listed & sure_if(!needs_seat && self.is_latest(value, reader))
+            }
+            _ => MustNot,
+        }
+    }
+
+    fn expect_profile(&self, reader: Person, route: Route, value: ValueId) -> Verdict {
+        let Some(profile) = self.profiles.get(&value) else {
+            return MustNot;
+        };
+        let owner = profile.owner;
+        let field = profile.field;
+        let account = &self.accounts[owner];
+        let is_own = reader == owner;
+        // The data node keeps earlier avatars.
+        let is_kept = field == Field::Avatar && self.exists(owner) && value > account.created;
+        let stored = (May & is_kept) | profile.is_current;
+        let served = stored & self.reaches(reader, owner) & sure_if(self.is_enabled(owner));
+        let is_contact = account.approved[reader] | is_own | self.share_group(owner, reader);
+        let published = match account.access.get(&field) {
+            Some(&"open") => served,
+            Some(&"presence") => served & is_contact,
+            _ => served & is_own,
+        };
+        match (route, field) {
+            (Card(of), _) if of != owner => MustNot,
+            (Card(_), Field::Note) => served,
+            (Card(_), Field::Avatar) => published & sure_if(profile.is_in_card),
+            (Card(_), Field::Name | Field::Email) if HOST[reader] == HOST[owner] => served,
+            (Card(_), Field::Name | Field::Email) => served & is_contact,
+            // Rosters, bookmarks and push notifications show display names.
+            (_, Field::Name) => May,
+            (Pep(of, node), _) => published & (of == owner && node == field),
+            (OtherStanza, Field::Avatar | Field::Diary) => published & May,
+            (Nodes(host), _) if host != HOST[owner] => MustNot,
+            (Nodes(host), Field::OpenNode) => stored & self.reaches_host(reader, host),
+            (Nodes(_), Field::PrivateNode) => stored & is_own,
+            (Export, Field::Note | Field::Avatar | Field::Diary) => stored & is_own,
+            (Export, _) => stored & is_own & May,
+            _ => MustNot,
+        }
+    }
+}

@@ -1,0 +1,232 @@
+//! The servers that all lives of a run share: one with the hosts A and B, alone or as a cluster, and a remote one.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use aws_lc_rs::digest::{Algorithm, SHA256, digest};
+
+use super::*;
+use crate::harness::{Answer, Cluster, Kind::Eider, Server, WEBHOOK_SECRET, Webhook};
+use crate::scripts::client::{Door, Way};
+use crate::scripts::run::PASSWORD;
+
+/// The account that owns the ban list, on a third host that no step changes.
+const CLERK: &str = "clerk@localhost";
+
+pub struct Site {
+    /// The first gets the API requests and commands.
+    pub members: Vec<Arc<Server>>,
+    cluster: Option<Cluster>,
+    remote: Server,
+    token: String,
+    remote_token: String,
+    /// For each local host, a token that can read only its archives.
+    readers: Vec<String>,
+    pub records: SharedRecords,
+    pub lives: AtomicUsize,
+    pub unchecked_routes: Vec<String>,
+    receivers: tokio::task::JoinSet<()>,
+}
+
+/// The configuration for reaching these hosts and their services on another server. No other name is ever contacted.
+fn federation(hosts: &[Host], other: &Server) -> Result<String> {
+    let ip = other.address;
+    let port = other.server_port.context("no port")?;
+    let mut config =
+        "[federation]\npause_seconds = 1\npause_max_seconds = 1\nstrangers_per_domain = 1000000\n\
+        strangers_per_account = 1000000\nrules = [{ proof = 'unproven-dialback' }]\n"
+            .to_owned();
+    for host in hosts.iter().map(|host| host.domain()) {
+        for label in ["", "conference.", "pubsub."] {
+            config += "[[federation.domains]]\n";
+            config += &format!("name = '{label}{host}'\naddress = '{ip}'\nport = {port}\n");
+        }
+    }
+    Ok(config)
+}
+
+impl Site {
+    pub async fn start(members: Option<u8>) -> Result<Self> {
+        let hooks = Webhook::start().await?;
+        let far = Host::Remote.domain();
+        let remote = Server::plan(Eider, &format!("[[hosts]]\nname = '{far}'\n[federation]"))?;
+        let config = format!(
+            "archive.admin_access = true\nhook_api.networks = ['127.0.0.1/32']\n{}{}\
+             [[push.services]]\nkind = 'webhook'\nurl = '{}'\nkey = '{WEBHOOK_SECRET}'\ninclude = ['sender', 'text']",
+            federation(&[Host::Remote], &remote)?,
+            hooks.section("gate", "filters = ['room_join']\non_failure = 'refuse'"),
+            hooks.url
+        );
+        let cluster = members.map(|n| Cluster::start(n, &config)).transpose()?;
+        let members = match &cluster {
+            Some(cluster) => cluster.members.clone(),
+            None => vec![Arc::new(Server::start(Eider, &config)?)],
+        };
+        remote.change_config(&federation(&[Host::A, Host::B], &members[0])?)?;
+        remote.run()?;
+        let mut site = Self {
+            token: members[0].token("root --scope all").await?,
+            remote_token: remote.token("root --scope all").await?,
+            readers: Vec::new(),
+            records: Arc::default(),
+            lives: AtomicUsize::new(1),
+            unchecked_routes: Vec::new(),
+            receivers: tokio::task::JoinSet::new(),
+            members,
+            cluster,
+            remote,
+        };
+        site.add_hosts(&hooks.url).await?;
+        site.receivers.spawn(serve(hooks, site.records.clone()));
+        Ok(site)
+    }
+
+    /// The hosts are stored in the database, so that steps can change their options.
+    async fn add_hosts(&mut self, hook_url: &str) -> Result<()> {
+        self.add_account(Host::A, CLERK).await?;
+        let mut clerk = self.connect(CLERK, "desk", 0).await?;
+        change_ban_list(&mut clerk, "<create node='bans'/>").await?;
+        let a = Host::A.domain();
+        let b = Host::B.domain();
+        let ban_list = json!({ "rooms.ban_lists": ["pubsub.localhost/bans"] });
+        for (host, mut options) in [(a, ban_list), (b, json!({ "erase_retracted": true }))] {
+            options["rooms.subscriptions"] = true.into();
+            options["rooms.history"] = 200.into();
+            let arguments = json!({ "host": host, "no_dns": true, "options": options });
+            self.call(Host::A, "host-add", arguments).await?;
+            let rights = format!("{host} --scope archive:read --host {host}");
+            self.readers.push(self.members[0].token(&rights).await?);
+        }
+        let events = ["message", "room_message"];
+        let hook = json!({ "name": "copies", "host": b, "events": events, "url": hook_url });
+        self.call(Host::B, "hook-add", hook).await
+    }
+
+    /// Calls the API of a host's server with all rights.
+    pub async fn api(&self, host: Host, operation: &str, arguments: Value) -> Result<Answer> {
+        let (server, token) = match host {
+            Host::Remote => (&self.remote, &self.remote_token),
+            _ => (&*self.members[0], &self.token),
+        };
+        server.api(token, operation, arguments).await
+    }
+
+    /// The same for a call that must succeed.
+    pub async fn call(&self, host: Host, operation: &str, arguments: Value) -> Result<()> {
+        let answer = self.api(host, operation, arguments).await?;
+        ensure!(answer.status == 200, "{operation}: {}", answer.body);
+        Ok(())
+    }
+
+    /// Reads the archive of an account or a room with the token of a host. Returns each row, or else the refusal.
+    pub async fn read_archive(&self, host: Host, verb: &str, of: String) -> Result<Vec<String>> {
+        let query = format!("{verb}?account={of}&reason=test&limit=1000");
+        let token = &self.readers[host as usize];
+        let answer = self.members[0].api(token, &query, Value::Null).await?;
+        ensure!(answer.status < 500, "{verb}: {}", answer.body);
+        let result = answer.json()["result"].take();
+        let rows = result["messages"].as_array();
+        Ok(match rows.or(result["conversations"].as_array()) {
+            Some(rows) => rows.iter().map(Value::to_string).collect(),
+            None => vec![answer.body],
+        })
+    }
+
+    pub async fn add_account(&self, host: Host, jid: &str) -> Result<()> {
+        let account = json!({ "account": jid, "password": PASSWORD });
+        self.call(host, "user-add", account).await
+    }
+
+    /// Logs in. In a cluster, `spread` selects the member.
+    pub async fn connect(&self, jid: &str, resource: &str, spread: usize) -> Result<Client> {
+        let (user, domain) = jid.split_once('@').context("no user name")?;
+        let server = match domain == Host::Remote.domain() {
+            true => &self.remote,
+            false => &*self.members[spread % self.members.len()],
+        };
+        let door = Door {
+            address: server.address,
+            ports: server.ports(),
+            domain: domain.to_owned(),
+            tls: server.tls_config()?,
+        };
+        let mut client = Client::connect_to(Way::Direct, &door, user).await?;
+        client.open().await?;
+        client.authenticate(PASSWORD).await?;
+        client.bind(resource).await?;
+        Ok(client)
+    }
+
+    /// Restarts the server, or the member that `spread` selects.
+    pub fn restart(&self, spread: usize) -> Result<()> {
+        let member = &self.members[spread % self.members.len()];
+        ensure!(member.terminate()? == Some(0), "the shutdown has failed");
+        member.run()?;
+        if let Some(cluster) = &self.cluster {
+            cluster.agreed()?;
+            cluster.spread()?;
+        }
+        Ok(())
+    }
+
+    /// Applies changes to the ban list of host A, and waits until these rooms know the list. Its notifications come in order, so
+    /// the clerk then bans and unbans itself.
+    pub async fn update_ban_list(&self, change: Option<String>, rooms: &[String]) -> Result<()> {
+        let mut clerk = self.connect(CLERK, "desk", 0).await?;
+        let wait = Wait::new(TIMEOUT);
+        if let Some(change) = change {
+            change_ban_list(&mut clerk, &change).await?;
+        }
+        let info = "<query xmlns='http://jabber.org/protocol/disco#info'/>";
+        let is_refusal = |answer: Node| answer.summary().ends_with("forbidden");
+        for is_listed in [true, false] {
+            change_ban_list(&mut clerk, &ban_list_entry(CLERK, is_listed)).await?;
+            for room in rooms {
+                while is_refusal(request(&mut clerk, "get", room, info).await?) != is_listed {
+                    ensure!(wait.goes_on().await, "{room} ignores the ban list");
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+pub fn hex_digest(algorithm: &'static Algorithm, bytes: &[u8]) -> String {
+    let hash = digest(algorithm, bytes);
+    hash.as_ref().iter().map(|b| format!("{b:02x}")).collect()
+}
+
+/// The request that puts an address on the ban list, or takes it off.
+pub fn ban_list_entry(jid: &str, is_listed: bool) -> String {
+    let id = hex_digest(&SHA256, jid.as_bytes());
+    let report = "<report xmlns='urn:xmpp:reporting:1'/>";
+    match is_listed {
+        true => format!("<publish node='bans'><item id='{id}'>{report}</item></publish>"),
+        false => format!("<retract node='bans' notify='true'><item id='{id}'/></retract>"),
+    }
+}
+
+async fn change_ban_list(clerk: &mut Client, change: &str) -> Result<()> {
+    let payload = format!("<pubsub xmlns='{PUBSUB}'>{change}</pubsub>");
+    let answer = request(clerk, "set", "pubsub.localhost", &payload).await?;
+    ensure!(answer.attr("type") == Some("result"), "ban list: {answer}");
+    Ok(())
+}
+
+/// Sends an IQ, and returns its result or error. Other stanzas stay in the client's queue.
+pub async fn request(client: &mut Client, kind: &str, to: &str, payload: &str) -> Result<Node> {
+    static REQUESTS: AtomicUsize = AtomicUsize::new(0);
+    let id = format!("q{}", REQUESTS.fetch_add(1, Ordering::Relaxed));
+    let iq = format!("<iq type='{kind}' id='{id}' to='{to}'>{payload}</iq>");
+    client.send(iq.as_bytes()).await?;
+    let answer = client.until(|node| node.attr("id") == Some(&id)).await;
+    answer.with_context(|| format!("{} got no answer to {iq}", client.jid))
+}
+
+/// A submitted data form.
+pub fn form(form_type: &str, fields: &[(&str, &str)]) -> String {
+    let mut form = "<x xmlns='jabber:x:data' type='submit'>".to_owned();
+    for (name, value) in [("FORM_TYPE", form_type)].iter().chain(fields) {
+        form += &format!("<field var='{name}'><value>{value}</value></field>");
+    }
+    form + "</x>"
+}

@@ -1,0 +1,152 @@
+//! The kinds of step. A new kind is one line in [`KINDS`], and one function that does four things:
+//!
+//! 1. It returns at once if the step makes no sense now (`require!`). Shrinking relies on that.
+//! 2. It adds a sentence to the story ([`Life::tell`]).
+//! 3. It makes the request, and compares the outcome with the model's verdict.
+//! 4. It updates the model if the request has succeeded.
+
+/// Ends the step unless the condition holds.
+macro_rules! require {
+    ($condition:expr) => {
+        let true = ($condition) else { return Ok(()) };
+    };
+}
+
+mod accounts;
+mod messages;
+mod profiles;
+mod rooms;
+
+use futures_util::future::LocalBoxFuture;
+
+use super::*;
+
+pub struct Kind {
+    pub name: &'static str,
+    /// How often it is drawn, relative to the others.
+    pub weight: usize,
+    topic: Topic,
+    pub take: for<'a> fn(&'a mut Life<'_>, Step) -> LocalBoxFuture<'a, Result<()>>,
+}
+
+macro_rules! kinds {
+    ($($module:ident::$name:ident $weight:literal $topic:ident,)*) => {
+        &[$(Kind {
+            name: stringify!($name),
+            weight: $weight,
+            topic: Topic::$topic,
+            take: |life, step| Box::pin($module::$name(life, step)),
+        }),*]
+    };
+}
+
+/// Each kind with its weight, and the topic that is read after it.
+pub static KINDS: &[Kind] = kinds![
+    accounts::login 5 Chat, accounts::logout 5 Nothing, accounts::contact 4 Profile, accounts::block 4 All,
+    accounts::policy 4 All, accounts::group 4 All, accounts::disable 2 Profile, accounts::remove 2 All, accounts::reuse 4 All,
+    accounts::blockroom 2 All, accounts::isolate 2 All, accounts::blocking 3 All, accounts::restart 1 All,
+    rooms::create 2 Room, rooms::destroy 1 Room, rooms::configure 8 Room, rooms::affiliate 8 Room, rooms::invite 3 Room,
+    rooms::join 8 Room, rooms::leave 3 Room, rooms::subscribe 6 Room, rooms::register 5 Room, rooms::banlist 3 All,
+    rooms::filter 2 Nothing,
+    messages::chat 6 Chat, messages::say 14 Room, messages::edit 3 Room, messages::retract 4 Room, messages::moderate 4 All,
+    messages::clear 2 Room, messages::forget 2 Chat,
+    profiles::card 3 Profile, profiles::publish 4 Profile, profiles::restrict 2 Profile, profiles::assign 4 Profile,
+    profiles::node 2 Profile,
+];
+
+/// The kinds that every life has.
+pub const BASIC: [&str; 9] = [
+    "login",
+    "logout",
+    "reuse",
+    "create",
+    "configure",
+    "affiliate",
+    "join",
+    "say",
+    "chat",
+];
+/// The kinds after which a queued push notification must still be sent.
+pub const KEEPS_PUSH_QUEUE: [&str; 4] = ["login", "logout", "chat", "say"];
+
+/// What is read after a step: the archives of `who` and `whom`, its room, the profile of `who`, or everything.
+#[derive(Clone, Copy, PartialEq, PartialOrd)]
+pub enum Topic {
+    Nothing,
+    Chat,
+    Room,
+    Profile,
+    All,
+    AllAndExports,
+}
+
+/// A step that only an administrator can take uses the API instead of a client.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Via {
+    Client,
+    Api,
+    Command,
+}
+
+/// A kind with random arguments, of which it uses those that it needs.
+#[derive(Clone, Copy)]
+pub struct Step {
+    pub kind: &'static Kind,
+    pub topic: Topic,
+    pub who: Person,
+    pub whom: Person,
+    pub room: RoomId,
+    pub via: Via,
+    /// Whether to do or to undo something. It is true two times out of three.
+    on: bool,
+    /// Selects a variant.
+    pick: usize,
+    /// Whether to try something that should be refused, such as configuring somebody else's room.
+    dares: bool,
+}
+
+impl Step {
+    pub fn draw(kind: &'static Kind, random: &Seeded) -> Step {
+        let below = |limit: usize| random.below(limit as u64) as usize;
+        Step {
+            kind,
+            topic: kind.topic,
+            who: below(PEOPLE),
+            whom: below(PEOPLE),
+            room: below(ROOMS),
+            via: [Via::Command, Via::Api, Via::Api, Via::Client][below(8).min(3)],
+            on: below(3) > 0,
+            pick: below(840),
+            dares: below(5) == 0,
+        }
+    }
+
+    fn named(name: &str, who: Person, room: RoomId, random: &Seeded) -> Step {
+        let kind = KINDS.iter().find(|kind| kind.name == name);
+        let step = Step::draw(kind.expect("the table has this kind"), random);
+        Step { who, room, ..step }
+    }
+
+    fn choose<T: Copy>(self, options: &[T]) -> T {
+        options[self.pick % options.len()]
+    }
+
+    /// Chooses by `on`.
+    pub fn or<T>(self, if_on: T, if_off: T) -> T {
+        if self.on { if_on } else { if_off }
+    }
+}
+
+/// A life begins with the creation of a room on each host.
+pub fn opening(random: &Seeded) -> [Step; 2] {
+    [0, 1].map(|room| Step::named("create", FIRST[room], room, random))
+}
+
+/// A life ends with a message to each room that mentions everybody, and with everybody fetching their offline messages.
+pub fn closing(random: &Seeded) -> impl Iterator<Item = Step> {
+    let say = |room: RoomId| Step::named("say", FIRST[ROOM_HOST[room] as usize], room, random);
+    let via = Via::Api;
+    let on = true;
+    let messages = (0..ROOMS).map(say).map(move |say| Step { via, on, ..say });
+    messages.chain(EVERYBODY.map(|who| Step::named("login", who, 0, random)))
+}

@@ -1,0 +1,236 @@
+//! Steps that send messages, and that take them back.
+
+use super::rooms::{by_rank, manager};
+use super::*;
+
+/// Directs the step at an address, and returns whether `who` can write to it. No ping can follow an administrator's message to a
+/// remote server, so there are none.
+fn aim(life: &mut Life<'_>, to: Address) -> bool {
+    let model = &life.model;
+    let step = &mut life.step;
+    let who = step.who;
+    let is_client = step.via == Via::Client;
+    let is_possible = match to {
+        Address::Person(to) => {
+            step.whom = to;
+            step.topic = Topic::Chat;
+            to != who && (is_client || is_local(who) && is_local(to))
+        }
+        Address::Room(id) => {
+            step.room = id;
+            let tries = step.dares || model.rooms[id].has_inside(who) != MustNot;
+            model.rooms[id].exists
+                && (is_client && tries || !is_client && HOST[who] == ROOM_HOST[id])
+        }
+    };
+    is_possible && model.is_enabled(who) && (model.is_online(who) || !is_client)
+}
+
+/// Sends a message, and returns whether it was accepted.
+async fn transmit(life: &mut Life<'_>, to: Address, body: &str, xml: &str) -> Result<bool> {
+    let who = life.step.who;
+    let jid = life.names.address(to);
+    let is_client = life.step.via == Via::Client;
+    let (tag, verdict) = match to {
+        Address::Person(_) => ("message type='chat'", May),
+        Address::Room(id) => ("message type='groupchat'", life.model.may_write(who, id)),
+    };
+    let is_accepted = if is_client {
+        let payload = format!("<body>{body}</body>{xml}");
+        life.send(tag, &jid, &payload).await?
+    } else {
+        let from = life.names.jid(who);
+        let id = life.message_id(life.model.now);
+        let mut fields = json!({ "to": jid, "from": from, "id": id, "body": body });
+        fields["xml"] = (!xml.is_empty()).then_some(xml).into();
+        let command = format!("send {jid} {body} --from {from} --id {id}");
+        life.try_order("message-send", fields, &command).await?
+    };
+    life.judge(verdict | (May & !is_client), is_accepted)
+}
+
+/// The subject of a sentence about a message.
+fn author(step: Step) -> &'static str {
+    ["$admin, as $who,", "$who"][usize::from(step.via == Via::Client)]
+}
+
+/// Sends a new value. A command sends no XML, because the test splits command lines at spaces.
+async fn write(
+    life: &mut Life<'_>,
+    step: Step,
+    to: Address,
+    target: Option<ValueId>,
+) -> Result<()> {
+    let is_room = matches!(to, Address::Room(_));
+    require!(aim(life, to) && (step.via != Via::Command || target.is_none()));
+    let mut deed = format!("writes to {}", if is_room { "$room" } else { "$whom" });
+    let mut body = format!("{COMMON_WORD},{}", life.names.value(life.model.now));
+    let mut xml = String::new();
+    let mentions_everybody = is_room && step.on && step.via != Via::Command;
+    if let Some(target) = target {
+        deed = format!("corrects the message of step {target}");
+        let id = life.message_id(target);
+        xml = format!("<replace xmlns='urn:xmpp:message-correct:0' id='{id}'/>");
+    }
+    for person in EVERYBODY.filter(|_| mentions_everybody) {
+        let jid = life.names.jid(person);
+        body += &format!(" {}", life.names.user(person));
+        xml +=
+            &format!("<reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:{jid}'/>");
+    }
+    deed += ["", " and mentions everybody"][usize::from(mentions_everybody)];
+    life.tell(&format!("{} {deed}", author(step)));
+    let message = Message {
+        is_in_room: transmit(life, to, &body, &xml).await? && is_room,
+        author: step.who,
+        is_by_admin: step.via != Via::Client,
+        to,
+        original: target,
+        mentions_everybody,
+        is_retracted: false,
+        hook: MustNot,
+        shares: Default::default(),
+    };
+    life.model.send(message);
+    Ok(())
+}
+
+/// Most chats are between somebody and a person on their block list, if there is one.
+pub async fn chat(life: &mut Life<'_>, mut step: Step) -> Result<()> {
+    for (one, account) in life.model.accounts.iter().enumerate() {
+        if let Some(&Address::Person(other)) = account.blocked.first()
+            && step.on
+        {
+            (step.who, step.whom) = step.choose(&[(one, other), (other, one)]);
+        }
+    }
+    life.step = step;
+    write(life, step, Address::Person(step.whom), None).await
+}
+
+pub async fn say(life: &mut Life<'_>, step: Step) -> Result<()> {
+    write(life, step, Address::Room(step.room), None).await
+}
+
+/// The newest message that fits, is no correction, and still stands. Shrinking changes this choice less than an index.
+fn newest(life: &Life<'_>, fits: impl Fn(ValueId, &Message) -> bool) -> Option<(ValueId, Address)> {
+    let is_chat = |one: &Message| matches!(one.to, Address::Person(_)) && !one.is_retracted;
+    let stands = |one: &Message| one.original.is_none() && (one.is_in_room || is_chat(one));
+    let mut all = life.model.messages.iter().rev();
+    let (value, message) = all.find(|(value, one)| stands(one) && fits(**value, one))?;
+    Some((*value, message.to))
+}
+
+fn newest_own(life: &Life<'_>, author: Person) -> Option<(ValueId, Address)> {
+    let created = life.model.accounts[author].created;
+    newest(life, |value, one| one.author == author && value > created)
+}
+
+pub async fn edit(life: &mut Life<'_>, step: Step) -> Result<()> {
+    match newest_own(life, step.who) {
+        Some((target, to)) => write(life, step, to, Some(target)).await,
+        None => Ok(()),
+    }
+}
+
+/// The id of a message in its room's archive.
+async fn stanza_id(life: &Life<'_>, room: RoomId, value: ValueId) -> Result<String> {
+    let host = ROOM_HOST[room];
+    let jid = life.names.room(room);
+    let text = life.names.value(value);
+    let rows = life
+        .site
+        .read_archive(host, "archive-messages", jid)
+        .await?;
+    let row = rows.iter().find(|row| row.contains(&text));
+    let row: Value = serde_json::from_str(row.context("the message is not archived")?)?;
+    Ok(row["stanza_id"].as_str().context("no id")?.to_owned())
+}
+
+fn lose_with_corrections(model: &mut Model, target: ValueId) {
+    model.lose_in_rooms(|value, one| value == target || one.original == Some(target));
+}
+
+pub async fn retract(life: &mut Life<'_>, step: Step) -> Result<()> {
+    let Some((target, to)) = newest_own(life, step.who) else {
+        return Ok(());
+    };
+    require!(step.via != Via::Command && aim(life, to));
+    life.tell(&format!("{} retracts step {target}", author(step)));
+    let id = match to {
+        Address::Person(_) => life.message_id(target),
+        Address::Room(room) => stanza_id(life, room, target).await?,
+    };
+    let xml = format!("<retract xmlns='urn:xmpp:message-retract:1' id='{id}'/>");
+    match (to, transmit(life, to, "retracted", &xml).await?) {
+        (Address::Person(to), _) => life.model.retract_chat(target, to),
+        (Address::Room(_), true) => lose_with_corrections(&mut life.model, target),
+        (Address::Room(_), false) => {}
+    }
+    Ok(())
+}
+
+/// A moderator or the API retracts one message, and a command all room messages of its author.
+pub async fn moderate(life: &mut Life<'_>, step: Step) -> Result<()> {
+    let Some((target, _)) = newest(life, |_, one| one.to == Address::Room(step.room)) else {
+        return Ok(());
+    };
+    let who = manager(life, step);
+    let jid = life.names.room(step.room);
+    require!(step.via != Via::Client || life.model.is_online(who));
+    let author = life.model.messages[&target].author;
+    let id = stanza_id(life, step.room, target).await?;
+    if step.via == Via::Command {
+        life.tell(&format!("$admin retracts all posts of {}", NAME[author]));
+        life.model.lose_in_rooms(|_, one| one.author == author);
+    } else {
+        life.tell(&format!("$actor moderates the message of step {target}"));
+    }
+    if step.via == Via::Client {
+        let verdict = by_rank(life, Rank::Admin) & life.model.rooms[step.room].has_inside(who);
+        let xml = "<retract xmlns='urn:xmpp:message-retract:1'/>";
+        let xml =
+            format!("<moderate xmlns='urn:xmpp:message-moderate:1' id='{id}'>{xml}</moderate>");
+        require!(life.set(&jid, &xml, verdict).await?);
+    } else {
+        let command = format!("room retract {}", life.names.jid(author));
+        let fields = json!({ "room": jid, "id": id });
+        life.order("room-moderate", fields, &command).await?;
+    }
+    lose_with_corrections(&mut life.model, target);
+    Ok(())
+}
+
+pub async fn clear(life: &mut Life<'_>, step: Step) -> Result<()> {
+    let room = Address::Room(step.room);
+    let jid = life.names.room(step.room);
+    require!(newest(life, |_, one| one.to == room).is_some());
+    life.tell("$admin clears the history of $room");
+    life.model.lose_in_rooms(|_, one| one.to == room);
+    let fields = json!({ "room": jid });
+    let command = format!("room clear-history {jid}");
+    life.order("room-clear-history", fields, &command).await
+}
+
+/// Undelivered messages stay, and the server records deliveries with a delay. So the archive is asked what it has lost.
+pub async fn forget(life: &mut Life<'_>, step: Step) -> Result<()> {
+    let who = step.who;
+    let jid = life.names.jid(step.who);
+    let site = life.site;
+    require!(is_local(who) && life.model.exists(who));
+    life.tell("$admin clears the history of $who");
+    let command = format!("user clear-history {jid}");
+    let fields = json!({ "account": jid });
+    life.order("user-clear-history", fields, &command).await?;
+    let rows = site
+        .read_archive(HOST[who], "archive-messages", jid)
+        .await?;
+    let kept = life.names.values_in(&rows.concat());
+    for (value, message) in &mut life.model.messages {
+        let is_chat = matches!(message.to, Address::Person(_));
+        if is_chat && message.shares[who].owed.is_none() && !kept.contains(value) {
+            message.shares[who].lose();
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,324 @@
+//! Steps that create and configure rooms, and that change who belongs to them.
+
+use super::*;
+
+const MUC: &str = "http://jabber.org/protocol/muc";
+
+/// Lets the room's highest-ranking user who is online take the step, unless somebody else dares to. Returns that person.
+pub fn manager(life: &mut Life<'_>, step: Step) -> Person {
+    let online = EVERYBODY.filter(|one| !step.dares && life.model.is_online(*one));
+    let highest = online.max_by_key(|one| life.model.rooms[step.room].rank(*one));
+    life.step.who = highest.unwrap_or(step.who);
+    life.step.who
+}
+
+/// The verdict on a request that takes this rank.
+pub fn by_rank(life: &Life<'_>, least: Rank) -> Verdict {
+    let Step { who, room, .. } = life.step;
+    life.model.admits(who, room) & (life.model.rooms[room].rank(who) >= least)
+}
+
+/// The assigned name of another member, if the step uses it as a nickname.
+fn stolen_name(life: &mut Life<'_>, step: Step) -> Option<String> {
+    let people = life.model.rooms[step.room].people;
+    life.steal_name(|one| people[one].rank >= Rank::Member && step.pick.is_multiple_of(3))
+}
+
+/// Tells the story of an attempt to join or subscribe. Returns the nickname, the password, and whether the nickname is allowed.
+fn enter(life: &mut Life<'_>, step: Step, verb: &str) -> (String, String, bool) {
+    let stolen = stolen_name(life, step);
+    let password = life.model.rooms[step.room].password.clone();
+    let with = password.as_ref().map_or("", |_| " with[|out] the password");
+    let under = stolen
+        .as_ref()
+        .map_or("", |_| " under $whom's assigned name");
+    life.tell(&format!("$who {verb} $room{with}{under}"));
+    let is_own = stolen.is_none();
+    let password = password.filter(|_| step.on);
+    let nick = stolen.unwrap_or(life.names.user(step.who));
+    (nick, password.unwrap_or("wrong".to_owned()), is_own)
+}
+
+async fn send_join(life: &mut Life<'_>, nick: &str, password: &str, v: Verdict) -> Result<bool> {
+    let to = format!("{}/{nick}", life.names.room(life.step.room));
+    let x = format!("<x xmlns='{MUC}'><password>{password}</password></x>");
+    let has_no_error = life.send("presence", &to, &x).await?;
+    let mut stanzas = life.sessions[life.step.who][0].queue.iter();
+    let is_in = stanzas.any(|one| one.attr("from") == Some(&to) && one.attr("type").is_none());
+    life.judge(v, has_no_error && is_in)
+}
+
+fn configuration(fields: &[(&str, &str)]) -> String {
+    let form = form(&format!("{MUC}#roomconfig"), fields);
+    let form = form.replace("var='", "var='muc#roomconfig_");
+    let form = form.replace("muc#roomconfig_FORM_TYPE", "FORM_TYPE");
+    let form = form.replace("muc#roomconfig_hide", "x-muc#roomconfig_hide");
+    format!("<query xmlns='{MUC}#owner'>{form}</query>")
+}
+
+pub async fn create(life: &mut Life<'_>, step: Step) -> Result<()> {
+    let Step { who, room: id, .. } = step;
+    let model = &life.model;
+    let jid = life.names.room(id);
+    let owner = life.names.jid(who);
+    let is_client = step.via == Via::Client;
+    require!(id != GROUP_ROOM && !model.rooms[id].exists && HOST[who] == ROOM_HOST[id]);
+    require!(model.is_online(who) && !(is_client && model.rooms[id].was_destroyed));
+    let is_allowed = model.reaches_room(who, id) && !model.is_listed(who, id);
+    let verdict = Must & is_allowed & !model.filtered[who];
+    let flag = step.or("0", "1");
+    life.tell("$actor creates the [open|members-only] room $room, owned by $who");
+    let fields = [("persistentroom", "1"), ("membersonly", flag)];
+    if is_client {
+        require!(send_join(life, &life.names.user(who), "", verdict).await?);
+        life.set(&jid, &configuration(&fields), Must).await?;
+    } else {
+        let fields = json!({ "room": jid, "owner": owner, "fields": fields });
+        let command = format!("room create {jid} membersonly={flag} --owner {owner}");
+        life.order("room-create", fields, &command).await?;
+    }
+    let room = &mut life.model.rooms[id];
+    room.exists = true;
+    room.is_members_only = !step.on;
+    let owner = &mut room.people[who];
+    owner.rank = Rank::Owner;
+    owner.seat = Must & is_client;
+    owner.voice = Must;
+    Ok(())
+}
+
+pub async fn destroy(life: &mut Life<'_>, step: Step) -> Result<()> {
+    require!(step.room != GROUP_ROOM && life.model.rooms[step.room].exists);
+    life.tell("$admin destroys $room");
+    life.model.destroy(step.room);
+    let jid = life.names.room(step.room);
+    let fields = json!({ "room": jid });
+    let command = format!("room destroy {jid}");
+    life.order("room-destroy", fields, &command).await
+}
+
+/// `on` always restricts the room.
+pub async fn configure(life: &mut Life<'_>, step: Step) -> Result<()> {
+    let id = step.room;
+    let jid = life.names.room(step.room);
+    let who = manager(life, step);
+    let flag = step.or("1", "0");
+    let secret = format!("secret{}", life.model.now);
+    let field = step.choose(&[
+        ("membersonly", flag),
+        ("moderatedroom", flag),
+        ("enablelogging", step.or("0", "1")),
+        ("hidehistory", flag),
+        step.or(("roomsecret", &secret), ("passwordprotectedroom", "0")),
+    ]);
+    let (name, value) = field;
+    require!(life.model.rooms[id].exists && (id != GROUP_ROOM || name != "membersonly"));
+    require!(step.via != Via::Client || life.model.is_online(who));
+    life.tell(&format!("$actor sets {name}={value} in $room"));
+    if step.via == Via::Client {
+        let verdict = by_rank(life, Rank::Owner);
+        require!(life.set(&jid, &configuration(&[field]), verdict).await?);
+    } else {
+        let fields = json!({ "room": jid, "fields": [field] });
+        let command = format!("room set {jid} {name}={value}");
+        life.order("room-set", fields, &command).await?;
+    }
+    let room = &mut life.model.rooms[id];
+    match name {
+        "membersonly" => room.is_members_only = step.on,
+        "moderatedroom" => room.is_moderated = step.on,
+        "enablelogging" => room.has_no_public_log = step.on,
+        "hidehistory" => room.hides_history = step.on,
+        _ => room.password = step.on.then(|| secret.clone()),
+    }
+    for one in room.people.iter_mut().filter(|_| name == "roomsecret") {
+        one.subscribed.take_if(|_| one.rank != Rank::Owner);
+    }
+    Ok(())
+}
+
+/// Changes the affiliation of a person or a domain. An administrator can subscribe a new member too.
+pub async fn affiliate(life: &mut Life<'_>, step: Step) -> Result<()> {
+    use Rank::{Admin, Member, Outcast, Owner};
+    let whom = step.whom;
+    let id = step.room;
+    let who = manager(life, step);
+    let model = &life.model;
+    let jid = life.names.room(id);
+    let is_client = step.via == Via::Client;
+    let rank = step.choose(&[Member, Member, Member, Outcast, Rank::None, Admin, Owner]);
+    let room = &model.rooms[id];
+    let host = HOST[whom];
+    let is_domain = step.pick.is_multiple_of(5) && rank <= Member;
+    let (old, target, name) = match is_domain {
+        true => (
+            room.domains[host as usize].rank,
+            host.domain().into(),
+            host.domain(),
+        ),
+        false => (room.people[whom].rank, life.names.jid(whom), "$whom"),
+    };
+    require!(id != GROUP_ROOM && room.exists && model.exists(whom) && old != rank && old != Owner);
+    require!(!is_client || model.is_online(who));
+    let least = if old.max(rank) >= Admin { Owner } else { Admin };
+    let is_plain = !model.filtered.contains(&true) && model.reaches(who, whom) && who != whom;
+    let verdict = match !is_domain && who != whom && old < Member && rank >= Member {
+        true => by_rank(life, least) & model.may_add(who, whom, id),
+        false => by_rank(life, least) & sure_if(is_plain),
+    };
+    let subscribes =
+        !(is_client || step.on || is_domain) && rank >= Member && host == ROOM_HOST[id];
+    let option = if subscribes { " --subscribe" } else { "" };
+    let word = format!("{rank:?}").to_lowercase();
+    life.tell(&format!("$actor makes {name} \"{word}\"{option} in $room"));
+    if is_client {
+        let xml = format!("<item jid='{target}' affiliation='{word}'/>");
+        let xml = format!("<query xmlns='{MUC}#admin'>{xml}</query>");
+        require!(life.set(&jid, &xml, verdict).await?);
+    } else {
+        let mut fields = json!({ "room": jid, "affiliations": [[target, word]] });
+        fields["subscribe"] = subscribes.then_some(true).into();
+        let command = format!("room set {jid} --{word} {target}{option}");
+        life.order("room-set", fields, &command).await?;
+    }
+    let one = match is_domain {
+        true => &mut life.model.rooms[id].domains[host as usize],
+        false => &mut life.model.rooms[id].people[whom],
+    };
+    one.set_rank(rank);
+    one.subscribed = one.subscribed.or(subscribes.then_some(life.model.now));
+    Ok(())
+}
+
+/// In a members-only room, an invitation makes a member.
+pub async fn invite(life: &mut Life<'_>, step: Step) -> Result<()> {
+    let whom = step.whom;
+    let id = step.room;
+    let who = manager(life, step);
+    let model = &life.model;
+    let room = &life.model.rooms[id];
+    require!(room.exists && model.is_online(who) && who != whom && room.rank(whom) == Rank::None);
+    // An invitation that cannot be delivered causes an error whether or not it has made a member.
+    require!(model.is_enabled(whom) && model.reaches(who, whom) && model.reaches_room(whom, id));
+    let verdict = model.admits(who, id) & (by_rank(life, Rank::Admin) | !room.is_members_only);
+    let verdict = verdict & room.has_inside(who) & model.may_add(who, whom, id);
+    let verdict = verdict & sure_if(!model.meets_policy(who, id));
+    life.tell("$who invites $whom to $room");
+    let invitee = life.names.jid(whom);
+    let x = format!("<x xmlns='{MUC}#user'><invite to='{invitee}'/></x>");
+    let is_accepted = life.send("message", &life.names.room(id), &x).await?;
+    require!(life.judge(verdict, is_accepted)? && life.model.rooms[id].is_members_only);
+    life.model.rooms[id].people[whom].set_rank(Rank::Member);
+    Ok(())
+}
+
+pub async fn join(life: &mut Life<'_>, step: Step) -> Result<()> {
+    let who = step.who;
+    let id = step.room;
+    let room = &life.model.rooms[step.room];
+    require!(room.exists && life.model.is_online(who) && room.people[who].seat != Must);
+    require!(step.dares || !room.shuts_out(who));
+    let (nick, password, is_own) = enter(life, step, "joins");
+    let verdict = life.model.may_enter(who, id, step.on) & is_own;
+    require!(send_join(life, &nick, &password, verdict).await?);
+    life.model.rooms[id].people[who].seat = Must;
+    life.model.joined[who] = Some(id);
+    Ok(())
+}
+
+pub async fn leave(life: &mut Life<'_>, step: Step) -> Result<()> {
+    let Step { who, room, .. } = step;
+    require!(life.model.is_online(who) && life.model.rooms[room].people[who].seat != MustNot);
+    life.tell("$who leaves $room");
+    life.model.leave(who, room);
+    let to = format!("{}/{}", life.names.room(room), life.names.user(who));
+    life.send("presence type='unavailable'", &to, "").await?;
+    Ok(())
+}
+
+/// Subscribes to a room (MUC/Sub), or ends the subscription.
+pub async fn subscribe(life: &mut Life<'_>, step: Step) -> Result<()> {
+    let who = step.who;
+    let id = step.room;
+    let model = &life.model;
+    let room = &model.rooms[id];
+    let ns = "xmlns='urn:xmpp:mucsub:0'";
+    let is_new = room.people[who].subscribed.is_none();
+    require!(room.exists && model.is_online(who) && is_local(who));
+    require!((step.dares || !room.shuts_out(who)) && (is_new || !step.on));
+    // Occupants and admins may be spared the password.
+    let is_spared = May & (room.has_inside(who) | (room.rank(who) >= Rank::Admin));
+    let verdict = model.may_enter(who, id, true) & (is_spared | step.on | room.password.is_none());
+    let (verdict, xml) = if is_new {
+        let (nick, password, is_own) = enter(life, step, "subscribes to");
+        let event = "<event node='urn:xmpp:mucsub:nodes:messages'/>";
+        let xml =
+            format!("<subscribe {ns} nick='{nick}' password='{password}'>{event}</subscribe>");
+        (verdict & is_own, xml)
+    } else {
+        life.tell("$who unsubscribes from $room");
+        (
+            life.model.admits(who, id) | May,
+            format!("<unsubscribe {ns}/>"),
+        )
+    };
+    require!(life.set(&life.names.room(id), &xml, verdict).await?);
+    let one = &mut life.model.rooms[id].people[who];
+    one.subscribed = is_new.then_some(life.model.now);
+    one.has_nickname = one.has_nickname & May;
+    Ok(())
+}
+
+/// XEP-0045 §7.10: reserves a nickname. Somebody who may not enter only makes a request, and here asks for another's nickname.
+pub async fn register(life: &mut Life<'_>, step: Step) -> Result<()> {
+    let stolen = stolen_name(life, step);
+    let who = step.who;
+    let id = step.room;
+    let model = &life.model;
+    let room = &model.rooms[id];
+    let rank = model.rooms[id].rank(who);
+    require!(room.exists && model.is_online(who));
+    let enters = model.admits(who, id) & (room.has_inside(who) | room.password.is_none());
+    let is_heard =
+        model.reaches_room(who, id) && !model.is_listed(who, id) && rank != Rank::Outcast;
+    let verdict = (enters | May) & is_heard & !model.filtered[who];
+    let (nick, whose, verdict) = match (enters, stolen) {
+        (Must, Some(name)) => (name, "$whom's assigned name", MustNot),
+        (MustNot, _) if rank == Rank::None => {
+            (life.names.user(life.step.whom), "$whom's nickname", verdict)
+        }
+        _ => (life.names.user(who), "their own nickname", verdict),
+    };
+    life.tell(&format!("$who registers in $room with {whose}"));
+    let fields = [("muc#register_roomnick", nick.as_str())];
+    let form = form(&format!("{MUC}#register"), &fields);
+    let xml = format!("<query xmlns='jabber:iq:register'>{form}</query>");
+    require!(life.set(&life.names.room(id), &xml, verdict).await?);
+    let one = &mut life.model.rooms[id].people[who];
+    one.has_registered = true;
+    one.has_nickname = enters | (May & (one.has_nickname | (rank != Rank::None)));
+    Ok(())
+}
+
+/// Applies a change to the ban list, and waits until the rooms of host A know the list.
+pub async fn update_ban_list(life: &Life<'_>, change: Option<String>) -> Result<()> {
+    let is_asked = |room: &RoomId| ROOM_HOST[*room] == Host::A && life.model.rooms[*room].exists;
+    let rooms = Vec::from_iter((0..ROOMS).filter(is_asked).map(|id| life.names.room(id)));
+    life.site.update_ban_list(change, &rooms).await
+}
+
+pub async fn banlist(life: &mut Life<'_>, step: Step) -> Result<()> {
+    require!(life.model.rooms[0].exists);
+    require!(std::mem::replace(&mut life.model.listed[step.who], step.on) != step.on);
+    life.tell("$who is [put on|taken off] the ban list of host A");
+    let change = ban_list_entry(&life.names.jid(step.who), step.on);
+    update_ban_list(life, Some(change)).await
+}
+
+pub async fn filter(life: &mut Life<'_>, step: Step) -> Result<()> {
+    require!(std::mem::replace(&mut life.model.filtered[step.who], step.on) != step.on);
+    life.tell("the room_join filter [refuses|no longer refuses] requests that name $who");
+    let filtered = EVERYBODY.filter(|one| life.model.filtered[*one]);
+    life.site.records.lock().filtered = filtered.map(|one| life.names.jid(one)).collect();
+    Ok(())
+}
