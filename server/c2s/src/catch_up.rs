@@ -141,7 +141,8 @@ impl OwedMessages {
         &self,
         message: &Stanza,
     ) -> Result<bool, eider_storage::Error> {
-        is_withdrawn_mention(&*self.storage, self.delivery.ids(), message).await
+        let config = self.cache.config().borrow().clone();
+        is_withdrawn_mention(&*self.storage, self.delivery.ids(), &config, message).await
     }
 
     /// Builds the stanza for a row. A row that cannot be parsed is logged and skipped, so that it does not block the others.

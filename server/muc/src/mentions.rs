@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use eider_base::clock;
+use eider_config::Config;
 use eider_core::messages::stanza_ids::StanzaIds;
 use eider_core::push::is_unspaced;
-use eider_storage::{Error, RoomFound, Storage};
+use eider_core::spec::Component;
+use eider_storage::{Error, Storage};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
 use eider_xmpp::payload::{hints, mentions, references};
@@ -100,38 +101,32 @@ impl Room {
 }
 
 /// Whether a stanza is a mention notification whose text the room's archive has lost. Asking the archive covers moderation,
-/// retraction, clearing and erasure alike.
+/// retraction, clearing, erasure and the end of the room alike.
 ///
 /// # Errors
 /// If the database fails.
 pub async fn is_withdrawn_mention(
     storage: &dyn Storage,
     ids: &StanzaIds,
+    config: &Config,
     stanza: &Stanza,
 ) -> Result<bool, Error> {
-    let id = mentions::original_id(stanza).filter(|id| ids.locate(id).is_some());
-    let (Some(id), Some(room)) = (id, stanza.from()) else {
+    let is_local = |room: &Jid| Component::of(config, room.domain()).is_some();
+    let id = mentions::original_id(stanza).filter(|_| stanza.from().is_some_and(is_local));
+    let Some((room, id)) = id.and_then(|id| Some((ids.issuer(&id)?, id))) else {
         return Ok(false);
+    };
+    // The rows of a destroyed room are deleted later, in the background.
+    let Some(room) = storage.room_get(room).await? else {
+        return Ok(true);
     };
     if let Some((_, row)) = ids.row(storage, &id).await? {
         let original = Stanza::parse_stored(row.bytes);
         return Ok(original.is_ok_and(|original| original.has("retracted", ns::RETRACTION)));
     }
-    // A room without an archive deletes its messages in the normal course of things, and so does a temporary room that is empty.
-    let name = room.localpart().unwrap_or_default();
-    Ok(
-        match storage
-            .room_find(room.domain(), name, clock::timestamp())
-            .await?
-        {
-            Some(RoomFound::Room(record, ..)) => {
-                let config = serde_json::from_slice::<RoomConfig>(&record.settings.config);
-                ids.decode(record.id, &id).is_some() && config.is_ok_and(|config| config.archived)
-            }
-            Some(RoomFound::Gone(_)) => true,
-            None => false,
-        },
-    )
+    // A room without an archive deletes its messages in the normal course of things.
+    let config = serde_json::from_slice::<RoomConfig>(&room.settings.config);
+    Ok(config.is_ok_and(|config| config.archived))
 }
 
 /// Forwards a message to the absent members that it mentions, if the room is configured to.

@@ -203,6 +203,9 @@ pub trait Rooms {
         now: Timestamp,
     ) -> Result<Option<RoomFound>, Error>;
 
+    /// A room without its affiliations and occupants, or `None` if it has been destroyed.
+    async fn room_get(&self, room: AccountId) -> Result<Option<RoomRecord>, Error>;
+
     /// Creates a room with its first owner, even if the name is reserved. Returns `Conflict` if it exists, and `Full` if the
     /// owner has `rooms_max` rooms of the service already.
     async fn room_create(

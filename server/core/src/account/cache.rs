@@ -275,6 +275,10 @@ impl AccountCache {
         &*self.storage
     }
 
+    pub fn config(&self) -> &ConfigWatch {
+        &self.config
+    }
+
     /// A number that changes whenever an account does.
     pub fn version(&self) -> u64 {
         self.version.load(Ordering::Acquire)

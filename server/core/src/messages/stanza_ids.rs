@@ -15,6 +15,9 @@ use eider_xmpp::{datetime, ns};
 
 use crate::spec::{Spec, Status, Target};
 
+/// Ids of owners and new positions are counters, or times in microseconds plus at most 2^52.
+const ISSUED: std::ops::Range<i64> = 0..1 << 54;
+
 /// Declares support for XEP-0359.
 pub const SPEC: Spec = Spec {
     number: 359,
@@ -91,6 +94,13 @@ impl StanzaIds {
     pub fn locate(&self, id: &str) -> Option<(AccountId, i64)> {
         let (owner, position) = self.0.open(id)?;
         Some((AccountId(owner.cast_signed()), position.cast_signed()))
+    }
+
+    /// The owner whose archive has issued an id for a new message, even if that owner no longer exists. An id of another Eider,
+    /// as in an import, decodes to random numbers, which are this small only once in a million.
+    pub fn issuer(&self, id: &str) -> Option<AccountId> {
+        let (owner, position) = self.locate(id)?;
+        (ISSUED.contains(&owner.0) && ISSUED.contains(&position)).then_some(owner)
     }
 
     /// Reads the row that an id of this server stands for, in any archive. The caller must check who may see it.

@@ -297,6 +297,11 @@ impl Rooms for Postgres {
         Ok(Some(RoomFound::Room(room, affiliations, occupants)))
     }
 
+    async fn room_get(&self, room: AccountId) -> Result<Option<RoomRecord>, Error> {
+        let found = self.optional(sqlx::query(room!("id = $1")).bind(room.0));
+        found.await?.as_ref().map(record).transpose()
+    }
+
     async fn room_create(
         &self,
         service: &str,

@@ -222,6 +222,12 @@ impl Rooms for Sqlite {
         self.read(move |c| find(c, &service, &name, now)).await
     }
 
+    async fn room_get(&self, room: AccountId) -> Result<Option<RoomRecord>, Error> {
+        let sql = format!("{ROOM} WHERE id = ?1");
+        self.read(move |c| optional(c, &sql, [room.0], record))
+            .await
+    }
+
     async fn room_create(
         &self,
         service: &str,

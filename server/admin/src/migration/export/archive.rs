@@ -45,7 +45,9 @@ impl Export {
                 let Some(message) = self.message(account.id, jid, row) else {
                     continue;
                 };
-                if is_withdrawn_mention(&*self.storage, &self.ids, &message.stanza).await? {
+                if is_withdrawn_mention(&*self.storage, &self.ids, &self.config, &message.stanza)
+                    .await?
+                {
                     self.done.messages -= 1;
                     continue;
                 }

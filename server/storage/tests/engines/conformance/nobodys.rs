@@ -88,6 +88,7 @@ pub const NOBODYS: &[(&str, &str)] = &[
     ("upload_delete_old", "the server's own"),
     ("upload_ids", "the server's own"),
     ("room_find", "the room's task, which knows who may"),
+    ("room_get", "the server's own, for a waiting mention"),
     ("room_create", "the room's task, which knows who may"),
     ("room_change", "the room's task, which knows who may"),
     ("room_destroy", "the room's task, which knows who may"),

@@ -75,7 +75,9 @@ pub async fn room_life(bench: &mut Bench) {
         reason: Some("Macbeth doth come".into()),
         owner: Some("alice@example.org".into()),
     };
+    assert_eq!(s.room_get(coven).await.unwrap().unwrap().name, "coven");
     assert!(s.room_destroy(coven, Some(&gone)).await.unwrap());
+    assert_eq!(s.room_get(coven).await.unwrap(), None);
     assert!(!s.room_destroy(coven, None).await.unwrap());
     let held = find(s, "coven", at(59)).await;
     assert_eq!(held, Some(RoomFound::Gone(gone)));
