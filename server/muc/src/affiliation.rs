@@ -12,8 +12,6 @@ use crate::nick;
 
 /// The stored affiliation of a registration that awaits an admin's approval (§9.9).
 const PENDING: &str = "pending";
-/// RFC 7622 §3.4: the most bytes in the resourcepart of an address.
-const NICK_BYTES: usize = 1023;
 
 /// A room's record of an account or a domain.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -191,15 +189,9 @@ impl Affiliations {
         self.by_nick.get(key).map(String::as_str)
     }
 
-    /// The nickname that an account keeps when it gets an affiliation: its reserved one, or the one that it has asked for, unless
-    /// somebody else has reserved that meanwhile.
+    /// The nickname that an account keeps when it gets an affiliation. One that it has only asked for needs an admin's approval.
     pub fn nick_as_member(&self, jid: &str) -> Option<String> {
-        let nick = self.get(jid)?.nick.as_ref()?;
-        let is_free = self
-            .holder(&nick::key(nick)?)
-            .is_none_or(|holder| holder == jid);
-        // Version 0.2 accepted requests with nicknames of any length.
-        (is_free && nick.len() <= NICK_BYTES).then(|| nick.clone())
+        self.get(jid)?.reserved_nick().map(str::to_owned)
     }
 
     /// The accounts that want notifications while they are absent, ordered by JID. They get them only if they may read the room.

@@ -230,19 +230,22 @@ impl Room {
         Some((nick, key))
     }
 
-    /// §7.2.8: refuses a nickname that another account uses or has reserved.
-    pub(crate) fn check_nick(&self, ask: &Incoming, key: &str) -> Result<(), StanzaError> {
-        let account = ask.from.bare.as_str();
+    /// Whether no other account uses or has reserved the nickname with this key.
+    pub(crate) fn is_nick_free(&self, account: &str, key: &str) -> bool {
         let holder = self.affiliations.holder(key);
         let existing = self
             .occupants
             .get(key)
             .map(|existing| existing.account.as_str());
-        if holder
+        holder
             .into_iter()
             .chain(existing)
             .all(|other| other == account)
-        {
+    }
+
+    /// §7.2.8: refuses a nickname that is not free.
+    pub(crate) fn check_nick(&self, ask: &Incoming, key: &str) -> Result<(), StanzaError> {
+        if self.is_nick_free(ask.from.bare.as_str(), key) {
             return Ok(());
         }
         let text = "another user has this nickname or a similar one; choose a different one";

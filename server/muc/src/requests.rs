@@ -283,11 +283,16 @@ impl Room {
         let (jid, waiting) = found
             .filter(|(_, entry)| entry.pending)
             .ok_or_else(|| refuse(StanzaCondition::ItemNotFound))?;
+        // Version 0.2 accepted requests with nicknames of any length.
+        let is_usable = |nick: &String| {
+            self.jid.with_resource(nick).is_ok()
+                && nick::key(nick).is_some_and(|key| self.is_nick_free(jid, &key))
+        };
         let entry = match form.boolean(ALLOW_MEMBER) {
             Some(true) => Entry {
                 affiliation: Affiliation::Member,
                 pending: false,
-                nick: self.affiliations.nick_as_member(jid),
+                nick: waiting.nick.clone().filter(is_usable),
                 ..waiting.clone()
             },
             _ => Entry::unaffiliated(Some(waiting)),
