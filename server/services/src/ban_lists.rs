@@ -33,8 +33,10 @@ const PAGE_ITEMS: u32 = 1_000;
 const REREAD_INTERVAL: Duration = Duration::from_secs(60 * 60);
 /// The retry delay after a failed read.
 const RETRY_PAUSE: Duration = Duration::from_secs(60);
-/// Changes from notifications are stored together after this delay.
-const STORE_DELAY: Duration = Duration::from_secs(10);
+/// A changed list is stored as a whole, so a long one waits for further changes. A short one is stored almost at once, because a
+/// cluster member that starts meanwhile lacks the change until the next full read.
+const STORE_DELAY_PER_ENTRY: Duration = Duration::from_micros(100);
+const STORE_DELAY_MAX: Duration = Duration::from_secs(10);
 /// The maximum number of notifications that are queued while a list is being read.
 const NOTICES_MAX: usize = 256;
 
@@ -175,7 +177,7 @@ impl Follower {
                     event = notices.recv() => match event {
                         Some(event) => {
                             self.change(&list, News::of(&event)).await;
-                            store_at.get_or_insert_with(|| Instant::now() + STORE_DELAY);
+                            store_at.get_or_insert_with(|| Instant::now() + self.store_delay());
                         }
                         None => return self.stop_following(&list).await,
                     },
@@ -221,6 +223,11 @@ impl Follower {
             None
         });
         restored(&stored.unwrap_or_default())
+    }
+
+    fn store_delay(&self) -> Duration {
+        let entries = self.lists.entry_count() as f64;
+        STORE_DELAY_PER_ENTRY.mul_f64(entries).min(STORE_DELAY_MAX)
     }
 
     /// Stores a list if it has changed.
