@@ -1,8 +1,10 @@
 //! Protects the accounts that administer the whole server or another host. Each belongs to a host, and that host's administrators
 //! must not be able to gain more rights through it.
 
+use std::cell::LazyCell;
+
 use eider_config::Config;
-use eider_net::access::grants::{administered_elsewhere, administers};
+use eider_net::access::Rules;
 use eider_xmpp::jid::{BareJid, Jid};
 use serde_json::Value;
 
@@ -52,16 +54,17 @@ fn protect_host_admins(caller: &Caller, request: &Request, config: &Config) -> R
     if caller.hosts == Limit::All {
         return Ok(());
     }
+    let rules = LazyCell::new(|| Rules::new(config));
     // An ad-hoc command or a console session can be limited to fewer hosts than its account administers.
     let own = own_account(caller);
     let is_own = |host: &str| {
         caller.hosts.allows(host)
             || own
                 .as_ref()
-                .is_some_and(|own| administers(config, own, None, Some(host)))
+                .is_some_and(|own| rules.administers(own, Some(host), false))
     };
     for account in logins(request, config) {
-        let elsewhere = administered_elsewhere(config, &account);
+        let elsewhere = rules.administered_elsewhere(&account);
         if !elsewhere.into_iter().all(|host| host.is_some_and(is_own)) {
             let what = format!(
                 "{account} has rights on another host, so this requires the rights for that host too"

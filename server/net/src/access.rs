@@ -74,16 +74,15 @@ impl Policy {
         self.allows(Action::Connect, &subject)
     }
 
-    /// Whether an account may administer a host; see [`Rules::may_administer`]. An account that its source makes an administrator
-    /// may administer its own host too, unless an access rule decides.
+    /// Whether an account may administer a host; see [`Rules::may_administer`].
     pub fn may_administer(&self, host: &str, subject: &Subject<'_>) -> bool {
-        let current = self.current.read();
-        let is_named = subject.host == Some(host)
-            && subject
-                .account
-                .is_some_and(|account| self.source_admins.read().contains(account));
-        current.rules.may_administer(host, subject)
-            || (is_named && current.rules.admin_rule(subject).is_none())
+        let is_source_admin = subject
+            .account
+            .is_some_and(|account| self.source_admins.read().contains(account));
+        self.current
+            .read()
+            .rules
+            .may_administer(host, subject, is_source_admin)
     }
 
     /// Replaces the administrators that come from account sources. They count like the `admins` of their host.

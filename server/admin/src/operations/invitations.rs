@@ -10,7 +10,7 @@ use eider_config::invitations::VALID_HOURS_MAX;
 use eider_core::account::changes::{Account, Mark};
 use eider_core::account::invitations::{Error, Invitations, Kind, NewInvitation};
 use eider_net::access::Policy;
-use eider_net::access::grants::{Lapse, Rights};
+use eider_net::access::grants::{Grants, Lapse, Rights};
 use eider_storage::{InvitationRecord, InvitationTerms};
 use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
@@ -250,6 +250,7 @@ impl Operation for InvitationList {
         let found = storage
             .invitation_list(host.as_deref(), after, now, self.limit)
             .await?;
+        let grants = Grants::new(&context.config);
         let mut by_creator = HashMap::new();
         let mut infos = Vec::new();
         for record in found {
@@ -258,7 +259,7 @@ impl Operation for InvitationList {
                 hash_map::Entry::Occupied(known) => known.into_mut(),
                 hash_map::Entry::Vacant(new) => new.insert(Rights::of(storage, creator).await?),
             };
-            let lapse = rights.check_link(&context.config, &record, now);
+            let lapse = grants.check_link(rights, &record, now);
             infos.push(info(record, lapse.err()));
         }
         Ok(infos)

@@ -12,7 +12,7 @@ use eider_base::fault::Point;
 use eider_base::tasks::run_to_completion;
 use eider_base::{clock, fault};
 use eider_config::{Config, ConfigWatch, Inviters};
-use eider_net::access::grants::{Lapse, Rights};
+use eider_net::access::grants::{Grants, Lapse, Rights};
 use eider_net::access::{Policy, Subject};
 pub use eider_storage::InvitationKind as Kind;
 use eider_storage::{
@@ -248,7 +248,8 @@ impl Invitations {
             created_at: now,
             expires_at: expires_at.min(rights.links_end(new.kind).unwrap_or(expires_at)),
         };
-        match rights.check_link(&config, &record, now) {
+        let verdict = Grants::new(&config).check_link(&rights, &record, now);
+        match verdict {
             Ok(()) => {}
             Err(Lapse::Outranked) if named.is_some() => return Err(Error::NameTaken),
             Err(_) => return Err(Error::NotAllowed),
@@ -514,8 +515,8 @@ pub(crate) async fn usable(
     };
     let rights = Rights::of(storage, record.creator.as_ref()).await?;
     let is_usable = is_enabled(config, &record.host, record.kind)
-        && rights
-            .check_link(config, &record, clock::timestamp())
+        && Grants::new(config)
+            .check_link(&rights, &record, clock::timestamp())
             .is_ok();
     Ok(is_usable.then_some(record))
 }

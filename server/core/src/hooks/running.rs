@@ -8,7 +8,7 @@ use bytes::Bytes;
 use eider_base::metrics::Metrics;
 use eider_base::tasks;
 use eider_config::{Config, Hook, HookApi, HookEventKind};
-use eider_net::access::grants::Lapse;
+use eider_net::access::grants::{Grants, Lapse};
 use eider_storage::HookEvent;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
@@ -47,6 +47,7 @@ impl Definition {
             created_by: None,
             paused: None,
         });
+        let grants = Grants::new(config);
         let added = added.iter().filter_map(|added| {
             let (mut hook, name) = (added.hook(), added.name.trim_end_matches('@'));
             if config.hooks.iter().any(|other| other.name == name) {
@@ -56,7 +57,7 @@ impl Definition {
             let host = added.hosts.first().map(String::as_str);
             Some(Definition {
                 created_by: added.creator.as_ref().map(|creator| creator.name.clone()),
-                paused: added.rights.check(config, host).err(),
+                paused: grants.check(&added.rights, host).err(),
                 hook,
                 queue: added.queue.clone(),
                 limits: Some(config.hook_api.clone()),

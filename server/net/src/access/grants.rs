@@ -1,14 +1,16 @@
-//! Decides whether a link or a hook still has its creator's right behind it, and who may take control of an account.
+//! Decides whether a link or a hook still has its creator's right behind it.
 //!
 //! A right can end in many ways, for example by a change of the configuration. So the creator's [`Rights`] are read whenever a link
 //! is used, and regularly for hooks.
 
-use eider_config::{AccessRule, Action, Config};
+use eider_config::{Config, Host};
 use eider_storage::{
     AccountFilter, AccountId, AccountSource, Creator, Error, InvitationKind, InvitationRecord,
     Storage, Timestamp,
 };
 use eider_xmpp::jid::BareJid;
+
+use super::Rules;
 
 /// The most administrators that an account source can give a host.
 pub const SOURCE_ADMINS_MAX: u32 = 1_000;
@@ -95,29 +97,49 @@ impl Rights {
         Ok(Rights::Account { jid, admin_by })
     }
 
-    /// Checks that the creator administers a host, or the whole server if `host` is `None`. An expired token still does: programs
-    /// replace their tokens regularly, and that must not end their invitations and hooks.
-    ///
-    /// # Errors
-    /// Why the creator does not.
-    pub fn check(&self, config: &Config, host: Option<&str>) -> Result<(), Lapse> {
-        let is_admin = match self {
-            Rights::Unlimited => true,
-            Rights::Token { hosts, .. } => {
-                hosts.is_empty() || hosts.iter().any(|own| Some(own.as_str()) == host)
-            }
-            Rights::Account { jid, admin_by } => administers(config, jid, *admin_by, host),
-            Rights::Lost(lapse) => return Err(*lapse),
-        };
-        is_admin.then_some(()).ok_or(Lapse::Demoted)
-    }
-
     /// The time at which the creator's links of this kind stop working, if there is one.
     pub fn links_end(&self, kind: InvitationKind) -> Option<Timestamp> {
         match self {
             Rights::Token { expires_at, .. } if kind == InvitationKind::Reset => Some(*expires_at),
             _ => None,
         }
+    }
+}
+
+/// Checks creators' rights against one configuration.
+pub struct Grants<'a> {
+    config: &'a Config,
+    rules: Rules,
+}
+
+impl<'a> Grants<'a> {
+    /// Compiles the access rules, so use one value for a whole list.
+    pub fn new(config: &'a Config) -> Self {
+        let rules = Rules::new(config);
+        Grants { config, rules }
+    }
+
+    /// Checks that a creator administers a host, or the whole server if `host` is `None`. An expired token still does: programs
+    /// replace their tokens regularly, and that must not end their invitations and hooks.
+    ///
+    /// # Errors
+    /// Why the creator does not.
+    pub fn check(&self, creator: &Rights, host: Option<&str>) -> Result<(), Lapse> {
+        let is_admin = match creator {
+            Rights::Unlimited => true,
+            Rights::Token { hosts, .. } => {
+                hosts.is_empty() || hosts.iter().any(|own| Some(own.as_str()) == host)
+            }
+            Rights::Account { jid, admin_by } => {
+                let localpart = jid.localpart().unwrap_or_default();
+                let source = self.config.host(jid.domain()).zip(*admin_by);
+                let is_source_admin =
+                    source.is_some_and(|(own, by)| accepts_source_admin(own, localpart, by));
+                self.rules.administers(jid, host, is_source_admin)
+            }
+            Rights::Lost(lapse) => return Err(*lapse),
+        };
+        is_admin.then_some(()).ok_or(Lapse::Demoted)
     }
 
     /// Checks that the creator of a link could still create it.
@@ -126,83 +148,29 @@ impl Rights {
     /// Why the link does not work.
     pub fn check_link(
         &self,
-        config: &Config,
+        creator: &Rights,
         link: &InvitationRecord,
         now: Timestamp,
     ) -> Result<(), Lapse> {
-        self.check(config, Some(&link.host))?;
-        if self.links_end(link.kind).is_some_and(|end| end <= now) {
+        self.check(creator, Some(&link.host))?;
+        if creator.links_end(link.kind).is_some_and(|end| end <= now) {
             return Err(Lapse::Expired);
         }
         let Ok(account) = BareJid::new(link.localpart.as_deref(), &link.host) else {
             return Ok(());
         };
-        let needed = administered_elsewhere(config, &account);
-        let has_all = needed
-            .into_iter()
-            .all(|host| self.check(config, host).is_ok());
+        let mut needed = self.rules.administered_elsewhere(&account).into_iter();
+        let has_all = needed.all(|host| self.check(creator, host).is_ok());
         has_all.then_some(()).ok_or(Lapse::Outranked)
     }
 }
 
-/// Like [`Policy::may_administer`](super::Policy::may_administer), but from any network, because the creator is not connected.
-/// `host` is `None` for the whole server.
-pub fn administers(
-    config: &Config,
-    account: &BareJid,
-    admin_by: Option<AccountSource>,
-    host: Option<&str>,
-) -> bool {
-    let is_server_admin = lists(&config.admin.accounts, account.as_str());
-    let rule = admin_rules(config, account).find(|rule| rule.allow || rule.networks.is_empty());
-    let Some(host) = host else {
-        return is_server_admin && rule.is_none_or(|rule| rule.allow);
-    };
-    if let Some(rule) = rule {
-        return rule.allow;
-    }
-    is_server_admin
-        || config.host(host).is_some_and(|host| {
-            let is_from_source = host.name == account.domain()
-                && host.source.has_admins()
-                && host.is_from_source(account.localpart().unwrap_or_default());
-            let sources = admin_by.zip(host.source.kind);
-            lists(&host.admins, account.as_str())
-                || (is_from_source && sources.is_some_and(|(by, kind)| by.name() == kind.as_str()))
-        })
-}
-
-/// The hosts besides its own over which the configuration gives an address rights; `None` stands for the whole server. Only somebody
-/// who administers all of them may create this account or take control of it. A domain stands for any new account of that host.
-pub fn administered_elsewhere<'a>(config: &'a Config, account: &BareJid) -> Vec<Option<&'a str>> {
-    if lists(&config.admin.accounts, account.as_str()) {
-        return vec![None];
-    }
-    // A rule that matches every account gives this one nothing that its host's administrators lack.
-    let is_named_by_rule = admin_rules(config, account)
-        .any(|rule| rule.allow && !(rule.accounts.is_empty() && rule.hosts.is_empty()));
-    let others = config
-        .hosts
-        .iter()
-        .filter(|host| host.name != account.domain());
-    others
-        .filter(|host| is_named_by_rule || lists(&host.admins, account.as_str()))
-        .map(|host| Some(host.name.as_str()))
-        .collect()
-}
-
-/// The `administer` rules that match an account, from some network or from all.
-fn admin_rules<'a>(
-    config: &'a Config,
-    account: &'a BareJid,
-) -> impl Iterator<Item = &'a AccessRule> {
-    config.access.rules.iter().filter(move |rule| {
-        rule.actions.contains(&Action::Administer)
-            && (rule.accounts.is_empty() || lists(&rule.accounts, account.as_str()))
-            && (rule.hosts.is_empty() || lists(&rule.hosts, account.domain()))
-    })
-}
-
-fn lists(names: &[String], name: &str) -> bool {
-    names.iter().any(|one| one == name)
+/// Whether a host still accepts an administrator whom the account source `by` has named.
+pub fn accepts_source_admin(host: &Host, localpart: &str, by: AccountSource) -> bool {
+    host.source.has_admins()
+        && host.is_from_source(localpart)
+        && host
+            .source
+            .kind
+            .is_some_and(|kind| kind.as_str() == by.name())
 }

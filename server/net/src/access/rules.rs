@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 
 use eider_config::{AccessRule, Action, Config};
+use eider_xmpp::jid::BareJid;
 use ipnet::IpNet;
 
 /// What is known about the client that requests an action.
@@ -15,6 +16,17 @@ pub struct Subject<'a> {
     pub host: Option<&'a str>,
     /// The client's IP address. Behind a proxy, it is the one that the proxy reports.
     pub address: Option<IpAddr>,
+}
+
+impl<'a> Subject<'a> {
+    /// An account without a connection.
+    fn absent(account: &'a BareJid) -> Self {
+        Subject {
+            account: Some(account.as_str()),
+            host: Some(account.domain()),
+            address: None,
+        }
+    }
 }
 
 /// Selects subjects. For each kind of selector that is given, at least one must match. Without selectors, everyone matches.
@@ -35,15 +47,19 @@ impl Selector {
     }
 
     pub fn matches(&self, subject: &Subject<'_>) -> bool {
-        let listed = |set: &HashSet<String>, value: Option<&str>| {
-            set.is_empty() || value.is_some_and(|value| set.contains(value))
-        };
-        listed(&self.accounts, subject.account)
-            && listed(&self.hosts, subject.host)
+        self.matches_account(subject)
             && (self.networks.is_empty()
                 || subject
                     .address
                     .is_some_and(|address| within(&self.networks, address)))
+    }
+
+    /// Whether the subject matches from some network.
+    fn matches_account(&self, subject: &Subject<'_>) -> bool {
+        let listed = |set: &HashSet<String>, value: Option<&str>| {
+            set.is_empty() || value.is_some_and(|value| set.contains(value))
+        };
+        listed(&self.accounts, subject.account) && listed(&self.hosts, subject.host)
     }
 }
 
@@ -64,7 +80,10 @@ struct Rule {
 #[derive(Debug)]
 pub struct Rules {
     rules: Vec<Rule>,
+    /// The `admins` of each host.
     admins: HashMap<String, HashSet<String>>,
+    /// The accounts in `admin.accounts`.
+    server_admins: HashSet<String>,
 }
 
 impl Rules {
@@ -75,19 +94,12 @@ impl Rules {
             allow: rule.allow,
             selector: Selector::new(&rule.accounts, &rule.hosts, &rule.networks),
         };
-        let admins = config.hosts.iter().map(|host| {
-            (
-                host.name.clone(),
-                host.admins
-                    .iter()
-                    .chain(&config.admin.accounts)
-                    .cloned()
-                    .collect(),
-            )
-        });
+        let admins = config.hosts.iter();
+        let admins = admins.map(|host| (host.name.clone(), host.admins.iter().cloned().collect()));
         Rules {
             rules: config.access.rules.iter().map(rule).collect(),
             admins: admins.collect(),
+            server_admins: config.admin.accounts.iter().cloned().collect(),
         }
     }
 
@@ -105,15 +117,71 @@ impl Rules {
         }
     }
 
-    /// Whether an account may administer `host`. The first rule that matches the account and its own host decides. Without one,
-    /// the account must be among the `admins` of `host`. Anonymous users never may.
-    pub fn may_administer(&self, host: &str, subject: &Subject<'_>) -> bool {
-        let rule = self.admin_rule(subject);
-        let at_host = Subject {
-            host: Some(host),
-            ..*subject
-        };
-        subject.account.is_some() && rule.unwrap_or_else(|| self.is_admin(&at_host))
+    /// Whether a connected account may administer `host`. The first rule that matches the account and its own host decides. Without
+    /// one, the account must be among the `admins` of `host`, or its source must have made it an administrator of its own host.
+    /// Anonymous users never may.
+    pub fn may_administer(&self, host: &str, subject: &Subject<'_>, is_source_admin: bool) -> bool {
+        let rule = self
+            .admin_rules()
+            .find(|rule| rule.selector.matches(subject));
+        self.decide(rule, host, subject, is_source_admin)
+    }
+
+    /// Like [`Rules::may_administer`], but from any network, for an account that is not connected. `host` is `None` for the whole
+    /// server.
+    pub fn administers(
+        &self,
+        account: &BareJid,
+        host: Option<&str>,
+        is_source_admin: bool,
+    ) -> bool {
+        let subject = Subject::absent(account);
+        let rule = self.admin_rules().find(|rule| {
+            rule.selector.matches_account(&subject)
+                && (rule.allow || rule.selector.networks.is_empty())
+        });
+        (host.is_some() || self.server_admins.contains(account.as_str()))
+            && self.decide(
+                rule,
+                host.unwrap_or(account.domain()),
+                &subject,
+                is_source_admin,
+            )
+    }
+
+    fn decide(
+        &self,
+        rule: Option<&Rule>,
+        host: &str,
+        subject: &Subject<'_>,
+        is_source_admin: bool,
+    ) -> bool {
+        match (subject.account, rule) {
+            (None, _) => false,
+            (Some(_), Some(rule)) => rule.allow,
+            (Some(account), None) => {
+                self.is_listed(account, host) || (is_source_admin && subject.host == Some(host))
+            }
+        }
+    }
+
+    /// The hosts besides its own over which an address has rights; `None` stands for the whole server. Only somebody who administers
+    /// all of them may create this account or take control of it. A domain stands for any new account of that host.
+    pub fn administered_elsewhere(&self, account: &BareJid) -> Vec<Option<&str>> {
+        if self.server_admins.contains(account.as_str()) {
+            return vec![None];
+        }
+        // A rule that matches every account gives this one nothing that its host's administrators lack.
+        let is_named_by_rule = self.admin_rules().any(|rule| {
+            rule.allow
+                && rule.selector.matches_account(&Subject::absent(account))
+                && !rule.selector.matches_account(&Subject::default())
+        });
+        let others = self.admins.keys().filter(|host| *host != account.domain());
+        others
+            .filter(|host| is_named_by_rule || self.is_listed(account.as_str(), host))
+            .map(|host| Some(host.as_str()))
+            .collect()
     }
 
     /// Whether a caller without an account, such as an API token, may administer from this address. The first matching `administer`
@@ -123,26 +191,27 @@ impl Rules {
             address: Some(address),
             ..Subject::default()
         };
-        self.admin_rule(&subject).unwrap_or(true)
+        let rule = self
+            .admin_rules()
+            .find(|rule| rule.selector.matches(&subject));
+        rule.is_none_or(|rule| rule.allow)
     }
 
-    /// The decision of the first matching `administer` rule. `None` if no rule matches.
-    pub(super) fn admin_rule(&self, subject: &Subject<'_>) -> Option<bool> {
-        let matches = |rule: &&Rule| {
-            rule.actions.contains(&Action::Administer) && rule.selector.matches(subject)
-        };
-        self.rules.iter().find(matches).map(|rule| rule.allow)
+    fn admin_rules(&self) -> impl Iterator<Item = &Rule> {
+        let all = self.rules.iter();
+        all.filter(|rule| rule.actions.contains(&Action::Administer))
     }
 
     /// Whether the account is among the `admins` of its host.
     pub fn is_admin(&self, subject: &Subject<'_>) -> bool {
-        match (subject.host, subject.account) {
-            (Some(host), Some(account)) => self
-                .admins
-                .get(host)
-                .is_some_and(|admins| admins.contains(account)),
-            _ => false,
-        }
+        let account = subject.account.zip(subject.host);
+        account.is_some_and(|(account, host)| self.is_listed(account, host))
+    }
+
+    fn is_listed(&self, account: &str, host: &str) -> bool {
+        let admins = self.admins.get(host);
+        self.server_admins.contains(account)
+            || admins.is_some_and(|admins| admins.contains(account))
     }
 }
 
@@ -248,15 +317,45 @@ mod tests {
             address: None,
         };
         let user = account(Some("user@a.example"), "a.example");
-        assert!(rules.may_administer("b.example", &user));
+        assert!(rules.may_administer("b.example", &user, false));
         let stranger = account(Some("user@b.example"), "b.example");
-        assert!(!rules.may_administer("a.example", &stranger));
+        assert!(!rules.may_administer("a.example", &stranger, false));
         let anonymous = account(None, "a.example");
-        assert!(!rules.may_administer("a.example", &anonymous));
+        assert!(!rules.may_administer("a.example", &anonymous, false));
         let plain = Rules::new(&config(Vec::new()));
         let root = account(Some("root@a.example"), "a.example");
-        assert!(plain.may_administer("a.example", &root));
-        assert!(!plain.may_administer("b.example", &root));
+        assert!(plain.may_administer("a.example", &root, false));
+        assert!(!plain.may_administer("b.example", &root, false));
+        assert!(plain.may_administer("a.example", &user, true));
+        assert!(!plain.may_administer("b.example", &user, true));
+    }
+
+    #[test]
+    fn an_absent_account_administers_if_it_could_from_some_network() {
+        let root = BareJid::parse("root@a.example").expect("a JID");
+        let rule = |allow: bool, from: &[&str]| AccessRule {
+            actions: vec![Action::Administer],
+            allow,
+            networks: networks(from),
+            ..AccessRule::default()
+        };
+        let administers =
+            |rules| Rules::new(&config(rules)).administers(&root, Some("a.example"), false);
+        assert!(administers(Vec::new()));
+        assert!(administers(vec![rule(false, &["10.0.0.0/8"])]));
+        assert!(administers(vec![
+            rule(true, &["10.0.0.0/8"]),
+            rule(false, &[])
+        ]));
+        assert!(!administers(vec![
+            rule(false, &[]),
+            rule(true, &["10.0.0.0/8"])
+        ]));
+        let everybody = Rules::new(&config(vec![rule(true, &[])]));
+        assert!(
+            !everybody.administers(&root, None, false),
+            "no rule gives the whole server"
+        );
     }
 
     #[test]

@@ -7,11 +7,10 @@ use std::time::Duration;
 
 use eider_config::{Config, ConfigWatch, Host};
 use eider_net::access::Policy;
+use eider_net::access::grants::{SOURCE_ADMINS_MAX, accepts_source_admin};
 use eider_storage::{AccountFilter, AccountId, AccountSummary, Error, StatusUpdate, Storage};
 use eider_xmpp::jid::BareJid;
 
-/// The most administrators that a source can give a host.
-const ADMINS_MAX: u32 = 1_000;
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The host's accounts that are stored as administrators from its source.
@@ -21,7 +20,7 @@ async fn marked(storage: &dyn Storage, host: &str) -> Result<Vec<AccountSummary>
         ..AccountFilter::default()
     };
     storage
-        .account_select(host, None, &filter, ADMINS_MAX)
+        .account_select(host, None, &filter, SOURCE_ADMINS_MAX)
         .await
 }
 
@@ -30,14 +29,12 @@ async fn marked(storage: &dyn Storage, host: &str) -> Result<Vec<AccountSummary>
 /// # Errors
 /// If the database fails.
 pub async fn of_host(storage: &dyn Storage, host: &Host) -> Result<Vec<String>, Error> {
-    let Some(kind) = host.source.kind.filter(|_| host.source.has_admins()) else {
+    if !host.source.has_admins() {
         return Ok(Vec::new());
-    };
+    }
     let mut all = marked(storage, &host.name).await?;
     all.retain(|one| {
-        !one.disabled
-            && one.status.source.name() == kind.as_str()
-            && host.is_from_source(&one.localpart)
+        !one.disabled && accepts_source_admin(host, &one.localpart, one.status.source)
     });
     Ok(all
         .iter()
@@ -54,7 +51,7 @@ pub(super) async fn store(
     let all = marked(storage, account.domain()).await?;
     let has_changed = all.iter().any(|one| one.id == id) != is_admin;
     // A full list may not include this account.
-    if has_changed || all.len() == ADMINS_MAX as usize {
+    if has_changed || all.len() == SOURCE_ADMINS_MAX as usize {
         storage
             .account_update(id, &StatusUpdate::SourceAdmin(is_admin), &[])
             .await?;
