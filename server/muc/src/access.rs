@@ -60,6 +60,14 @@ impl From<Refusal> for StanzaError {
     }
 }
 
+/// The part of a room's history that a user can read, if she may read at all.
+pub(crate) enum History {
+    All,
+    /// The messages since she became a member or subscriber.
+    After(Position),
+    Hidden,
+}
+
 /// Checks that an affiliation lets a user belong to a room with this configuration.
 pub(crate) fn check_affiliation(
     affiliation: Affiliation,
@@ -130,6 +138,16 @@ impl Access<'_> {
             return Ok(());
         }
         Err(Refusal::NoPublicLog)
+    }
+
+    /// Applies the room's `hidehistory` setting.
+    pub(crate) fn history(self, user: &BareJid) -> History {
+        if !self.config.hides_history {
+            return History::All;
+        }
+        self.affiliations
+            .start_of(user)
+            .map_or(History::Hidden, History::After)
     }
 
     /// Checks the ban lists and the owners' contact policies. The outer error means that an account cannot be read.
@@ -260,8 +278,11 @@ pub fn readable_after<'a>(
                 && access
                     .may_read(accounts, config, user, is_subscribed)
                     .await?;
-            let hidden_up_to = room_config.hides_history.then_some(membership.entry.since);
-            positions.push(may_read.then(|| hidden_up_to.unwrap_or_default()));
+            positions.push(match access.history(user) {
+                History::All if may_read => Some(Position::default()),
+                History::After(start) if may_read => Some(start),
+                _ => None,
+            });
         }
         Ok(positions)
     })

@@ -5,16 +5,17 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::stanza_id;
 use eider_xmpp::stanza::Stanza;
 
+use crate::access::History;
 use crate::room::Room;
 
 impl Room {
     /// The position up to which the archive is hidden from an account. All of it is hidden from those who take no part.
     pub(crate) fn hidden_up_to(&self, account: &BareJid) -> Option<Position> {
-        if !self.config.hides_history {
-            return None;
+        match self.access().history(account) {
+            History::All => None,
+            History::After(start) => Some(start),
+            History::Hidden => Some(Position(self.now().position)),
         }
-        let start = self.affiliations.start_of(account);
-        Some(start.unwrap_or(Position(self.now().position)))
     }
 
     /// Removes the messages that are hidden from an account from the history that it gets on joining.

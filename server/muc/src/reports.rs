@@ -2,8 +2,6 @@
 //!
 //! This reads the database, so it works on the reporter's cluster member, wherever the room runs.
 
-use std::collections::BTreeSet;
-
 use eider_base::clock;
 use eider_core::account::assigned_names::holders;
 use eider_core::sessions::SessionHandle;
@@ -15,7 +13,7 @@ use eider_xmpp::payload::reporting::Report;
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 
-use crate::access::{Access, is_of_same_host};
+use crate::access::{Access, History, is_of_same_host};
 use crate::affiliation::Affiliations;
 use crate::config::RoomConfig;
 use crate::nick;
@@ -78,12 +76,11 @@ impl Shared {
         let may_read = access
             .may_read(&self.cache, &server, user, is_inside)
             .await?;
-        // An occupant gets new messages even if she may read none of the history.
-        let since = affiliations.start_of(user).map(|since| since.0);
-        let start = if config.hides_history {
-            since.or(is_inside.then_some(i64::MIN))
-        } else {
-            Some(i64::MIN)
+        let start = match access.history(user) {
+            History::All => Some(i64::MIN),
+            History::After(start) => Some(start.0),
+            // An occupant gets new messages even if she may read none of the history.
+            History::Hidden => is_inside.then_some(i64::MIN),
         };
         let is_moderator = affiliations.of(user) >= Affiliation::Admin;
         let shown_after = if is_moderator || config.anonymous_up_to == 0 {
@@ -117,7 +114,7 @@ impl Shared {
     async fn examine(&self, reporter: &SessionHandle, report: &mut Report) -> Result<bool, Error> {
         let ids = &self.ids.messages;
         let mut room = None;
-        let mut writers = BTreeSet::new();
+        let mut writers = Vec::new();
         for id in std::mem::take(&mut report.messages) {
             if ids
                 .locate(&id)
@@ -157,16 +154,12 @@ impl Shared {
                     .as_ref()
                     .is_some_and(|writer| writer.as_str() == report.jid.as_str())
             {
-                writers.insert(
-                    writer
-                        .filter(|_| *from == report.jid)
-                        .map(|writer| writer.to_string()),
-                );
+                writers.push(writer.filter(|_| *from == report.jid));
                 report.messages.push(id);
             }
         }
-        let writer = writers.pop_first().filter(|_| writers.is_empty()).flatten();
-        let writer = writer.and_then(|writer| BareJid::parse(&writer).ok());
+        writers.dedup();
+        let writer = writers.pop().filter(|_| writers.is_empty()).flatten();
         let writer = writer
             .filter(|writer| *writer != reporter.bare && writer.as_str() != report.jid.bare_str());
         let (Some(writer), Some(Some(room))) = (writer, room) else {
