@@ -92,7 +92,28 @@ struct ReportedDoubt {
     run: Run,
     /// See [`messages::Doubt::by`].
     by: u64,
+    /// Whether a client may be resending, and not a remote server or a member.
+    is_by_session: bool,
     doubt: Doubt,
+}
+
+impl ReportedDoubt {
+    fn new(run: Run, reported: &messages::Doubt, now: Instant) -> ReportedDoubt {
+        let since = Timestamp(reported.since);
+        let is_by_session = reported.by > BY_STREAMS;
+        let doubt = Doubt {
+            since,
+            has_several_streams: reported.by == BY_STREAMS,
+            is_between_members: is_by_session || reported.is_repeated(),
+            ..Doubt::new(1, (now, since))
+        };
+        ReportedDoubt {
+            run,
+            by: reported.by,
+            is_by_session,
+            doubt,
+        }
+    }
 }
 
 impl State {
@@ -115,6 +136,46 @@ impl State {
             ));
         }
         pair.doubt.as_mut()
+    }
+
+    fn note_reported(
+        &mut self,
+        from: &Jid,
+        run: Run,
+        reported: Option<&messages::Doubt>,
+        now: Instant,
+    ) -> bool {
+        let all = &mut self.reported;
+        let known = all.get_mut(from).filter(|known| now <= known.doubt.until);
+        match (reported, known) {
+            // A dead home's last messages can arrive after its successor has repeated them.
+            (None, Some(known)) if known.run != run => {
+                if std::mem::replace(&mut known.by, run) != run {
+                    known.doubt.windows.clear();
+                }
+            }
+            // A session mixes comparable messages with others, such as typing notifications. Its client can resend only what
+            // earlier sessions have sent, so the windows stay valid.
+            (None, Some(known)) if known.is_by_session => return false,
+            (None, _) => {
+                all.remove(from);
+                return false;
+            }
+            (Some(reported), Some(known))
+                if known.run == run
+                    && known.by == reported.by
+                    && known.doubt.since.0 == reported.since =>
+            {
+                known.doubt.until = now + CHECK_PERIOD;
+            }
+            (Some(reported), _) => {
+                if all.len() >= WINDOWS_MAX && all.len().is_power_of_two() {
+                    all.retain(|_, known| now <= known.doubt.until);
+                }
+                all.insert(from.clone(), ReportedDoubt::new(run, reported, now));
+            }
+        }
+        true
     }
 
     /// Records a stream on another member, which does not report how the stream ends.
@@ -239,39 +300,9 @@ impl FederatedResends {
 
     /// Records whether `run` has forwarded this sender's next message with a doubt. Returns whether the message may be a duplicate.
     pub fn tell(&self, from: &Jid, run: Run, reported: Option<&messages::Doubt>) -> bool {
-        let (all, now) = (&mut self.state.lock().reported, Instant::now());
-        let known = all.get_mut(from).filter(|known| now <= known.doubt.until);
-        match (reported, known) {
-            // A dead home's last messages can arrive after its successor has repeated them.
-            (None, Some(known)) if known.run != run => {
-                if std::mem::replace(&mut known.by, run) != run {
-                    known.doubt.windows.clear();
-                }
-            }
-            (None, _) => {
-                all.remove(from);
-                return false;
-            }
-            (Some(reported), Some(known))
-                if (known.by, known.doubt.since.0) == (reported.by, reported.since) =>
-            {
-                known.doubt.until = now + CHECK_PERIOD;
-            }
-            (Some(reported), _) => {
-                if all.len() >= WINDOWS_MAX && all.len().is_power_of_two() {
-                    all.retain(|_, known| now <= known.doubt.until);
-                }
-                let (by, since) = (reported.by, Timestamp(reported.since));
-                let doubt = Doubt {
-                    since,
-                    has_several_streams: by == BY_STREAMS,
-                    is_between_members: by > BY_STREAMS || reported.is_repeated(),
-                    ..Doubt::new(1, (now, since))
-                };
-                all.insert(from.clone(), ReportedDoubt { run, by, doubt });
-            }
-        }
-        true
+        self.state
+            .lock()
+            .note_reported(from, run, reported, Instant::now())
     }
 
     /// The doubt to send to the addressee's home with a stanza that has arrived on a stream here.
@@ -476,5 +507,43 @@ mod tests {
         state.note("far", "here", began, (start, Timestamp(0)));
         let doubt = state.doubt(&jids[0], &jids[1], start);
         assert!(doubt.is_some(), "the one at another member may have broken");
+    }
+
+    /// Whether a window is still cached after the messages that follow a doubt from run 1.
+    fn keeps_window(by: u64, later: &[(Run, bool)]) -> bool {
+        let now = Instant::now();
+        let mut state = State {
+            unknown_until: now,
+            domains: HashMap::default(),
+            reported: HashMap::default(),
+        };
+        let from = Jid::parse("a@here/phone").expect("a JID");
+        let reported = messages::Doubt {
+            by,
+            since: 0,
+            failed: Vec::new(),
+        };
+        assert!(state.note_reported(&from, 1, Some(&reported), now));
+        let windows = &mut state.doubt(&from, &from, now).expect("a doubt").windows;
+        windows.insert(
+            (from.bare(), AccountId(1)),
+            (from.bare(), Window::default()),
+        );
+        for &(run, has_doubt) in later {
+            let is_compared = state.note_reported(&from, run, has_doubt.then_some(&reported), now);
+            assert_eq!(is_compared, has_doubt || run != 1);
+        }
+        state
+            .doubt(&from, &from, now)
+            .is_some_and(|doubt| !doubt.windows.is_empty())
+    }
+
+    #[test]
+    fn a_sessions_windows_survive_typing_notifications_but_no_failover() {
+        let session = 77;
+        assert!(keeps_window(session, &[(1, false), (1, true)]));
+        assert!(!keeps_window(session, &[(2, false), (1, true)]));
+        assert!(!keeps_window(session, &[(2, true)]));
+        assert!(!keeps_window(BY_STREAM, &[(1, false), (1, true)]));
     }
 }
