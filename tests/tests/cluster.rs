@@ -1,6 +1,7 @@
 //! Several members are one service, whichever of them clients connect to, and whichever ends.
 
 mod acknowledgements;
+mod ban_lists;
 mod commands;
 mod copies;
 mod degraded;

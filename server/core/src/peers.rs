@@ -479,7 +479,18 @@ impl Peers {
         (at.elapsed() < slot_queues::SENT_MAX).then_some(since)
     }
 
-    fn other_runs(&self) -> Vec<Run> {
+    /// Waits until the other runs differ from `before`, because a member has started or stopped. On a single server, that is never.
+    pub async fn runs_change(&self, before: &[Run]) {
+        if let Some(mut views) = self.views() {
+            while self.other_runs() == before && views.changed().await.is_ok() {}
+        }
+        if self.other_runs() == before {
+            std::future::pending::<()>().await;
+        }
+    }
+
+    /// The processes of the other members that are running.
+    pub fn other_runs(&self) -> Vec<Run> {
         let Some(shared) = &self.0 else {
             return Vec::new();
         };

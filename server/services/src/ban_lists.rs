@@ -33,8 +33,8 @@ const PAGE_ITEMS: u32 = 1_000;
 const REREAD_INTERVAL: Duration = Duration::from_secs(60 * 60);
 /// The retry delay after a failed read.
 const RETRY_PAUSE: Duration = Duration::from_secs(60);
-/// A changed list is stored as a whole, so a long one waits for further changes. A short one is stored almost at once, because a
-/// cluster member that starts meanwhile lacks the change until the next full read.
+/// A changed list is stored as a whole, so a long one waits for further changes. A short one is stored almost at once, so that
+/// it is current if the list's server is unreachable after a restart.
 const STORE_DELAY_PER_ENTRY: Duration = Duration::from_micros(100);
 const STORE_DELAY_MAX: Duration = Duration::from_secs(10);
 /// The maximum number of notifications that are queued while a list is being read.
@@ -137,15 +137,17 @@ impl Follower {
         mut notices: mpsc::Receiver<Element>,
         missed: Arc<Notify>,
     ) {
-        tokio::select! {
-            biased;
-            () = self.peers.until(|_| self.peers.serves(Slot::KEEPER)) => {}
-            () = async { while notices.recv().await.is_some() {} } => return,
-            () = self.closing.cancelled() => return,
-        }
-        let mut stored = self.lists.stored(&list).unwrap_or_default();
-        let (mut config, mut is_logged) = (self.config.clone(), false);
+        let mut config = self.config.clone();
+        let mut is_logged = false;
         loop {
+            tokio::select! {
+                biased;
+                () = self.peers.until(|_| self.peers.serves(Slot::KEEPER)) => {}
+                () = async { while notices.recv().await.is_some() {} } => return,
+                () = self.closing.cancelled() => return,
+            }
+            let runs = self.peers.other_runs();
+            let mut stored = stored(&self.restored(&list).await);
             // The full read supersedes queued notifications.
             while notices.try_recv().is_ok() {}
             config.mark_unchanged();
@@ -186,6 +188,8 @@ impl Follower {
                         self.store(&list, &mut stored).await;
                     }
                     () = missed.notified() => break,
+                    // A new member may have loaded an outdated copy, and a dead one may have taken notifications with it.
+                    () = self.peers.runs_change(&runs) => break,
                     () = tokio::time::sleep_until(until) => break,
                     Ok(()) = config.changed() => break,
                     () = self.closing.cancelled() => return,

@@ -1,6 +1,7 @@
 //! Numbered items on the nodes of a pubsub service, to check that subscribers get each once and in order.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -54,10 +55,10 @@ pub async fn subscribe(client: &mut Client, node: &str, jid: &str) -> Result<()>
     ask(client, &format!("<subscribe node='{node}' jid='{jid}'/>")).await
 }
 
-/// Publishes the item with this number.
-pub async fn publish(owner: &mut Client, node: &str, number: u32, text: &str) -> Result<()> {
+/// Publishes an item. [`expect`] needs its id to be a number.
+pub async fn publish(owner: &mut Client, node: &str, id: impl Display, text: &str) -> Result<()> {
     let request = format!(
-        "<publish node='{node}'><item id='{number}'><x xmlns='urn:example'>{text}</x></item></publish>"
+        "<publish node='{node}'><item id='{id}'><x xmlns='urn:example'>{text}</x></item></publish>"
     );
     ask(owner, &request).await
 }
