@@ -70,12 +70,15 @@ pub struct Options {
     /// Read by every route after each step, not only by those that the step can affect.
     #[arg(long)]
     every_route: bool,
-    /// Continue after a failure. Only the first failure of each sort gets a story.
+    /// Continue after a failure. Only the first failure of each sort is shrunk.
     #[arg(long)]
     keep_going: bool,
     /// Print a failing life as it is.
     #[arg(long)]
     no_shrink: bool,
+    /// Also print the story of a life that passes.
+    #[arg(long)]
+    stories: bool,
 }
 
 fn kind_names() -> PossibleValuesParser {
@@ -114,15 +117,16 @@ pub async fn run(options: Options) -> Result<()> {
         let steps = life.steps.len();
         let reads = life.reads;
         let heading = format!("{seconds:>4} s: seed {seed}, {steps} steps, {reads} reads");
+        if options.stories && outcome.is_ok() {
+            println!("{INTRODUCTION}{}\n", life.story);
+        }
         if let Some(mut failure) = conclude(life, outcome).await? {
             println!("{heading}: {}", failure.sort.as_deref().unwrap_or("error"));
             failed.push(seed);
-            if failure.sort.is_none() || sorts.insert(failure.sort.clone()) {
-                if failure.sort.is_some() && !options.no_shrink {
-                    failure = shrink(&site, failure).await?;
-                }
-                println!("{}\n", failure.story);
+            if failure.sort.is_some() && !options.no_shrink && sorts.insert(failure.sort.clone()) {
+                failure = shrink(&site, failure).await?;
             }
+            println!("{}\n", failure.story);
         } else {
             println!("{heading}: passed");
         }
