@@ -2,10 +2,11 @@
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
+use std::time::Instant;
 
 use anyhow::{Context as _, Result};
 use eider_tests::harness::{Kind, Server};
-use eider_tests::scripts::client::{Client, Way};
+use eider_tests::scripts::client::{Client, PATIENCE, Way};
 use eider_tests::scripts::run::PASSWORD;
 
 use crate::commands::refused;
@@ -88,6 +89,49 @@ async fn an_export_is_private_audited_and_the_same_without_a_server() -> Result<
         std::fs::read_to_string(one.join("localhost/bert.xml"))?,
         bert
     );
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_waiting_mention_leaves_the_export_with_its_original() -> Result<()> {
+    const ROOM: &str = "lounge@conference.localhost";
+    let server = Server::start(Kind::Eider, "")?;
+    server
+        .add_accounts(&["anna", "bert"].map(str::to_owned), PASSWORD)
+        .await?;
+    run(
+        &server,
+        &["room", "create", ROOM, "--owner", "anna@localhost"],
+    )
+    .await?;
+    run(
+        &server,
+        &["room", "set", ROOM, "--member", "bert@localhost"],
+    )
+    .await?;
+    let mut anna = Client::log_in(Way::Direct, &server, ("anna", PASSWORD), "desk").await?;
+    let stanzas = format!(
+        "<presence to='{ROOM}/anna'><x xmlns='http://jabber.org/protocol/muc'/></presence>\
+         <message type='groupchat' id='m' to='{ROOM}'><body>a slip of the pen</body>\
+         <reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:bert@localhost'/></message>"
+    );
+    anna.send(stanzas.as_bytes()).await?;
+    anna.until(|node| node.attr("id") == Some("m")).await?;
+    let is_exported = async |name: &str| {
+        let directory = server.directory.join(name);
+        run(&server, &["export", &directory.to_string_lossy()]).await?;
+        let bert = std::fs::read_to_string(directory.join("localhost/bert.xml"))?;
+        anyhow::Ok(bert.contains("a slip of the pen"))
+    };
+    let deadline = Instant::now() + PATIENCE;
+    let mut attempt = 0;
+    // The mention is stored after the room has answered.
+    while !is_exported(&format!("before-{attempt}")).await? {
+        assert!(Instant::now() < deadline, "no mention is waiting");
+        attempt += 1;
+    }
+    run(&server, &["room", "clear-history", ROOM]).await?;
+    assert!(!is_exported("after").await?);
     Ok(())
 }
 
