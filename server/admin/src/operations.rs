@@ -3,10 +3,12 @@
 //! command line all work from its [`Declaration`].
 
 /// Declares the structs that hold the arguments of operations. It adds the derives that they all need, and implements [`Input`]
-/// from their doc comments, which front ends show in forms and schemas.
+/// from their doc comments, which front ends show in forms and schemas. A struct with many optional arguments can also derive
+/// `Default`, for the callers in the server that set only a few.
 macro_rules! inputs {
     ($(
         $(#[doc = $summary:literal])+
+        $(#[derive($derive:ident)])?
         pub struct $name:ident {$(
             $(#[doc = $description:literal])+
             $(#[serde($option:ident)])?
@@ -16,6 +18,7 @@ macro_rules! inputs {
     )+) => {$(
         $(#[doc = $summary])+
         #[derive(Debug, Clone, serde::Serialize, serde::Deserialize, utoipa::ToSchema)]
+        $(#[derive($derive)])?
         pub struct $name {$(
             $(#[doc = $description])+
             $(#[serde($option)])?

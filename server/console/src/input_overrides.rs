@@ -6,10 +6,9 @@ use std::collections::BTreeSet;
 use eider_admin::operations::custom::CommandList;
 use eider_admin::operations::hosts::HostShow;
 use eider_admin::operations::notices::NoticeShow;
-use eider_admin::operations::users::UserFind;
 use eider_admin::operations::{Entry, FrontEnd, Limit, table};
 use eider_admin::protocol::Failure;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::inputs::{Input, Kind};
 use crate::visit::Visit;
@@ -23,8 +22,7 @@ pub async fn inputs(visit: &Visit, entry: &Entry) -> Result<Vec<Input>, Failure>
     }
     match (name, visit.query.get("only")) {
         ("motd-set" | "welcome-set", _) if visit.query.get("host").is_some() => {
-            let host = json!({ "host": visit.host() });
-            let texts = visit.call::<NoticeShow>(host).await?;
+            let texts = visit.call(NoticeShow { host: visit.host() }).await?;
             let is_motd = name == "motd-set";
             let text = if is_motd { texts.motd } else { texts.welcome };
             if let Some(input) = all.iter_mut().find(|input| input.path == "text") {
@@ -112,9 +110,7 @@ pub async fn complete(visit: &Visit, operation: &str, argument: &str, entered: &
         ),
         // These can also be domains, which look like user names.
         "contact" | "from" | "jid" | "to" if !entered.is_empty() && !entered.contains('@') => {
-            let found = visit
-                .call::<UserFind>(json!({ "account": visit.address(entered) }))
-                .await;
+            let found = visit.account(&visit.address(entered)).await;
             found.map_or_else(|_| entered.to_owned(), |found| found.account)
         }
         _ => entered.to_owned(),
@@ -123,8 +119,12 @@ pub async fn complete(visit: &Visit, operation: &str, argument: &str, entered: &
 
 /// The input for one option of a host, with its present value.
 async fn host_option(visit: &Visit, option: &str) -> Result<Input, Failure> {
-    let host = json!({ "host": visit.require("host")?, "no_usage": true });
-    let mut options = visit.call::<HostShow>(host).await?.options;
+    let show = HostShow {
+        host: visit.require("host")?.to_owned(),
+        check: false,
+        no_usage: true,
+    };
+    let mut options = visit.call(show).await?.options;
     let value = options.remove(option).unwrap_or_default();
     let (kind, initial, help) = match &value {
         Value::Bool(flag) => (Kind::Boolean, flag.to_string(), ""),
@@ -149,8 +149,12 @@ async fn host_option(visit: &Visit, option: &str) -> Result<Input, Failure> {
 /// One input for each argument of a custom command.
 async fn command_arguments(visit: &Visit) -> Result<Vec<Input>, Failure> {
     let name = visit.require("name")?;
-    let host = json!({ "host": visit.host_or_all() });
-    let commands = visit.call::<CommandList>(host).await?;
+    let list = CommandList {
+        host: visit.host_or_all(),
+        after: None,
+        limit: None,
+    };
+    let commands = visit.call(list).await?;
     let named = commands.into_iter().filter(|one| one.name == name);
     let inputs = named.flat_map(|one| one.arguments).map(|one| Input {
         is_required: one.required,

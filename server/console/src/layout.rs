@@ -6,7 +6,6 @@ use axum::response::{IntoResponse as _, Response};
 use eider_admin::operations::Identity;
 use eider_admin::operations::server::ServerStatus;
 use eider_admin::protocol::{Failure, FailureKind};
-use serde_json::json;
 
 use crate::cell::Text;
 use crate::pages::MENU;
@@ -63,7 +62,7 @@ fn menu(visit: &Visit) -> Vec<MenuLink> {
 
 async fn trouble(visit: &Visit) -> String {
     let mut sentences = Vec::new();
-    let status = visit.call::<ServerStatus>(json!({})).await;
+    let status = visit.call(ServerStatus { member: None }).await;
     if let Some(reason) = status.ok().and_then(|status| status.reason) {
         sentences.push(format!("This server is degraded: {reason}."));
     }

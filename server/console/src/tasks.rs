@@ -121,8 +121,14 @@ impl Entered {
         self.values.get(name).unwrap_or_default().trim()
     }
 
-    fn optional(&self, name: &str) -> Option<&str> {
-        Some(self.text(name)).filter(|text| !text.is_empty())
+    fn optional(&self, name: &str) -> Option<String> {
+        Some(self.text(name).to_owned()).filter(|text| !text.is_empty())
+    }
+
+    /// The values of the checkboxes with this name that are selected.
+    fn selected(&self, name: &str) -> Vec<String> {
+        let values = self.values.all(name);
+        values.into_iter().map(str::to_owned).collect()
     }
 
     fn is_on(&self, name: &str) -> bool {
@@ -130,13 +136,21 @@ impl Entered {
     }
 
     fn number(&self, name: &str) -> Result<Option<u32>, Failure> {
-        let number = self.optional(name).map(str::parse::<u32>).transpose();
+        let number = self
+            .optional(name)
+            .map(|text| text.parse::<u32>())
+            .transpose();
         number.map_err(|_| {
             Failure::usage(format!(
                 "\"{}\" is not a positive whole number",
                 self.text(name)
             ))
         })
+    }
+
+    /// The value of the control that [`validity`] creates.
+    fn valid_seconds(&self) -> Result<Option<u64>, Failure> {
+        Ok(self.number("valid_seconds")?.map(u64::from))
     }
 
     /// The items of a list that is separated by spaces, commas or line breaks.
@@ -147,11 +161,11 @@ impl Entered {
         words.filter(|word| !word.is_empty()).collect()
     }
 
-    fn if_changed(&self, name: &str) -> Option<&str> {
+    fn if_changed(&self, name: &str) -> Option<String> {
         self.changed
             .iter()
             .any(|one| one == name)
-            .then(|| self.text(name))
+            .then(|| self.text(name).to_owned())
     }
 }
 

@@ -36,7 +36,7 @@ pub async fn page(visit: Visit) -> Result<Page, Failure> {
 
 /// Streams the trace. It ends when the browser closes the connection, which drops the receiver.
 pub async fn events(visit: Visit) -> Response {
-    let account = visit.query.get("account").unwrap_or_default().to_owned();
+    let account = visit.query.owned("account").unwrap_or_default();
     let replies = form::start(&visit, Request::new(Trace { account }));
     let events = stream::unfold(replies, |mut replies| async move {
         let (name, data) = match replies.recv().await? {

@@ -8,10 +8,13 @@ use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use eider_admin::commands::Commands;
+use eider_admin::operations::profiles::{ProfileInfo, ProfileShow};
+use eider_admin::operations::users::UserFind;
 use eider_admin::operations::{
-    Caller, Entry, FrontEnd, Limit, Needs, Operation, authorize, host_of, parse_output, table,
+    Caller, Entry, FrontEnd, Limit, Needs, Operation, Request, authorize, host_of, parse_output,
+    table,
 };
-use eider_admin::protocol::{Failure, FailureKind, Reply};
+use eider_admin::protocol::{AccountInfo, Failure, FailureKind, Reply};
 use eider_config::Host;
 use eider_net::access::{Policy, Subject};
 use futures_util::future::BoxFuture;
@@ -21,12 +24,12 @@ use serde_json::Value;
 use crate::cell::Action;
 use crate::field::Field;
 use crate::format::{url, with_domain};
-use crate::{inputs, layout, tasks, wording};
+use crate::{inputs, tasks, wording};
 
 /// The rows on one page of a list.
 pub const ROWS: usize = 50;
 /// The `limit` for one page. The additional row shows whether there is another page.
-pub const LIMIT: usize = ROWS + 1;
+pub const LIMIT: u32 = ROWS as u32 + 1;
 /// How long a page waits for an operation. It is longer than members wait for each other.
 const READ_TIMEOUT: Duration = Duration::from_secs(8);
 
@@ -47,6 +50,11 @@ impl Pairs {
     /// The first value of a name, unless it is empty.
     pub fn get(&self, name: &str) -> Option<&str> {
         self.all(name).into_iter().find(|value| !value.is_empty())
+    }
+
+    /// Like [`Pairs::get`], but returns a copy.
+    pub fn owned(&self, name: &str) -> Option<String> {
+        self.get(name).map(str::to_owned)
     }
 }
 
@@ -91,28 +99,25 @@ impl<S: Sync> FromRequestParts<S> for Visit {
 }
 
 impl Visit {
-    /// Runs a read-only operation as the caller, and fails after `READ_TIMEOUT`.
-    pub async fn call<O: Operation>(&self, arguments: Value) -> Result<O::Output, Failure> {
-        let result = self.call_by_name(O::DECLARATION.name, arguments, Some(READ_TIMEOUT));
-        parse_output(result.await)
+    /// Runs an operation as the caller. One that only reads fails after `READ_TIMEOUT`.
+    pub async fn call<O: Operation>(&self, operation: O) -> Result<O::Output, Failure> {
+        let timeout = (!O::DECLARATION.changes).then_some(READ_TIMEOUT);
+        parse_output(self.send(Request::new(operation), timeout).await)
     }
 
-    /// Runs an operation as the caller without a timeout: a change, or an operation that has its own timeout.
-    pub async fn call_untimed<O: Operation>(&self, arguments: Value) -> Result<O::Output, Failure> {
-        let result = self.call_by_name(O::DECLARATION.name, arguments, None);
-        parse_output(result.await)
+    /// Like [`Visit::call`], for a read that may take longer than `READ_TIMEOUT`.
+    pub async fn call_untimed<O: Operation>(&self, operation: O) -> Result<O::Output, Failure> {
+        parse_output(self.send(Request::new(operation), None).await)
     }
 
-    /// Runs an operation by name, so that this code is compiled only once.
-    fn call_by_name(
+    /// The part of a call that is compiled only once, instead of for each operation.
+    fn send(
         &self,
-        name: &'static str,
-        arguments: Value,
+        request: Request,
         timeout: Option<Duration>,
     ) -> BoxFuture<'_, Result<Value, Failure>> {
         Box::pin(async move {
-            let entry = entry(name).ok_or_else(|| layout::forbidden(name))?;
-            let request = (entry.parse)(arguments).map_err(|e| Failure::usage(e.to_string()))?;
+            let needs = request.declaration().needs;
             let note = Box::new(move |reply: Reply| self.record_silent_members(reply));
             let result = self.commands.call_json(self.caller.clone(), request, note);
             let Some(timeout) = timeout else {
@@ -120,7 +125,7 @@ impl Visit {
             };
             let answer = tokio::time::timeout(timeout, result).await;
             answer.unwrap_or_else(|_| {
-                let kind = match entry.declaration.needs {
+                let kind = match needs {
                     Needs::Server => FailureKind::NotRunning,
                     _ => FailureKind::Database,
                 };
@@ -128,6 +133,18 @@ impl Visit {
                 Err(Failure::new(kind, what))
             })
         })
+    }
+
+    /// Looks up the account with this address.
+    pub async fn account(&self, address: &str) -> Result<AccountInfo, Failure> {
+        let account = address.to_owned();
+        self.call(UserFind { account }).await
+    }
+
+    /// Reads the profile of the account with this address.
+    pub async fn profile(&self, address: &str) -> Result<ProfileInfo, Failure> {
+        let account = address.to_owned();
+        self.call(ProfileShow { account }).await
     }
 
     /// Records the cluster members that a progress report lists as not answering.

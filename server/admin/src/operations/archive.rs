@@ -40,6 +40,7 @@ inputs! {
     }
 
     /// Lists the archived messages of an account or a room. A page can be short or empty although more follow.
+    #[derive(Default)]
     pub struct ArchiveMessages {
         /// The bare JID of the account or the room.
         pub account: String,

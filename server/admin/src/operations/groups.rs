@@ -43,6 +43,7 @@ inputs! {
     }
 
     /// Creates a shared group, whose members are contacts of each other.
+    #[derive(Default)]
     pub struct GroupAdd {
         /// The group's name and host, for example `Sales@example.org`.
         pub group: String,
@@ -60,6 +61,7 @@ inputs! {
     }
 
     /// Changes the name, the members, the room or the visibility of a shared group.
+    #[derive(Default)]
     pub struct GroupSet {
         /// The group's name and host, for example `Sales@example.org`.
         pub group: String,

@@ -23,6 +23,7 @@ inputs! {
     }
 
     /// Returns the values of charts over time, for up to 30 days.
+    #[derive(Default)]
     pub struct MetricHistory {
         /// The names of the charts, for example `sessions`; by default, all.
         #[serde(default)]

@@ -21,6 +21,7 @@ inputs! {
     }
 
     /// Changes an account's display name and details, which only its host's accounts and its contacts see.
+    #[derive(Default)]
     pub struct ProfileSet {
         /// The account's bare JID.
         pub account: String,

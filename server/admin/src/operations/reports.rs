@@ -31,6 +31,7 @@ pub(super) const OPERATIONS: &[Entry] = &[
 
 inputs! {
     /// Lists reports, newest first.
+    #[derive(Default)]
     pub struct ReportList {
         /// Only this host; by default, all hosts.
         pub host: Option<String>,

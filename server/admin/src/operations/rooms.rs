@@ -30,6 +30,7 @@ pub(super) const OPERATIONS: &[Entry] = &[
 
 inputs! {
     /// Lists rooms, without their affiliations.
+    #[derive(Default)]
     pub struct RoomList {
         /// Only this host; by default, all hosts.
         pub host: Option<String>,
@@ -70,6 +71,7 @@ inputs! {
     }
 
     /// Creates a persistent room, with its settings and members.
+    #[derive(Default)]
     pub struct RoomCreate {
         /// The room's address.
         pub room: String,
@@ -86,6 +88,7 @@ inputs! {
     }
 
     /// Changes a room's configuration and affiliations.
+    #[derive(Default)]
     pub struct RoomSet {
         /// The room's address.
         pub room: String,

@@ -81,6 +81,7 @@ inputs! {
     }
 
     /// Lists accounts, without their sessions.
+    #[derive(Default)]
     pub struct UserList {
         /// Only this host; by default, all hosts.
         pub host: Option<String>,

@@ -3,14 +3,12 @@
 use eider_admin::accounts::date;
 use eider_admin::operations::devices::ClientList;
 use eider_admin::operations::presence::UserPresence;
-use eider_admin::operations::profiles::ProfileShow;
 use eider_admin::operations::rosters::RosterShow;
 use eider_admin::operations::sessions::SessionList;
 use eider_admin::operations::uploads::UploadList;
-use eider_admin::operations::users::{UserFind, UserList};
+use eider_admin::operations::users::UserList;
 use eider_admin::protocol::{AccountInfo, Failure, FailureKind};
 use eider_storage::AccountSource;
-use serde_json::json;
 
 use super::sessions;
 use crate::cell;
@@ -29,33 +27,44 @@ const TABS: [(&str, &str, &str); 4] = [
     ("uploads", "Uploads", "upload-list"),
 ];
 
-/// The choices of the filter "Only": the argument of `user-list`, an age in days, and the label.
-const SELECTIONS: [(&str, u64, &str); 7] = [
-    ("created_after", 1, "Created in the last day"),
-    ("created_after", 7, "Created in the last week"),
-    ("login_after", 7, "Logged in in the last week"),
-    ("login_before", 90, "No login for 90 days"),
-    ("login_before", 365, "No login for a year"),
-    ("limited_after", 1, "Over a spam limit in the last day"),
-    ("limited_after", 7, "Over a spam limit in the last week"),
+/// A choice of the filter "Only": its value, its label, and how it narrows the list.
+type Selection = (&'static str, &'static str, fn(&mut UserList));
+
+#[rustfmt::skip]
+const SELECTIONS: [Selection; 9] = [
+    ("", "All accounts", |_| {}),
+    (APPROVAL, "Awaiting approval", |list| list.disabled_by = Some(APPROVAL.to_owned())),
+    ("created_after-1", "Created in the last day", |list| list.created_after = Some(days_ago(1))),
+    ("created_after-7", "Created in the last week", |list| list.created_after = Some(days_ago(7))),
+    ("login_after-7", "Logged in in the last week", |list| list.login_after = Some(days_ago(7))),
+    ("login_before-90", "No login for 90 days", |list| list.login_before = Some(days_ago(90))),
+    ("login_before-365", "No login for a year", |list| list.login_before = Some(days_ago(365))),
+    ("limited_after-1", "Over a spam limit in the last day", |list| list.limited_after = Some(days_ago(1))),
+    ("limited_after-7", "Over a spam limit in the last week", |list| list.limited_after = Some(days_ago(7))),
 ];
-/// The choice that selects the accounts that await approval.
+/// The `disabled_by` of an account that awaits approval.
 const APPROVAL: &str = "approval";
+
+fn days_ago(days: u64) -> String {
+    date(eider_base::clock::timestamp().minus_seconds(days * 86_400))
+}
 
 /// One page of the selected host's accounts, with the links to other pages.
 async fn read(visit: &Visit) -> Result<(Vec<AccountInfo>, Vec<Action>), Failure> {
-    let words = visit.query.get("search").map(super::localpart);
-    let after = visit.query.get("after");
-    let (source, only) = (visit.query.get("source"), visit.query.get("only"));
-    let mut arguments = json!({ "host": visit.host(), "words": words, "source": source, "after": after, "limit": LIMIT });
-    for (argument, days, _) in SELECTIONS {
-        if only == Some(format!("{argument}-{days}").as_str()) {
-            let then = eider_base::clock::timestamp().minus_seconds(days * 86_400);
-            arguments[argument] = json!(date(then));
+    let mut list = UserList {
+        host: Some(visit.host()),
+        words: visit.query.get("search").map(super::localpart),
+        source: visit.query.owned("source"),
+        after: visit.query.owned("after"),
+        limit: LIMIT,
+        ..UserList::default()
+    };
+    for (value, _, select) in SELECTIONS {
+        if visit.query.get("only") == Some(value) {
+            select(&mut list);
         }
     }
-    arguments["disabled_by"] = json!(only.filter(|only| *only == APPROVAL));
-    let mut accounts = visit.call::<UserList>(arguments).await?;
+    let mut accounts = visit.call(list).await?;
     // Checked after the operation has authorized the caller, so that it does not reveal which hosts exist.
     if let Some(host) = visit.query.get("host")
         && visit.commands.config.get().host(host).is_none()
@@ -70,11 +79,7 @@ async fn read(visit: &Visit) -> Result<(Vec<AccountInfo>, Vec<Action>), Failure>
 fn with_filters(visit: &Visit, page: Page) -> Page {
     let search = visit.filter("search", "Name or user name");
     let choice = |value: &str, label: &str| (value.to_owned(), label.to_owned());
-    let mut only = vec![
-        choice("", "All accounts"),
-        choice(APPROVAL, "Awaiting approval"),
-    ];
-    only.extend(SELECTIONS.map(|(name, days, label)| choice(&format!("{name}-{days}"), label)));
+    let only = Vec::from(SELECTIONS.map(|(value, label, _)| choice(value, label)));
     let mut sources = vec![choice("", "All sources")];
     sources.extend(AccountSource::ALL.map(|one| choice(one.name(), one.name())));
     page.filter(visit.host_filter(false))
@@ -139,7 +144,7 @@ fn person(account: &AccountInfo) -> Cell {
 
 /// The picture and name behind an address, if it is an account that the caller may see.
 pub async fn look_up(visit: &Visit, address: &str) -> Cell {
-    match visit.call::<UserFind>(json!({ "account": address })).await {
+    match visit.account(address).await {
         Ok(account) => person(&account).link(visit.account_link(address)),
         Err(_) => text(address),
     }
@@ -170,12 +175,11 @@ pub fn add_account_buttons(visit: &Visit) -> Vec<Action> {
 
 pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let (accounts, pages) = read(&visit).await?;
-    let addresses: Vec<String> = accounts.iter().map(|one| one.account.clone()).collect();
+    let shown = UserPresence {
+        accounts: accounts.iter().map(|one| one.account.clone()).collect(),
+    };
     // The list is useful without this, for example to a caller who may not see sessions.
-    let presence = visit
-        .call::<UserPresence>(json!({ "accounts": addresses }))
-        .await
-        .unwrap_or_default();
+    let presence = visit.call(shown).await.unwrap_or_default();
     let rows = accounts.iter().map(|one| {
         let name = one.account.as_str();
         let first = if awaits_approval(one) {
@@ -216,9 +220,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
 }
 
 async fn details(visit: &Visit, account: &AccountInfo) -> Result<Details, Failure> {
-    let profile = visit
-        .call::<ProfileShow>(json!({ "account": account.account }))
-        .await?;
+    let profile = visit.profile(&account.account).await?;
     let when = |time: &Option<String>| cell::time(time.as_deref().unwrap_or_default());
     let inherited = if account.talks_to_is_default {
         "as set for its groups or its host"
@@ -246,8 +248,8 @@ async fn details(visit: &Visit, account: &AccountInfo) -> Result<Details, Failur
 }
 
 pub async fn show(visit: Visit) -> Result<Page, Failure> {
-    let arguments = json!({ "account": visit.address(visit.require("account")?) });
-    let account = visit.call::<UserFind>(arguments).await?;
+    let address = visit.address(visit.require("account")?);
+    let account = visit.account(&address).await?;
     let name = account.account.as_str();
     let fixed = [("account", name)];
     let host = name.rsplit('@').next().unwrap_or_default();
@@ -287,18 +289,25 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
 }
 
 async fn sessions_section(visit: &Visit, account: &str) -> Option<Section> {
-    let after = visit.query.get("after");
-    let arguments = json!({ "account": account, "after": after, "limit": LIMIT });
-    let found = visit.call::<SessionList>(arguments).await;
+    let list = SessionList {
+        account: Some(account.to_owned()),
+        host: None,
+        after: visit.query.owned("after"),
+        limit: Some(LIMIT),
+    };
+    let found = visit.call(list).await;
     Section::of("Sessions", found, |found| {
         sessions::table(visit, found, "This account is offline.")
     })
 }
 
 async fn devices(visit: &Visit, account: &str) -> Option<Section> {
-    let after = visit.query.get("after");
-    let arguments = json!({ "account": account, "after": after, "limit": LIMIT });
-    let found = visit.call::<ClientList>(arguments).await;
+    let list = ClientList {
+        account: account.to_owned(),
+        after: visit.query.owned("after"),
+        limit: Some(LIMIT),
+    };
+    let found = visit.call(list).await;
     let section = Section::of("Devices", found, |mut found| {
         let pages = visit.pages(&mut found, |one| one.id.clone());
         let rows = found.into_iter().map(|one| {
@@ -332,9 +341,12 @@ async fn devices(visit: &Visit, account: &str) -> Option<Section> {
 }
 
 async fn contacts(visit: &Visit, account: &str) -> Option<Section> {
-    let after = visit.query.get("after");
-    let arguments = json!({ "account": account, "after": after, "limit": LIMIT });
-    let found = visit.call::<RosterShow>(arguments).await;
+    let list = RosterShow {
+        account: account.to_owned(),
+        after: visit.query.owned("after"),
+        limit: Some(LIMIT),
+    };
+    let found = visit.call(list).await;
     let section = Section::of("Contacts", found, |mut found| {
         let pages = visit.pages(&mut found, |one| one.jid.clone());
         let rows = found.into_iter().map(|one| {
@@ -355,9 +367,12 @@ async fn contacts(visit: &Visit, account: &str) -> Option<Section> {
 }
 
 async fn files(visit: &Visit, account: &str) -> Option<Section> {
-    let after = visit.query.get("after");
-    let arguments = json!({ "account": account, "after": after, "limit": LIMIT });
-    let found = visit.call::<UploadList>(arguments).await;
+    let list = UploadList {
+        account: account.to_owned(),
+        after: visit.query.owned("after"),
+        limit: LIMIT,
+    };
+    let found = visit.call(list).await;
     Section::of("Uploads", found, |mut found| {
         let pages = visit.pages(&mut found, |one| one.id.clone());
         let rows = found.iter().map(|one| {

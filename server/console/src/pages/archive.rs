@@ -2,7 +2,6 @@
 
 use eider_admin::operations::archive::{ArchiveConversations, ArchiveMessages};
 use eider_admin::protocol::Failure;
-use serde_json::json;
 
 use crate::cell::{Action, text};
 use crate::format::url;
@@ -42,9 +41,13 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
 }
 
 async fn conversations(visit: &Visit, account: &str, reason: &str) -> Result<Section, Failure> {
-    let after = visit.query.get("after");
-    let arguments = json!({ "account": account, "reason": reason, "after": after, "limit": LIMIT });
-    let mut found = visit.call::<ArchiveConversations>(arguments).await?;
+    let list = ArchiveConversations {
+        account: account.to_owned(),
+        reason: reason.to_owned(),
+        after: visit.query.owned("after"),
+        limit: LIMIT,
+    };
+    let mut found = visit.call(list).await?;
     let pages = visit.pages(&mut found, |one| one.with.clone());
     let rows = found.iter().map(|one| {
         let query = [
@@ -62,13 +65,17 @@ async fn conversations(visit: &Visit, account: &str, reason: &str) -> Result<Sec
 }
 
 async fn messages(visit: &Visit, account: &str, reason: &str) -> Result<Section, Failure> {
-    let after: Option<i64> = visit.query.get("after").and_then(|text| text.parse().ok());
-    let mut arguments =
-        json!({ "account": account, "reason": reason, "after": after, "limit": ROWS });
-    for (name, _) in FILTERS {
-        arguments[name] = json!(visit.query.get(name));
-    }
-    let found = visit.call::<ArchiveMessages>(arguments).await?;
+    let list = ArchiveMessages {
+        account: account.to_owned(),
+        reason: reason.to_owned(),
+        with: visit.query.owned("with"),
+        text: visit.query.owned("text"),
+        thread: visit.query.owned("thread"),
+        after: visit.query.get("after").and_then(|text| text.parse().ok()),
+        limit: ROWS as u32,
+        ..ArchiveMessages::default()
+    };
+    let found = visit.call(list).await?;
     let next = found
         .next
         .map(|next| visit.url_with("after", &next.to_string()));

@@ -1,7 +1,6 @@
 //! The section of the members page that shows the archive databases and the progress of moves.
 
 use eider_admin::operations::archive_databases::ArchiveDbList;
-use serde_json::json;
 
 use crate::cell::{Tone, text};
 use crate::view::{Section, Table};
@@ -9,7 +8,7 @@ use crate::visit::Visit;
 use crate::{cell, format};
 
 pub async fn section(visit: &Visit) -> Option<Section> {
-    let all = visit.call::<ArchiveDbList>(json!({})).await.ok()?.databases;
+    let all = visit.call(ArchiveDbList {}).await.ok()?.databases;
     if all.is_empty() {
         return None;
     }

@@ -2,19 +2,21 @@
 
 use eider_admin::operations::audit::{AuditInfo, AuditList};
 use eider_admin::protocol::Failure;
-use serde_json::json;
 
 use crate::cell::{Tone, text};
 use crate::view::{Page, Section, Table};
 use crate::visit::{LIMIT, Visit};
 use crate::{cell, result};
 
-const RECENT: usize = 8;
+const RECENT: u32 = 8;
 
 pub async fn list(visit: Visit) -> Result<Page, Failure> {
-    let after = visit.query.get("after");
-    let arguments = json!({ "host": visit.host_or_all(), "after": after, "limit": LIMIT });
-    let mut entries = visit.call::<AuditList>(arguments).await?;
+    let list = AuditList {
+        host: visit.host_or_all(),
+        after: visit.query.owned("after"),
+        limit: Some(LIMIT),
+    };
+    let mut entries = visit.call(list).await?;
     let pages = visit.pages(&mut entries, |one| one.id.clone());
     let summary = "Who changed what, from where, and with what result. Secrets and message texts are not recorded.";
     Ok(Page::new("Audit log", summary)
@@ -23,8 +25,12 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
 }
 
 pub async fn recent(visit: &Visit) -> Option<Section> {
-    let arguments = json!({ "host": visit.host_or_all(), "limit": RECENT });
-    let entries = visit.call::<AuditList>(arguments).await;
+    let list = AuditList {
+        host: visit.host_or_all(),
+        after: None,
+        limit: Some(RECENT),
+    };
+    let entries = visit.call(list).await;
     Section::of("Recent changes", entries, table)
 }
 

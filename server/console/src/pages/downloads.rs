@@ -2,19 +2,15 @@
 
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
-use eider_admin::operations::profiles::ProfileShow;
 use eider_admin::operations::spreadsheets::UserExport;
 use eider_xmpp::payload::vcard::{Photo, decode};
-use serde_json::json;
 
 use crate::layout;
 use crate::visit::Visit;
 
 pub async fn avatar(visit: Visit) -> Response {
-    let url = match visit
-        .call::<ProfileShow>(json!({ "account": visit.query.get("account") }))
-        .await
-    {
+    let profile = async { visit.profile(visit.require("account")?).await };
+    let url = match profile.await {
         Ok(profile) => profile.avatar.unwrap_or_default(),
         Err(failure) => return layout::status_of(&failure).into_response(),
     };
@@ -41,10 +37,7 @@ pub async fn accounts(visit: Visit) -> Response {
             "attachment; filename=\"accounts.csv\"",
         ),
     ];
-    match visit
-        .call_untimed::<UserExport>(json!({ "host": visit.host() }))
-        .await
-    {
+    match visit.call_untimed(UserExport { host: visit.host() }).await {
         Ok(list) => (headers, list.text).into_response(),
         Err(failure) => layout::show(&visit, Err(failure)).await,
     }

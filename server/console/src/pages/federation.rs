@@ -3,7 +3,6 @@
 use eider_admin::operations::components::ComponentList;
 use eider_admin::operations::federation::FederationList;
 use eider_admin::protocol::Failure;
-use serde_json::json;
 
 use crate::cell::{Cell, Tone, text};
 use crate::view::{Notice, Page, Section, Table};
@@ -21,8 +20,11 @@ pub async fn domains(visit: Visit) -> Result<Page, Failure> {
         let notice = Section::new("", Notice::new("", text)).class("");
         return Ok(Page::new("Federation", "").section(notice));
     }
-    let arguments = json!({ "after": visit.query.get("after"), "limit": LIMIT });
-    let mut pairs = visit.call::<FederationList>(arguments).await?;
+    let list = FederationList {
+        after: visit.query.owned("after"),
+        limit: Some(LIMIT),
+    };
+    let mut pairs = visit.call(list).await?;
     let pages = visit.pages(&mut pairs, |one| one.cursor.clone().unwrap_or_default());
     let rows = pairs.into_iter().map(|one| {
         let is_open = one.proof.is_some() || one.their_proof.is_some();
@@ -61,8 +63,11 @@ pub async fn domains(visit: Visit) -> Result<Page, Failure> {
 }
 
 pub async fn components(visit: Visit) -> Result<Page, Failure> {
-    let arguments = json!({ "after": visit.query.get("after"), "limit": LIMIT });
-    let mut found = visit.call::<ComponentList>(arguments).await?;
+    let list = ComponentList {
+        after: visit.query.owned("after"),
+        limit: Some(LIMIT),
+    };
+    let mut found = visit.call(list).await?;
     let pages = visit.pages(&mut found, |one| one.component.clone());
     let rows = found.iter().map(|one| {
         let name = one.component.as_str();

@@ -2,7 +2,6 @@
 
 use eider_admin::operations::groups::{GroupInfo, GroupList, GroupShow};
 use eider_admin::protocol::Failure;
-use serde_json::json;
 
 use crate::cell;
 use crate::cell::{Action, Cell, text};
@@ -46,8 +45,12 @@ fn room(visit: &Visit, group: &GroupInfo) -> Cell {
 
 pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let host = visit.host();
-    let arguments = json!({ "host": host, "after": visit.query.get("after"), "limit": LIMIT });
-    let mut groups = visit.call::<GroupList>(arguments).await?;
+    let list = GroupList {
+        host: Some(host.clone()),
+        after: visit.query.owned("after"),
+        limit: Some(LIMIT),
+    };
+    let mut groups = visit.call(list).await?;
     let pages = visit.pages(&mut groups, |one| localpart(&one.group));
     let rows = groups.iter().map(|one| {
         let link = url("/console/groups/show", &[("group", one.group.as_str())]);
@@ -84,8 +87,8 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
 }
 
 pub async fn show(visit: Visit) -> Result<Page, Failure> {
-    let arguments = json!({ "group": visit.require("group")? });
-    let info = visit.call::<GroupShow>(arguments).await?;
+    let group = visit.require("group")?.to_owned();
+    let info = visit.call(GroupShow { group }).await?;
     let group = ("group", info.group.as_str());
     let mut details = vec![
         ("Members", cell::number(info.size)),

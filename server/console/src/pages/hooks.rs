@@ -12,8 +12,12 @@ use crate::visit::{LIMIT, Visit};
 
 pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let host = visit.host_or_all();
-    let arguments = json!({ "host": host, "after": visit.query.get("after"), "limit": LIMIT });
-    let mut hooks = visit.call::<HookList>(arguments).await?;
+    let list = HookList {
+        host: host.clone(),
+        after: visit.query.owned("after"),
+        limit: Some(LIMIT),
+    };
+    let mut hooks = visit.call(list).await?;
     let pages = visit.pages(&mut hooks, |one| one.name.clone());
     let rows = hooks.into_iter().map(|one| {
         let is_paused = one.paused.is_some();

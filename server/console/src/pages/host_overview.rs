@@ -7,7 +7,6 @@ use eider_admin::operations::hosts::HostShow;
 use eider_admin::operations::reports::ReportList;
 use eider_admin::operations::rooms::RoomList;
 use eider_admin::operations::sessions::OnlineUsers;
-use serde_json::json;
 
 use super::{accounts, audit, reports};
 use crate::cell::{Action, Cell, text};
@@ -44,47 +43,50 @@ pub async fn page(visit: &Visit) -> Page {
 
 pub async fn sections(visit: &Visit) -> Vec<Section> {
     let host = visit.host();
-    let list = json!({ "host": host, "limit": COUNT_MAX });
+    let details = HostShow {
+        host: host.clone(),
+        check: false,
+        no_usage: false,
+    };
+    let online = OnlineUsers {
+        host: host.clone(),
+        active: None,
+        limit: 1,
+    };
+    let rooms = RoomList {
+        host: Some(host.clone()),
+        limit: Some(COUNT_MAX as u32),
+        ..RoomList::default()
+    };
+    let open = ReportList {
+        host: Some(host.clone()),
+        limit: COUNT_MAX as u32,
+        ..ReportList::default()
+    };
     let (details, online, rooms, open) = tokio::join!(
-        visit.call::<HostShow>(json!({ "host": host })),
-        visit.call::<OnlineUsers>(json!({ "host": host, "limit": 1 })),
-        visit.call::<RoomList>(list.clone()),
-        visit.call::<ReportList>(list),
+        visit.call(details),
+        visit.call(online),
+        visit.call(rooms),
+        visit.call(open)
     );
     let exact = |count: u64| format::number(count as f64);
     let capped = |count: usize| exact(count as u64) + if count < COUNT_MAX { "" } else { "+" };
     let link = |page: &str| url(&format!("/console/{page}"), &[("host", &host)]);
+    let account_count = details.as_ref().ok().and_then(|found| found.accounts);
+    let open_count = open.as_ref().ok().map(Vec::len);
+    let online_count = online.ok().map(|found| found.total);
+    let room_count = rooms.ok().map(|found| found.len());
+    let tiles = [
+        ("Accounts", "accounts", account_count.map(exact)),
+        ("Online", "sessions", online_count.map(exact)),
+        ("Rooms", "rooms", room_count.map(capped)),
+        ("Open reports", "reports", open_count.map(capped)),
+    ];
     let mut sections = Vec::new();
-    for (name, page, count) in [
-        (
-            "Accounts",
-            "accounts",
-            details
-                .as_ref()
-                .ok()
-                .and_then(|found| found.accounts)
-                .map(exact),
-        ),
-        (
-            "Online",
-            "sessions",
-            online.ok().map(|found| exact(found.total)),
-        ),
-        (
-            "Rooms",
-            "rooms",
-            rooms.ok().map(|found| capped(found.len())),
-        ),
-        (
-            "Open reports",
-            "reports",
-            open.as_ref().ok().map(|found| capped(found.len())),
-        ),
-    ] {
+    for (name, page, count) in tiles {
         let href = link(page);
-        sections.extend(
-            count.map(|count| Section::new("", Tile { name, count, href }).class("card tile")),
-        );
+        let tile = count.map(|count| Tile { name, count, href });
+        sections.extend(tile.map(|tile| Section::new("", tile).class("card tile")));
     }
     let mut open = open.unwrap_or_default();
     open.truncate(REPORTS_SHOWN);
@@ -94,21 +96,18 @@ pub async fn sections(visit: &Visit) -> Vec<Section> {
             .push(Section::new("Open reports", reports::table(visit, &open, "")).action(Some(all)));
     }
     if let Ok(details) = &details {
-        sections.push(
-            settings(visit, details)
-                .await
-                .class("card half long-labels"),
-        );
+        let section = settings(visit, details).await;
+        sections.push(section.class("card half long-labels"));
     }
     sections.extend(Section::of("Quotas", details, |details| quotas(&details)).map(Section::half));
     sections
 }
 
 async fn settings(visit: &Visit, host: &HostDetails) -> Section {
-    let policy = visit
-        .call::<ContactPolicyShow>(json!({ "host": host.info.host }))
-        .await
-        .ok();
+    let show = ContactPolicyShow {
+        host: host.info.host.clone(),
+    };
+    let policy = visit.call(show).await.ok();
     let mut rows = Vec::from_iter(policy.map(|policy| {
         (
             "Users may talk to",

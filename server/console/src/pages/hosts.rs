@@ -55,8 +55,11 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
         let rows = visit.hosts().into_iter().map(|host| [name(&host)]);
         return Ok(page.section(Section::new("", Table::new(&["Host"], rows, ""))));
     }
-    let arguments = json!({ "after": visit.query.get("after"), "limit": LIMIT });
-    let mut hosts = visit.call::<HostList>(arguments).await?;
+    let list = HostList {
+        after: visit.query.owned("after"),
+        limit: Some(LIMIT),
+    };
+    let mut hosts = visit.call(list).await?;
     let pages = visit.pages(&mut hosts, |one| one.host.clone());
     let rows = hosts.iter().map(|one| {
         let buttons = cell::buttons(&one.host, actions(&visit, one));
@@ -69,11 +72,15 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
 pub async fn show(visit: Visit) -> Result<Page, Failure> {
     let (host, tab) = (visit.require("host")?, visit.query.get("tab"));
     let check = tab == Some("check");
-    let arguments = json!({ "host": host, "check": check, "no_usage": true });
+    let show = HostShow {
+        host: host.to_owned(),
+        check,
+        no_usage: true,
+    };
     let found = if check {
-        visit.call_untimed::<HostShow>(arguments).await?
+        visit.call_untimed(show).await?
     } else {
-        visit.call::<HostShow>(arguments).await?
+        visit.call(show).await?
     };
     let sections = if check {
         let items: Vec<Value> = found.findings.iter().map(|one| json!(one)).collect();
@@ -123,9 +130,12 @@ fn options(visit: &Visit, host: &HostDetails) -> Table {
 }
 
 pub async fn certificates(visit: Visit) -> Result<Page, Failure> {
-    let after = visit.query.get("after");
-    let arguments = json!({ "host": visit.host_or_all(), "after": after, "limit": LIMIT });
-    let mut found = visit.call::<CertificateList>(arguments).await?;
+    let list = CertificateList {
+        host: visit.host_or_all(),
+        after: visit.query.owned("after"),
+        limit: Some(LIMIT),
+    };
+    let mut found = visit.call(list).await?;
     let pages = visit.pages(&mut found, |one| one.name.clone());
     let rows = found.into_iter().map(|one| {
         let ends = one.ends.unwrap_or_default();

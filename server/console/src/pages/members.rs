@@ -4,7 +4,6 @@ use eider_admin::operations::cluster::ClusterShow;
 use eider_admin::operations::server::ServerStatus;
 use eider_admin::protocol::{ClusterMember, ClusterStatus, Failure, Status};
 use futures_util::future::join_all;
-use serde_json::json;
 
 use crate::cell::{Cell, Tone, text};
 use crate::view::{Details, Page, Section, Table};
@@ -48,11 +47,11 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
 }
 
 async fn members(visit: &Visit) -> Result<Page, Failure> {
-    let status = visit.call::<ServerStatus>(json!({})).await?;
+    let status = visit.call(ServerStatus { member: None }).await?;
     let mut summary = "This server runs alone, without a cluster.".to_owned();
     let mut members = None;
     if visit.in_cluster() {
-        let cluster = visit.call::<ClusterShow>(json!({})).await;
+        let cluster = visit.call(ClusterShow { seen_here: false }).await;
         let mut statuses = Vec::new();
         summary.clear();
         if let Ok(cluster) = &cluster {
@@ -91,8 +90,10 @@ async fn status_of(visit: &Visit, member: &ClusterMember) -> Option<Status> {
     if !member.up {
         return None;
     }
-    let arguments = json!({ "member": member.member });
-    let status = visit.call::<ServerStatus>(arguments).await.ok();
+    let request = ServerStatus {
+        member: Some(member.member.clone()),
+    };
+    let status = visit.call(request).await.ok();
     if status.is_none() {
         visit.silent.lock().insert(member.member.clone());
     }

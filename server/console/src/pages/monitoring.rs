@@ -29,15 +29,17 @@ pub async fn charts(visit: Visit) -> Result<Page, Failure> {
         .get("seconds")
         .and_then(|text| text.parse().ok());
     let seconds: u32 = seconds.unwrap_or(3_600);
-    let arguments = json!({ "seconds": seconds, "member": visit.query.get("member") });
-    let history = visit.call::<MetricHistory>(arguments).await?;
+    let request = MetricHistory {
+        charts: Vec::new(),
+        seconds: Some(seconds),
+        member: visit.query.owned("member"),
+    };
+    let history = visit.call(request).await?;
     let mut page = Page::new("Charts", "A gap means that nothing was measured.");
     page.tabs = visit.tabs("seconds", &PERIODS);
     page.is_live = seconds <= 3_600;
     if visit.in_cluster()
-        && let Ok(cluster) = visit
-            .call::<ClusterShow>(json!({ "seen_here": true }))
-            .await
+        && let Ok(cluster) = visit.call(ClusterShow { seen_here: true }).await
     {
         let mut choices = vec![(String::new(), "All members".to_owned())];
         for one in cluster.members {
@@ -98,10 +100,8 @@ pub fn limit_table(limits: Vec<LimitUse>) -> Table {
 }
 
 pub async fn alerts(visit: Visit) -> Result<Page, Failure> {
-    let (alerts, limits) = tokio::join!(
-        visit.call::<AlertList>(json!({})),
-        visit.call::<LimitList>(json!({ "limit": ROWS })),
-    );
+    let limit = Some(ROWS as u32);
+    let (alerts, limits) = tokio::join!(visit.call(AlertList {}), visit.call(LimitList { limit }));
     let summary = "What needs attention now, and how much of each limit is in use.";
     Ok(Page::new("Alerts and limits", summary)
         .section(Section::of("Alerts", alerts, alert_list))
@@ -118,7 +118,6 @@ pub async fn check(visit: Visit) -> Result<Page, Failure> {
         page = page.action(visit.action("Check another member", "check", &[]));
     }
     page.tabs = visit.tabs("dns", &[("no", "Without DNS"), ("yes", "With DNS")]);
-    let no_dns = visit.query.get("dns") != Some("yes");
     if visit.query.get("run").is_none() {
         let run = Action {
             class: "primary deferred",
@@ -127,9 +126,11 @@ pub async fn check(visit: Visit) -> Result<Page, Failure> {
         let notice = Notice::new("", "The check can take up to a minute.");
         return Ok(page.section(Section::new("Findings", notice).action(Some(run))));
     }
-    let found = visit
-        .call_untimed::<Check>(json!({ "no_dns": no_dns }))
-        .await;
+    let check = Check {
+        member: None,
+        no_dns: visit.query.get("dns") != Some("yes"),
+    };
+    let found = visit.call_untimed(check).await;
     Ok(page.section(Section::of("Findings", found, |found| {
         let items: Vec<Value> = found.iter().map(|one| json!(one)).collect();
         result::findings(&items, "The check found no problems.")

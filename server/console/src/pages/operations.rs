@@ -3,7 +3,6 @@
 use eider_admin::operations::custom::CommandList;
 use eider_admin::operations::table;
 use eider_admin::protocol::Failure;
-use serde_json::json;
 
 use crate::cell;
 use crate::cell::text;
@@ -12,8 +11,12 @@ use crate::visit::{LIMIT, Visit};
 
 pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let host = visit.host_or_all();
-    let arguments = json!({ "host": host, "after": visit.query.get("after"), "limit": LIMIT });
-    let commands = visit.call::<CommandList>(arguments).await;
+    let list = CommandList {
+        host: host.clone(),
+        after: visit.query.owned("after"),
+        limit: Some(LIMIT),
+    };
+    let commands = visit.call(list).await;
     let commands = Section::of("Custom commands", commands, |mut commands| {
         let pages = visit.pages(&mut commands, |one| one.name.clone());
         let rows = commands.iter().map(|one| {

@@ -8,7 +8,6 @@ use eider_admin::operations::cluster::ClusterShow;
 use eider_admin::operations::metrics::MetricHistory;
 use eider_admin::operations::server::ServerStatus;
 use eider_admin::protocol::{Failure, Status};
-use serde_json::json;
 
 use super::{host_overview, members, monitoring};
 use crate::cell::{Action, text};
@@ -35,11 +34,15 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
         return Ok(host_overview::page(&visit).await);
     }
     let charts = ["sessions", "stanzas", "traffic", "latency", "cpu", "memory"];
+    let history = MetricHistory {
+        charts: Vec::from(charts.map(str::to_owned)),
+        ..MetricHistory::default()
+    };
     let (status, history, alerts, limits) = tokio::join!(
-        visit.call::<ServerStatus>(json!({})),
-        visit.call::<MetricHistory>(json!({ "charts": charts })),
-        visit.call::<AlertList>(json!({})),
-        visit.call::<LimitList>(json!({ "limit": 100 })),
+        visit.call(ServerStatus { member: None }),
+        visit.call(history),
+        visit.call(AlertList {}),
+        visit.call(LimitList { limit: Some(100) }),
     );
     let status = status?;
     let has_no_alerts = alerts.as_ref().is_ok_and(Vec::is_empty);
@@ -120,9 +123,7 @@ async fn server(visit: &Visit, status: &Status) -> Option<Section> {
         ]);
         return Some(Section::new("Server", details).action(details_link));
     }
-    let cluster = visit
-        .call::<ClusterShow>(json!({ "seen_here": true }))
-        .await;
+    let cluster = visit.call(ClusterShow { seen_here: true }).await;
     let section = Section::of("Members", cluster, |cluster| {
         let present = cluster.members.iter().filter(|one| one.role != "removed");
         let rows = present.map(|one| {

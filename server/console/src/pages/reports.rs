@@ -3,7 +3,6 @@
 use eider_admin::operations::host_of;
 use eider_admin::operations::reports::{ReportDetails, ReportInfo, ReportList, ReportShow};
 use eider_admin::protocol::Failure;
-use serde_json::json;
 
 use super::accounts::look_up;
 use crate::cell;
@@ -45,13 +44,14 @@ pub fn table(visit: &Visit, found: &[ReportInfo], empty: &str) -> Table {
 }
 
 pub async fn list(visit: Visit) -> Result<Page, Failure> {
-    let (after, all) = (
-        visit.query.get("after"),
-        visit.query.get("show") == Some("all"),
-    );
-    let arguments =
-        json!({ "host": visit.host_or_all(), "all": all, "after": after, "limit": LIMIT });
-    let mut found = visit.call::<ReportList>(arguments).await?;
+    let all = visit.query.get("show") == Some("all");
+    let list = ReportList {
+        host: visit.host_or_all(),
+        all: Some(all),
+        after: visit.query.owned("after"),
+        limit: LIMIT,
+    };
+    let mut found = visit.call(list).await?;
     let pages = visit.pages(&mut found, |one| one.cursor.clone());
     let empty = if all {
         "Nobody has been reported."
@@ -68,8 +68,11 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
 }
 
 pub async fn show(visit: Visit) -> Result<Page, Failure> {
-    let arguments = json!({ "id": visit.require("id")?, "host": visit.query.get("host") });
-    let found = visit.call::<ReportShow>(arguments).await?;
+    let show = ReportShow {
+        id: visit.require("id")?.to_owned(),
+        host: visit.query.owned("host"),
+    };
+    let found = visit.call(show).await?;
     let report = &found.report;
     let reporter = look_up(&visit, &report.reporter).await;
     let messages = messages(&visit, &found).await;

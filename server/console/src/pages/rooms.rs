@@ -7,7 +7,6 @@ use eider_admin::operations::rooms::{
     RoomAffiliations, RoomInfo, RoomList, RoomOccupants, RoomShow,
 };
 use eider_admin::protocol::Failure;
-use serde_json::json;
 
 use super::accounts::look_up;
 use crate::cell::{Action, Cell, Tone, text};
@@ -26,10 +25,16 @@ fn visibility_badge(is_public: bool) -> Cell {
 }
 
 pub async fn list(visit: Visit) -> Result<Page, Failure> {
-    let (host, after) = (visit.host(), visit.query.get("after"));
+    let host = visit.host();
     let prefix = visit.query.get("prefix").map(str::to_lowercase);
-    let arguments = json!({ "host": host, "prefix": prefix, "after": after, "limit": LIMIT });
-    let mut rooms = visit.call::<RoomList>(arguments).await?;
+    let list = RoomList {
+        host: Some(host.clone()),
+        prefix: prefix.clone(),
+        member: None,
+        after: visit.query.owned("after"),
+        limit: Some(LIMIT),
+    };
+    let mut rooms = visit.call(list).await?;
     let pages = visit.pages(&mut rooms, |one| super::localpart(&one.room));
     let rows = rooms.iter().map(|one| {
         let room = one.room.as_str();
@@ -63,8 +68,8 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
 }
 
 pub async fn show(visit: Visit) -> Result<Page, Failure> {
-    let arguments = json!({ "room": visit.require("room")? });
-    let info = visit.call::<RoomShow>(arguments).await?;
+    let room = visit.require("room")?.to_owned();
+    let info = visit.call(RoomShow { room }).await?;
     let room = ("room", info.room.as_str());
     let list = url("/console/rooms", &[("host", &visit.host())]);
     let title = if info.name.is_empty() {
@@ -115,8 +120,12 @@ fn change_access(visit: &Visit, room: &str, jid: &str, affiliation: &str) -> Cel
 }
 
 async fn occupants(visit: &Visit, room: &str) -> Option<Section> {
-    let arguments = json!({ "room": room, "after": visit.query.get("after"), "limit": LIMIT });
-    let found = visit.call::<RoomOccupants>(arguments).await;
+    let list = RoomOccupants {
+        room: room.to_owned(),
+        after: visit.query.owned("after"),
+        limit: Some(LIMIT),
+    };
+    let found = visit.call(list).await;
     Section::of("Occupants", found, |mut found| {
         let pages = visit.pages(&mut found, |one| one.nick.clone());
         let rows = found.iter().map(|one| {
@@ -138,8 +147,12 @@ async fn occupants(visit: &Visit, room: &str) -> Option<Section> {
 }
 
 async fn affiliations(visit: &Visit, room: &str) -> Option<Section> {
-    let arguments = json!({ "room": room, "after": visit.query.get("after"), "limit": LIMIT });
-    let found = visit.call::<RoomAffiliations>(arguments).await;
+    let list = RoomAffiliations {
+        room: room.to_owned(),
+        after: visit.query.owned("after"),
+        limit: Some(LIMIT),
+    };
+    let found = visit.call(list).await;
     let mut people = HashMap::new();
     for one in found.iter().flatten() {
         people.insert(one.jid.clone(), look_up(visit, &one.jid).await);
@@ -163,8 +176,12 @@ async fn affiliations(visit: &Visit, room: &str) -> Option<Section> {
 
 pub async fn nodes(visit: Visit) -> Result<Page, Failure> {
     let host = visit.host();
-    let arguments = json!({ "host": host, "after": visit.query.get("after"), "limit": LIMIT });
-    let mut nodes = visit.call::<PubsubList>(arguments).await?;
+    let list = PubsubList {
+        host: Some(host.clone()),
+        after: visit.query.owned("after"),
+        limit: Some(LIMIT),
+    };
+    let mut nodes = visit.call(list).await?;
     let pages = visit.pages(&mut nodes, |one| one.node.clone());
     let rows = nodes.iter().map(|one| {
         let node = [("service", one.service.as_str()), ("node", &one.node)];
@@ -190,8 +207,11 @@ pub async fn nodes(visit: Visit) -> Result<Page, Failure> {
 
 pub async fn node(visit: Visit) -> Result<Page, Failure> {
     let (service, node) = (visit.require("service")?, visit.require("node")?);
-    let arguments = json!({ "service": service, "node": node });
-    let info = visit.call::<PubsubShow>(arguments).await?;
+    let show = PubsubShow {
+        service: service.to_owned(),
+        node: node.to_owned(),
+    };
+    let info = visit.call(show).await?;
     let details = Details::new([
         ("Service", text(service)),
         ("Title", text(info.title)),

@@ -3,7 +3,6 @@
 use eider_admin::operations::sessions::SessionList;
 use eider_admin::operations::sessions::listing::SessionInfo;
 use eider_admin::protocol::Failure;
-use serde_json::json;
 
 use crate::cell::{Action, Tone, text};
 use crate::view::{Page, Section, Table};
@@ -11,11 +10,14 @@ use crate::visit::{LIMIT, Visit};
 use crate::{cell, format};
 
 pub async fn list(visit: Visit) -> Result<Page, Failure> {
-    let (account, after) = (visit.query.get("account"), visit.query.get("after"));
-    let account = account.map(|name| visit.address(name));
-    let host = visit.host_or_all().filter(|_| account.is_none());
-    let arguments = json!({ "account": account, "host": host, "after": after, "limit": LIMIT });
-    let sessions = visit.call::<SessionList>(arguments).await?;
+    let account = visit.query.get("account").map(|name| visit.address(name));
+    let list = SessionList {
+        host: visit.host_or_all().filter(|_| account.is_none()),
+        account,
+        after: visit.query.owned("after"),
+        limit: Some(LIMIT),
+    };
+    let sessions = visit.call(list).await?;
     let summary = "Clients that are connected, or that can still resume their session.";
     let table = table(&visit, sessions, "Nobody is connected.");
     Ok(Page::new("Sessions", summary)

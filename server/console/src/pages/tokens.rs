@@ -2,7 +2,6 @@
 
 use eider_admin::operations::tokens::TokenList;
 use eider_admin::protocol::Failure;
-use serde_json::json;
 
 use crate::cell;
 use crate::cell::{Action, Tone, text};
@@ -11,8 +10,12 @@ use crate::visit::{LIMIT, Visit};
 
 pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let host = visit.host_or_all();
-    let arguments = json!({ "host": host, "after": visit.query.get("after"), "limit": LIMIT });
-    let mut tokens = visit.call::<TokenList>(arguments).await?;
+    let list = TokenList {
+        host: host.clone(),
+        after: visit.query.owned("after"),
+        limit: Some(LIMIT),
+    };
+    let mut tokens = visit.call(list).await?;
     let pages = visit.pages(&mut tokens, |one| one.name.clone());
     let rows = tokens.iter().map(|one| {
         let host = host.as_deref().unwrap_or_default();

@@ -3,7 +3,6 @@
 use eider_admin::operations::cluster::{ClusterBusiest, ClusterTraffic};
 use eider_admin::operations::metrics::MetricHistory;
 use eider_admin::protocol::{Failure, HostTraffic, Talker};
-use serde_json::json;
 
 use crate::cell::{Cell, Tone, text};
 use crate::chart::Chart;
@@ -16,10 +15,14 @@ const SUMMARY: &str = "The stanzas that crossed between members in the last one 
 const EMPTY: &str = "No stanza has crossed between members recently.";
 
 pub async fn show(visit: &Visit) -> Result<Page, Failure> {
+    let history = MetricHistory {
+        charts: vec!["cluster-traffic".to_owned()],
+        ..MetricHistory::default()
+    };
     let (history, hosts, names) = tokio::join!(
-        visit.call::<MetricHistory>(json!({ "charts": ["cluster-traffic"] })),
-        visit.call::<ClusterTraffic>(json!({})),
-        visit.call::<ClusterBusiest>(json!({})),
+        visit.call(history),
+        visit.call(ClusterTraffic {}),
+        visit.call(ClusterBusiest {}),
     );
     let hosts = host_table(visit, hosts?);
     let chart = history.ok().and_then(|history| {

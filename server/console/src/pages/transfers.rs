@@ -2,7 +2,6 @@
 
 use eider_admin::operations::transfers::TransferList;
 use eider_admin::protocol::Failure;
-use serde_json::json;
 
 use crate::cell::text;
 use crate::view::{Page, Section, Table};
@@ -10,13 +9,14 @@ use crate::visit::{LIMIT, Visit};
 use crate::{cell, format};
 
 pub async fn list(visit: Visit) -> Result<Page, Failure> {
-    let arguments = json!({
-        "host": visit.host_or_all(),
-        "account": visit.query.get("account"),
-        "after": visit.query.get("after"),
-        "limit": LIMIT,
-    });
-    let mut found = visit.call::<TransferList>(arguments).await?;
+    let list = TransferList {
+        host: visit.host_or_all(),
+        account: visit.query.owned("account"),
+        month: None,
+        after: visit.query.owned("after"),
+        limit: LIMIT,
+    };
+    let mut found = visit.call(list).await?;
     let pages = visit.pages(&mut found, |one| one.cursor.clone());
     let rows = found.iter().map(|one| {
         [

@@ -3,7 +3,6 @@
 use eider_admin::operations::invitations::InvitationList;
 use eider_admin::operations::notices::NoticeShow;
 use eider_admin::protocol::Failure;
-use serde_json::json;
 
 use crate::cell::{Action, Tone, text};
 use crate::view::{Details, Page, Section, Table};
@@ -11,9 +10,12 @@ use crate::visit::{LIMIT, Visit};
 use crate::{cell, format};
 
 pub async fn invitations(visit: Visit) -> Result<Page, Failure> {
-    let after = visit.query.get("after");
-    let arguments = json!({ "host": visit.host_or_all(), "after": after, "limit": LIMIT });
-    let mut found = visit.call::<InvitationList>(arguments).await?;
+    let list = InvitationList {
+        host: visit.host_or_all(),
+        after: visit.query.owned("after"),
+        limit: LIMIT,
+    };
+    let mut found = visit.call(list).await?;
     let pages = visit.pages(&mut found, |one| one.cursor.clone().unwrap_or_default());
     let rows = found.iter().map(|one| {
         let invitee = match &one.name {
@@ -63,7 +65,7 @@ pub async fn invitations(visit: Visit) -> Result<Page, Failure> {
 
 pub async fn announcements(visit: Visit) -> Result<Page, Failure> {
     let host = visit.host();
-    let texts = visit.call::<NoticeShow>(json!({ "host": host })).await?;
+    let texts = visit.call(NoticeShow { host: host.clone() }).await?;
     let fixed = [("host", host.as_str())];
     let section = |title: &str, when: &str, message: Option<String>, operation: &str| {
         let message = message.map_or_else(|| text("None").class("none"), text);

@@ -3,9 +3,9 @@
 use std::collections::HashSet;
 
 use eider_admin::operations::groups::GroupSet;
-use eider_admin::operations::profiles::{ProfileSet, ProfileShow};
-use eider_admin::operations::users::{UserAdd, UserFind, UserPasswd, UserSet};
-use eider_admin::protocol::Failure;
+use eider_admin::operations::profiles::ProfileSet;
+use eider_admin::operations::users::{UserAdd, UserPasswd, UserSet};
+use eider_admin::protocol::{Failure, Password};
 use serde_json::json;
 
 use super::{Entered, Outcome, TaskForm, contact_policy, groups};
@@ -35,17 +35,15 @@ fn password_field(visit: &Visit) -> Field {
         .help(&help)
 }
 
-fn password<'a>(visit: &Visit, entered: &'a Entered) -> Result<&'a str, Failure> {
-    let (password, minimum) = (
-        entered.values.get("password").unwrap_or_default(),
-        password_minimum(visit),
-    );
+fn password(visit: &Visit, entered: &Entered) -> Result<Password, Failure> {
+    let password = entered.values.owned("password").unwrap_or_default();
+    let minimum = password_minimum(visit);
     if password.chars().count() < minimum {
         return Err(Failure::usage(format!(
             "the password needs at least {minimum} characters"
         )));
     }
-    Ok(password)
+    Ok(Password(password))
 }
 
 /// Saves the changed parts of the profile, and joins or leaves the groups whose checkboxes differ from `current`.
@@ -56,20 +54,29 @@ async fn save_profile(
     current: &[String],
 ) -> Result<(), Failure> {
     let [name, email, phone] = ["name", "email", "phone"].map(|field| entered.if_changed(field));
-    if name.or(email).or(phone).is_some() {
-        let profile = json!({ "account": account, "name": name, "email": email, "phone": phone });
-        visit.call_untimed::<ProfileSet>(profile).await?;
+    if name.is_some() || email.is_some() || phone.is_some() {
+        let profile = ProfileSet {
+            account: account.to_owned(),
+            name,
+            email,
+            phone,
+        };
+        visit.call(profile).await?;
     }
     let selected: HashSet<&str> = entered.values.all("groups").into_iter().collect();
     for group in groups::editable(visit).await? {
         let is_selected = selected.contains(group.as_str());
         if is_selected != current.contains(&group) {
-            let change = if is_selected { "add" } else { "remove" };
-            visit
-                .call_untimed::<GroupSet>(
-                    json!({ "group": visit.address(&group), change: [account] }),
-                )
-                .await?;
+            let mut change = GroupSet {
+                group: visit.address(&group),
+                ..GroupSet::default()
+            };
+            if is_selected {
+                change.add.push(account.to_owned());
+            } else {
+                change.remove.push(account.to_owned());
+            }
+            visit.call(change).await?;
         }
     }
     Ok(())
@@ -92,8 +99,9 @@ pub(super) async fn add_form(visit: &Visit) -> Result<TaskForm, Failure> {
 }
 
 pub(super) async fn add(visit: &Visit, entered: &Entered) -> Result<Outcome, Failure> {
-    let arguments = json!({ "account": visit.address(entered.text("account")), "password": password(visit, entered)? });
-    let added = visit.call_untimed::<UserAdd>(arguments).await?;
+    let account = visit.address(entered.text("account"));
+    let password = Some(password(visit, entered)?);
+    let added = visit.call(UserAdd { account, password }).await?;
     let saved = save_profile(visit, entered, &added.account, &[]).await;
     saved.map_err(|failure| {
         failure.hint("the account was created; open it to set its name and groups")
@@ -102,9 +110,9 @@ pub(super) async fn add(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
 }
 
 pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
-    let account = json!({ "account": visit.require("account")? });
-    let info = visit.call::<UserFind>(account.clone()).await?;
-    let profile = visit.call::<ProfileShow>(account).await?;
+    let account = visit.require("account")?;
+    let info = visit.account(account).await?;
+    let profile = visit.profile(account).await?;
     let mut fields = vec![
         Field::new("name", "Full name", &profile.name.unwrap_or_default()).optional(),
         Field::new("email", "Email", &profile.email.unwrap_or_default()).optional(),
@@ -128,20 +136,17 @@ pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
 
 pub(super) async fn edit(visit: &Visit, entered: &Entered) -> Result<Outcome, Failure> {
     let account = visit.require("account")?;
-    let (talks_to, trust) = (
-        contact_policy::change(entered)?,
-        entered.if_changed("trust"),
-    );
-    if talks_to.is_some() || trust.is_some() {
-        visit
-            .call_untimed::<UserSet>(
-                json!({ "account": account, "talks_to": talks_to, "trust": trust }),
-            )
-            .await?;
+    let talks_to = contact_policy::change(entered)?;
+    let trust = serde_json::from_value(json!(entered.if_changed("trust")));
+    let change = UserSet {
+        account: account.to_owned(),
+        trust: trust.map_err(|error| Failure::usage(error.to_string()))?,
+        talks_to,
+    };
+    if change.talks_to.is_some() || change.trust.is_some() {
+        visit.call(change).await?;
     }
-    let profile = visit
-        .call::<ProfileShow>(json!({ "account": account }))
-        .await?;
+    let profile = visit.profile(account).await?;
     save_profile(visit, entered, account, &profile.groups).await?;
     Ok(Outcome::Done("user-set"))
 }
@@ -159,8 +164,8 @@ pub(super) async fn password_form(visit: &Visit) -> Result<TaskForm, Failure> {
 }
 
 pub(super) async fn set_password(visit: &Visit, entered: &Entered) -> Result<Outcome, Failure> {
-    let arguments =
-        json!({ "account": visit.require("account")?, "password": password(visit, entered)? });
-    visit.call_untimed::<UserPasswd>(arguments).await?;
+    let account = visit.require("account")?.to_owned();
+    let password = password(visit, entered)?;
+    visit.call(UserPasswd { account, password }).await?;
     Ok(Outcome::Done("user-passwd"))
 }

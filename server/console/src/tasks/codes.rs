@@ -4,9 +4,8 @@ use std::collections::HashSet;
 
 use askama::Template;
 use eider_admin::operations::invitations::InvitationReset;
-use eider_admin::operations::users::{UserFind, UserList};
+use eider_admin::operations::users::UserList;
 use eider_admin::protocol::{AccountInfo, Failure};
-use serde_json::json;
 
 use super::{Entered, Outcome, TaskForm, groups, validity};
 use crate::cell::{Action, Text};
@@ -78,16 +77,19 @@ async fn sheets(
         let mut people = Vec::new();
         for member in group.members.iter().map(|name| format!("{name}@{host}")) {
             if is_selected && printed.insert(member.clone()) {
-                people.push(visit.call::<UserFind>(json!({ "account": member })).await?);
+                people.push(visit.account(&member).await?);
             }
             grouped.insert(member);
         }
         sheets.push((group.name, people));
     }
     if entered.is_on("ungrouped") {
-        let mut people = visit
-            .call::<UserList>(json!({ "host": visit.host(), "limit": CODES_MAX + 1 }))
-            .await?;
+        let list = UserList {
+            host: Some(host),
+            limit: CODES_MAX as u32 + 1,
+            ..UserList::default()
+        };
+        let mut people = visit.call(list).await?;
         if people.len() > CODES_MAX {
             return Err(Failure::usage(format!(
                 "a host with more than {CODES_MAX} accounts can print codes only by group"
@@ -105,10 +107,8 @@ async fn sheets(
 }
 
 pub(super) async fn run(visit: &Visit, entered: &Entered) -> Result<Outcome, Failure> {
-    let (valid_seconds, sheets) = (
-        entered.number("valid_seconds")?,
-        sheets(visit, entered).await?,
-    );
+    let valid_seconds = entered.valid_seconds()?;
+    let sheets = sheets(visit, entered).await?;
     let count: usize = sheets.iter().map(|(_, people)| people.len()).sum();
     if count == 0 {
         let hint = "for a forgotten password, open the account and choose \"Reset link\"";
@@ -129,8 +129,11 @@ pub(super) async fn run(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
     for (title, people) in sheets {
         let mut cards = Vec::new();
         for person in people {
-            let arguments = json!({ "account": person.account, "valid_seconds": valid_seconds });
-            let created = visit.call_untimed::<InvitationReset>(arguments).await?;
+            let reset = InvitationReset {
+                account: person.account.clone(),
+                valid_seconds,
+            };
+            let created = visit.call(reset).await?;
             let link = created.link.unwrap_or(created.uri);
             cards.push(Card {
                 name: Text::new(person.name.unwrap_or_default()),

@@ -46,7 +46,7 @@ pub(super) fn change(entered: &Entered) -> Result<Option<String>, Failure> {
     {
         return Ok(None);
     }
-    match entered.optional("talks_to") {
+    match entered.optional("talks_to").as_deref() {
         Some("domains") if entered.words("domains").is_empty() => {
             Err(Failure::usage("enter at least one allowed domain"))
         }

@@ -4,7 +4,6 @@ use eider_admin::operations::contact_policies::ContactPolicySet;
 use eider_admin::operations::groups::{GroupAdd, GroupList, GroupSet, GroupShow};
 use eider_admin::operations::spreadsheets::new_room_address;
 use eider_admin::protocol::Failure;
-use serde_json::json;
 
 use super::{Entered, Outcome, TaskForm, contact_policy};
 use crate::field::Field;
@@ -16,9 +15,12 @@ const HAS_ROOM: &str = "The group has its own chat room";
 
 /// The names of the current host's groups.
 pub(super) async fn names(visit: &Visit, with_directory: bool) -> Result<Vec<String>, Failure> {
-    let mut groups = visit
-        .call::<GroupList>(json!({ "host": visit.host() }))
-        .await?;
+    let list = GroupList {
+        host: Some(visit.host()),
+        after: None,
+        limit: None,
+    };
+    let mut groups = visit.call(list).await?;
     groups.retain(|group| with_directory || !group.from_directory);
     Ok(groups.iter().map(|group| localpart(&group.group)).collect())
 }
@@ -66,17 +68,20 @@ pub(super) async fn add_form(visit: &Visit) -> Result<TaskForm, Failure> {
 
 pub(super) async fn add(visit: &Visit, entered: &Entered) -> Result<Outcome, Failure> {
     let name = entered.text("name");
-    let room = new_room_address(name, &visit.host_options()?).filter(|_| entered.is_on("room"));
-    let (members, everybody) = (members(visit, entered), entered.is_on("everybody"));
-    let arguments = json!({ "group": visit.address(name), "members": members, "room": room, "everybody": everybody });
-    let added = visit.call_untimed::<GroupAdd>(arguments).await?;
+    let group = GroupAdd {
+        group: visit.address(name),
+        members: members(visit, entered),
+        room: new_room_address(name, &visit.host_options()?).filter(|_| entered.is_on("room")),
+        shown_to: Vec::new(),
+        everybody: entered.is_on("everybody"),
+    };
+    let added = visit.call(group).await?;
     Ok(Outcome::Open(page_of(&added.group), "group-add"))
 }
 
 pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
-    let info = visit
-        .call::<GroupShow>(json!({ "group": visit.require("group")? }))
-        .await?;
+    let group = visit.require("group")?.to_owned();
+    let info = visit.call(GroupShow { group }).await?;
     let (name, mut others) = (localpart(&info.group), names(visit, true).await?);
     others.retain(|other| *other != name);
     let rename = Field::new("name", "Name", &name)
@@ -108,23 +113,29 @@ pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
 pub(super) async fn edit(visit: &Visit, entered: &Entered) -> Result<Outcome, Failure> {
     let (group, host) = (visit.require("group")?, visit.host_options()?);
     let name = localpart(group);
-    if let Some(policy) = contact_policy::change(entered)? {
-        visit
-            .call_untimed::<ContactPolicySet>(
-                json!({ "host": host.name, "group": name, "talks_to": policy }),
-            )
-            .await?;
+    if let Some(talks_to) = contact_policy::change(entered)? {
+        let policy = ContactPolicySet {
+            host: host.name.clone(),
+            group: Some(name.clone()),
+            talks_to,
+        };
+        visit.call(policy).await?;
     }
     let has_room = entered.if_changed("room").map(|_| entered.is_on("room"));
-    let arguments = json!({
-        "group": group,
-        "rename": entered.if_changed("name"),
-        "room": new_room_address(&name, &host).filter(|_| has_room == Some(true)),
-        "no_room": has_room == Some(false),
-        "everybody": entered.if_changed("everybody").map(|_| entered.is_on("everybody")),
-        "shown_to": entered.if_changed("shown_to").map(|_| entered.values.all("shown_to")),
-    });
-    let changed = visit.call_untimed::<GroupSet>(arguments).await?;
+    let change = GroupSet {
+        group: group.to_owned(),
+        rename: entered.if_changed("name"),
+        room: new_room_address(&name, &host).filter(|_| has_room == Some(true)),
+        no_room: has_room == Some(false),
+        everybody: entered
+            .if_changed("everybody")
+            .map(|_| entered.is_on("everybody")),
+        shown_to: entered
+            .if_changed("shown_to")
+            .map(|_| entered.selected("shown_to")),
+        ..GroupSet::default()
+    };
+    let changed = visit.call(change).await?;
     Ok(Outcome::Open(page_of(&changed.group), "group-set"))
 }
 
@@ -141,8 +152,12 @@ pub(super) async fn add_members_form(visit: &Visit) -> Result<TaskForm, Failure>
 }
 
 pub(super) async fn add_members(visit: &Visit, entered: &Entered) -> Result<Outcome, Failure> {
-    let arguments = json!({ "group": visit.require("group")?, "add": members(visit, entered) });
-    visit.call_untimed::<GroupSet>(arguments).await?;
+    let change = GroupSet {
+        group: visit.require("group")?.to_owned(),
+        add: members(visit, entered),
+        ..GroupSet::default()
+    };
+    visit.call(change).await?;
     Ok(Outcome::Done("group-set"))
 }
 
@@ -156,8 +171,11 @@ pub(super) async fn remove_member_form(visit: &Visit) -> Result<TaskForm, Failur
 }
 
 pub(super) async fn remove_member(visit: &Visit, _: &Entered) -> Result<Outcome, Failure> {
-    let arguments =
-        json!({ "group": visit.require("group")?, "remove": [visit.require("account")?] });
-    visit.call_untimed::<GroupSet>(arguments).await?;
+    let change = GroupSet {
+        group: visit.require("group")?.to_owned(),
+        remove: vec![visit.require("account")?.to_owned()],
+        ..GroupSet::default()
+    };
+    visit.call(change).await?;
     Ok(Outcome::Done("group-set"))
 }

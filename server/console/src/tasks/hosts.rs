@@ -1,9 +1,11 @@
 //! Adds a host, and changes its everyday settings.
 
+use std::collections::BTreeMap;
+
 use eider_admin::operations::contact_policies::{ContactPolicySet, ContactPolicyShow};
 use eider_admin::operations::hosts::{HostAdd, HostSet, HostShow};
 use eider_admin::protocol::Failure;
-use serde_json::{Map, json};
+use serde_json::json;
 
 use super::{Entered, Outcome, TaskForm, contact_policy};
 use crate::field::Field;
@@ -74,7 +76,8 @@ pub(super) async fn add(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
         .into_iter()
         .map(|name| with_domain(name, host))
         .collect();
-    let (has_admins, mut options) = (!admins.is_empty(), Map::new());
+    let has_admins = !admins.is_empty();
+    let mut options = BTreeMap::new();
     for (key, value) in [
         ("admins", json!(has_admins.then_some(admins))),
         ("console_login", json!(has_admins.then_some(true))),
@@ -97,8 +100,12 @@ pub(super) async fn add(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
             options.insert(key.to_owned(), value);
         }
     }
-    let arguments = json!({ "host": host, "options": options, "no_dns": !entered.is_on("dns") });
-    let added = visit.call_untimed::<HostAdd>(arguments).await?;
+    let new = HostAdd {
+        host: host.to_owned(),
+        options,
+        no_dns: !entered.is_on("dns"),
+    };
+    let added = visit.call(new).await?;
     Ok(Outcome::result(
         visit,
         Page::new(host, "The host was added."),
@@ -109,9 +116,10 @@ pub(super) async fn add(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
 
 pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
     let host = visit.host_options()?;
-    let policy = visit
-        .call::<ContactPolicyShow>(json!({ "host": host.name }))
-        .await?;
+    let show = ContactPolicyShow {
+        host: host.name.clone(),
+    };
+    let policy = visit.call(show).await?;
     let mut fields = Vec::from(contact_policy::fields(
         "Users may talk to",
         &policy.talks_to,
@@ -124,10 +132,12 @@ pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
     if !host.is_stored {
         summary.push_str(" The other settings are in the server's configuration file.");
     } else if visit.may("host-set") {
-        let mut options = visit
-            .call::<HostShow>(json!({ "host": host.name, "no_usage": true }))
-            .await?
-            .options;
+        let show = HostShow {
+            host: host.name,
+            check: false,
+            no_usage: true,
+        };
+        let mut options = visit.call(show).await?.options;
         for (key, label, choices) in SETTINGS {
             let value = options.remove(key).unwrap_or_default();
             fields.push(match value.as_bool() {
@@ -140,12 +150,16 @@ pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
 }
 
 pub(super) async fn edit(visit: &Visit, entered: &Entered) -> Result<Outcome, Failure> {
-    let (host, mut options) = (visit.host(), Map::new());
-    if let Some(policy) = contact_policy::change(entered)? {
-        visit
-            .call_untimed::<ContactPolicySet>(json!({ "host": host, "talks_to": policy }))
-            .await?;
+    let host = visit.host();
+    if let Some(talks_to) = contact_policy::change(entered)? {
+        let policy = ContactPolicySet {
+            host: host.clone(),
+            group: None,
+            talks_to,
+        };
+        visit.call(policy).await?;
     }
+    let mut options = BTreeMap::new();
     for (key, _, choices) in SETTINGS {
         if let Some(value) = entered.if_changed(key) {
             let value = if choices.is_empty() {
@@ -157,9 +171,7 @@ pub(super) async fn edit(visit: &Visit, entered: &Entered) -> Result<Outcome, Fa
         }
     }
     if !options.is_empty() {
-        visit
-            .call_untimed::<HostSet>(json!({ "host": host, "options": options }))
-            .await?;
+        visit.call(HostSet { host, options }).await?;
     }
     Ok(Outcome::Done("host-set"))
 }

@@ -2,7 +2,6 @@
 
 use eider_admin::operations::spreadsheets::{ImportedUsers, UserImport};
 use eider_admin::protocol::Failure;
-use serde_json::json;
 
 use super::{Entered, Outcome, TaskForm};
 use crate::cell;
@@ -33,8 +32,13 @@ pub(super) async fn form(visit: &Visit) -> Result<TaskForm, Failure> {
 pub(super) async fn run(visit: &Visit, entered: &Entered) -> Result<Outcome, Failure> {
     let (host, file) = (visit.host(), entered.values.get("text").unwrap_or_default());
     let dry_run = !entered.is_on("confirmed");
-    let arguments = json!({ "host": host, "text": file, "dry_run": dry_run, "no_rooms": !entered.is_on("rooms") });
-    let found = visit.call_untimed::<UserImport>(arguments).await?;
+    let import = UserImport {
+        host: host.clone(),
+        text: file.to_owned(),
+        dry_run,
+        no_rooms: !entered.is_on("rooms"),
+    };
+    let found = visit.call(import).await?;
     let list = url("/console/accounts", &[("host", &host)]);
     let page = if found.changes.is_empty() {
         Page::new("Nothing to import", &found.summary())

@@ -2,7 +2,7 @@
 
 use eider_admin::operations::groups::GroupAdd;
 use eider_admin::operations::invitations::InvitationCreate;
-use eider_admin::operations::profiles::{ProfileSet, ProfileShow};
+use eider_admin::operations::profiles::ProfileSet;
 use eider_admin::operations::spreadsheets::new_room_address;
 use eider_admin::protocol::Failure;
 use serde_json::json;
@@ -23,8 +23,7 @@ async fn is_nameless(visit: &Visit) -> bool {
     let Some(account) = own_account(visit).filter(|_| visit.may("profile-set")) else {
         return false;
     };
-    let arguments = json!({ "account": account });
-    let profile = visit.call::<ProfileShow>(arguments).await;
+    let profile = visit.profile(&account).await;
     profile.is_ok_and(|profile| profile.name.is_none())
 }
 
@@ -90,42 +89,44 @@ async fn ensure_group(visit: &Visit, name: &str, joins: bool) -> Result<String, 
     {
         return Ok(same);
     }
-    let room = new_room_address(name, &visit.host_options()?);
-    let members = Vec::from_iter(own_account(visit).filter(|_| joins));
-    let added = visit
-        .call_untimed::<GroupAdd>(
-            json!({ "group": visit.address(name), "members": members, "room": room }),
-        )
-        .await?;
+    let group = GroupAdd {
+        group: visit.address(name),
+        members: Vec::from_iter(own_account(visit).filter(|_| joins)),
+        room: new_room_address(name, &visit.host_options()?),
+        ..GroupAdd::default()
+    };
+    let added = visit.call(group).await?;
     Ok(localpart(&added.group))
 }
 
 pub(super) async fn run(visit: &Visit, entered: &Entered) -> Result<Outcome, Failure> {
-    let mut arguments = json!({
-        "host": visit.host(),
-        "uses": entered.number("uses")?.filter(|uses| *uses != 1),
-        "note": entered.optional("note"),
-        "valid_seconds": entered.number("valid_seconds")?,
-        "name": entered.optional("name"),
-        "from": entered.optional("from").map(|name| visit.address(name)),
-    });
-    let mut groups: Vec<String> = entered
-        .values
-        .all("groups")
-        .into_iter()
-        .map(str::to_owned)
-        .collect();
+    // The numbers are checked before anything is changed.
+    let uses = entered.number("uses")?.filter(|uses| *uses != 1);
+    let valid_seconds = entered.valid_seconds()?;
+    let mut groups = entered.selected("groups");
     if let Some((account, name)) = own_account(visit).zip(entered.optional("own_name")) {
-        let profile = json!({ "account": account, "name": name });
-        visit.call_untimed::<ProfileSet>(profile).await?;
+        let profile = ProfileSet {
+            account,
+            name: Some(name),
+            ..ProfileSet::default()
+        };
+        visit.call(profile).await?;
     }
     if let Some(name) = entered.optional("new_group") {
-        let name = ensure_group(visit, name, entered.is_on("join")).await?;
+        let name = ensure_group(visit, &name, entered.is_on("join")).await?;
         groups.retain(|other| *other != name);
         groups.push(name);
     }
-    arguments["groups"] = json!(groups);
-    let created = visit.call_untimed::<InvitationCreate>(arguments).await?;
+    let invitation = InvitationCreate {
+        host: Some(visit.host()),
+        name: entered.optional("name"),
+        from: entered.optional("from").map(|name| visit.address(&name)),
+        valid_seconds,
+        groups: groups.clone(),
+        uses,
+        note: entered.optional("note"),
+    };
+    let created = visit.call(invitation).await?;
     let (link, info) = (created.link.unwrap_or(created.uri), created.info);
     let shown = json!({ "link": link, "number_of_people": info.uses, "groups": groups, "expires": info.expires });
     let page = Page::new(

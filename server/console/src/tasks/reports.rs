@@ -3,9 +3,8 @@
 use eider_admin::operations::reports::{ReportClose, ReportShow, RoomMessageOrigin};
 use eider_admin::operations::retraction::RoomModerate;
 use eider_admin::operations::rooms::{RoomSet, RoomShow};
-use eider_admin::operations::users::{UserEnable, UserFind};
+use eider_admin::operations::users::UserEnable;
 use eider_admin::protocol::Failure;
-use serde_json::json;
 
 use super::{Entered, Outcome, TaskForm};
 use crate::field::Field;
@@ -14,9 +13,11 @@ use crate::visit::Visit;
 /// The report's messages by one writer in one room. A nickname can have had several users.
 async fn messages(visit: &Visit) -> Result<Vec<RoomMessageOrigin>, Failure> {
     let (writer, room) = (visit.require("writer")?, visit.require("room")?);
-    let report = visit
-        .call::<ReportShow>(json!({ "id": visit.require("id")?, "host": visit.host() }))
-        .await?;
+    let show = ReportShow {
+        id: visit.require("id")?.to_owned(),
+        host: Some(visit.host()),
+    };
+    let report = visit.call(show).await?;
     let origins = report.messages.into_iter().filter_map(|one| one.in_room);
     Ok(origins
         .filter(|one| one.writer == writer && one.room == room)
@@ -49,11 +50,13 @@ pub(super) async fn form(visit: &Visit) -> Result<TaskForm, Failure> {
             .optional()
             .help("Everybody in the room sees it."),
     );
-    let account = visit.call::<UserFind>(json!({ "account": writer })).await;
+    let account = visit.account(writer).await;
     let name = account.ok().and_then(|account| account.name);
     let writer = name.map_or_else(|| writer.to_owned(), |name| format!("{name} ({writer})"));
-    let shown = visit.call::<RoomShow>(json!({ "room": room })).await;
-    let title = shown.ok().map(|room| room.name);
+    let show = RoomShow {
+        room: room.to_owned(),
+    };
+    let title = visit.call(show).await.ok().map(|room| room.name);
     let room = title
         .as_deref()
         .filter(|title| !title.is_empty())
@@ -70,27 +73,36 @@ pub(super) async fn run(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
     let (writer, room) = (visit.require("writer")?, visit.require("room")?);
     if entered.is_on("retract") {
         for message in messages(visit).await? {
-            let arguments =
-                json!({ "room": room, "id": message.id, "reason": entered.optional("reason") });
-            visit.call_untimed::<RoomModerate>(arguments).await?;
+            let retraction = RoomModerate {
+                room: message.room,
+                id: message.id,
+                reason: entered.optional("reason"),
+            };
+            visit.call(retraction).await?;
         }
     }
     if entered.is_on("ban") {
-        visit
-            .call_untimed::<RoomSet>(json!({ "room": room, "affiliations": [[writer, "outcast"]] }))
-            .await?;
+        let ban = RoomSet {
+            room: room.to_owned(),
+            affiliations: vec![(writer.to_owned(), "outcast".to_owned())],
+            ..RoomSet::default()
+        };
+        visit.call(ban).await?;
     }
     if entered.is_on("disable") {
-        visit
-            .call_untimed::<UserEnable>(json!({ "account": writer, "enabled": false }))
-            .await?;
+        let disable = UserEnable {
+            account: writer.to_owned(),
+            enabled: false,
+            withdraw_mechanisms: None,
+        };
+        visit.call(disable).await?;
     }
     if entered.is_on("close") {
-        visit
-            .call_untimed::<ReportClose>(
-                json!({ "id": visit.require("id")?, "host": visit.host() }),
-            )
-            .await?;
+        let close = ReportClose {
+            id: visit.require("id")?.to_owned(),
+            host: Some(visit.host()),
+        };
+        visit.call(close).await?;
     }
     Ok(Outcome::Done("report-resolve"))
 }

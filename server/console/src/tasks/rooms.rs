@@ -1,10 +1,8 @@
 //! Creates a room, and changes its settings and who may use it.
 
 use eider_admin::operations::rooms::{RoomCreate, RoomSet, RoomSetting, RoomShow};
-use eider_admin::operations::users::UserFind;
 use eider_admin::protocol::Failure;
 use eider_xmpp::jid::localpart_from_name;
-use serde_json::json;
 
 use super::{Entered, Outcome, TaskForm};
 use crate::field::Field;
@@ -56,17 +54,21 @@ fn switch(entered: &Entered, name: &str) -> &'static str {
 
 pub(super) async fn add(visit: &Visit, entered: &Entered) -> Result<Outcome, Failure> {
     let name = entered.text("name");
-    let room = with_domain(
-        entered
-            .optional("room")
-            .unwrap_or(&localpart_from_name(name)),
-        &visit.host_options()?.rooms_domain(),
-    );
-    let mut fields = vec![("roomname", name)];
-    fields.extend(["membersonly", "publicroom"].map(|field| (field, switch(entered, field))));
-    let arguments =
-        json!({ "room": room, "owner": visit.address(entered.text("owner")), "fields": fields });
-    let created = visit.call_untimed::<RoomCreate>(arguments).await?;
+    let address = entered
+        .optional("room")
+        .unwrap_or_else(|| localpart_from_name(name));
+    let fields = [
+        ("roomname", name),
+        ("membersonly", switch(entered, "membersonly")),
+        ("publicroom", switch(entered, "publicroom")),
+    ];
+    let room = RoomCreate {
+        room: with_domain(&address, &visit.host_options()?.rooms_domain()),
+        owner: visit.address(entered.text("owner")),
+        fields: Vec::from(fields.map(|(name, value)| (name.to_owned(), value.to_owned()))),
+        ..RoomCreate::default()
+    };
+    let created = visit.call(room).await?;
     Ok(Outcome::Open(
         url("/console/rooms/show", &[("room", &created.room)]),
         "room-create",
@@ -102,17 +104,15 @@ fn field(setting: &RoomSetting) -> Field {
 }
 
 pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
-    let info = visit
-        .call::<RoomShow>(json!({ "room": visit.require("room")? }))
-        .await?;
+    let room = visit.require("room")?.to_owned();
+    let info = visit.call(RoomShow { room }).await?;
     let fields = info.settings.iter().map(field).collect();
     Ok(TaskForm::new("Room settings", info.room, fields).submit("Save"))
 }
 
 pub(super) async fn edit(visit: &Visit, entered: &Entered) -> Result<Outcome, Failure> {
-    let info = visit
-        .call::<RoomShow>(json!({ "room": visit.require("room")? }))
-        .await?;
+    let room = visit.require("room")?.to_owned();
+    let info = visit.call(RoomShow { room }).await?;
     let mut fields = Vec::new();
     for setting in info.settings {
         let values = match setting.kind.as_str() {
@@ -121,15 +121,16 @@ pub(super) async fn edit(visit: &Visit, entered: &Entered) -> Result<Outcome, Fa
             _ if entered.is_on(&setting.name) => entered.values.all(&setting.name),
             _ => vec![""],
         };
-        fields.extend(
-            values
-                .into_iter()
-                .map(|value| (setting.name.clone(), value)),
-        );
+        for value in values {
+            fields.push((setting.name.clone(), value.to_owned()));
+        }
     }
-    visit
-        .call_untimed::<RoomSet>(json!({ "room": info.room, "fields": fields }))
-        .await?;
+    let change = RoomSet {
+        room: info.room,
+        fields,
+        ..RoomSet::default()
+    };
+    visit.call(change).await?;
     Ok(Outcome::Done("room-set"))
 }
 
@@ -155,14 +156,13 @@ pub(super) async fn set_access(visit: &Visit, entered: &Entered) -> Result<Outco
         (Some(jid), _) => jid.to_owned(),
         (None, typed) if typed.contains('@') => typed.trim_start_matches('@').to_owned(),
         // A bare name must be an existing account, so that entering a nickname by mistake does not ban the wrong address.
-        (None, name) => {
-            visit
-                .call::<UserFind>(json!({ "account": visit.address(name) }))
-                .await?
-                .account
-        }
+        (None, name) => visit.account(&visit.address(name)).await?.account,
     };
-    let arguments = json!({ "room": visit.require("room")?, "affiliations": [[jid, entered.text("affiliation")]] });
-    visit.call_untimed::<RoomSet>(arguments).await?;
+    let change = RoomSet {
+        room: visit.require("room")?.to_owned(),
+        affiliations: vec![(jid, entered.text("affiliation").to_owned())],
+        ..RoomSet::default()
+    };
+    visit.call(change).await?;
     Ok(Outcome::Done("room-set"))
 }

@@ -58,9 +58,13 @@ pub(super) async fn form(visit: &Visit) -> Result<TaskForm, Failure> {
 
 pub(super) async fn run(visit: &Visit, entered: &Entered) -> Result<Outcome, Failure> {
     let scopes = [entered.words("preset"), entered.values.all("scopes")].concat();
-    let (name, hosts) = (entered.text("name"), entered.values.all("hosts"));
-    let arguments = json!({ "name": name, "scopes": scopes, "hosts": hosts, "valid_seconds": entered.number("valid_seconds")? });
-    let token = visit.call_untimed::<TokenAdd>(arguments).await?;
+    let new = TokenAdd {
+        name: entered.text("name").to_owned(),
+        scopes: scopes.into_iter().map(str::to_owned).collect(),
+        hosts: entered.selected("hosts"),
+        valid_seconds: entered.valid_seconds()?,
+    };
+    let token = visit.call(new).await?;
     let page = Page::new(
         "API token",
         "Programs send it in the header `Authorization: Bearer`.",
