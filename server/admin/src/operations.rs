@@ -26,6 +26,11 @@ macro_rules! inputs {
             pub $field: $kind,
         )*}
 
+        impl $name {
+            /// The name in its declaration.
+            pub const NAME: &'static str = <Self as super::Operation>::DECLARATION.name;
+        }
+
         impl super::Input for $name {
             const SUMMARY: &'static str = concat!($($summary),+);
             const FIELDS: &'static [(&'static str, &'static str)] =

@@ -6,6 +6,8 @@ use askama::Template;
 use axum::body::Bytes;
 use axum::extract::Path;
 use axum::response::{IntoResponse as _, Redirect, Response};
+use eider_admin::operations::erasure::UserErase;
+use eider_admin::operations::users::UserRemove;
 use eider_admin::operations::{Entry, Request};
 use eider_admin::protocol::{Failure, FailureKind, Reply};
 use eider_base::tasks;
@@ -102,7 +104,10 @@ impl OperationForm {
     fn warning(&self, visit: &Visit) -> String {
         let warning = wording::warning(self.key);
         let account = visit.address(visit.query.get("account").unwrap_or_default());
-        let locks_out = matches!(self.key, "user-disable" | "user-erase" | "user-remove");
+        let locks_out = matches!(
+            self.key,
+            "user-disable" | UserErase::NAME | UserRemove::NAME
+        );
         if !locks_out
             || visit
                 .account_link(&account)

@@ -3,9 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use eider_admin::operations::custom::CommandList;
-use eider_admin::operations::hosts::HostShow;
-use eider_admin::operations::notices::NoticeShow;
+use eider_admin::operations::custom::{CommandList, CommandRun};
+use eider_admin::operations::hosts::{HostAdd, HostSet, HostShow};
+use eider_admin::operations::messages::MessageSend;
+use eider_admin::operations::notices::{MotdSet, NoticeShow, WelcomeSet};
+use eider_admin::operations::tokens::TokenAdd;
 use eider_admin::operations::{Entry, FrontEnd, Limit, table};
 use eider_admin::protocol::Failure;
 use serde_json::Value;
@@ -21,25 +23,25 @@ pub async fn inputs(visit: &Visit, entry: &Entry) -> Result<Vec<Input>, Failure>
         adapt(visit, name, input);
     }
     match (name, visit.query.get("only")) {
-        ("motd-set" | "welcome-set", _) if visit.query.get("host").is_some() => {
+        (MotdSet::NAME | WelcomeSet::NAME, _) if visit.query.get("host").is_some() => {
             let texts = visit.call(NoticeShow { host: visit.host() }).await?;
-            let is_motd = name == "motd-set";
+            let is_motd = name == MotdSet::NAME;
             let text = if is_motd { texts.motd } else { texts.welcome };
             if let Some(input) = all.iter_mut().find(|input| input.path == "text") {
                 input.initial = text.unwrap_or_default();
             }
         }
         // With a host in the query, the form serves a removed host again.
-        ("host-add", _) if visit.query.get("host").is_none() => {
+        (HostAdd::NAME, _) if visit.query.get("host").is_none() => {
             let help = "A cluster then serves all its accounts and rooms on one member, which suits a small host. \
                         This cannot be changed later.";
             all.push(Input::new("options/keep_together", help, Kind::Boolean));
         }
-        ("host-set", Some(option)) => {
+        (HostSet::NAME, Some(option)) => {
             all.retain(|input| input.path != "options");
             all.push(host_option(visit, option).await?);
         }
-        ("command-run", _) if visit.query.get("name").is_some() => {
+        (CommandRun::NAME, _) if visit.query.get("name").is_some() => {
             all.retain(|input| input.path != "arguments");
             all = [command_arguments(visit).await?, all].concat();
         }
@@ -65,7 +67,7 @@ fn adapt(visit: &Visit, operation: &str, input: &mut Input) {
         "scopes" => {
             input.help = input.help.replace(" One per line.", "");
             input.kind = Kind::Several(scopes(visit));
-            input.is_required = operation == "token-add";
+            input.is_required = operation == TokenAdd::NAME;
         }
         "account" | "owner" => input.help = format!("A user name of {host}, or a whole address."),
         "room" => {
@@ -79,7 +81,7 @@ fn adapt(visit: &Visit, operation: &str, input: &mut Input) {
             input.is_advanced = true;
         }
         "body" => input.label = "Message".to_owned(),
-        _ if operation == "message-send" => input.is_advanced = !input.is_required,
+        _ if operation == MessageSend::NAME => input.is_advanced = !input.is_required,
         "withdraw_messages" => input.is_advanced = true,
         "member" => input.is_hidden = !input.is_required && !visit.in_cluster(),
         _ => {}

@@ -27,6 +27,7 @@ use std::sync::Arc;
 use axum::Router;
 use axum::response::Redirect;
 use axum::routing::{MethodRouter, get};
+use eider_admin::operations as ops;
 use eider_admin::protocol::{Failure, FailureKind};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -44,33 +45,33 @@ type MenuItem = (&'static str, &'static str, &'static str);
 pub const MENU: &[(&str, &[MenuItem])] = &[
     ("", &[
         ("/console", "Overview", ""),
-        ("/console/charts", "Charts", "metric-history"),
-        ("/console/alerts", "Alerts and limits", "alert-list"),
-        ("/console/check", "Check", "check"),
+        ("/console/charts", "Charts", ops::metrics::MetricHistory::NAME),
+        ("/console/alerts", "Alerts and limits", ops::alerts::AlertList::NAME),
+        ("/console/check", "Check", ops::check::Check::NAME),
     ]),
     ("Users", &[
-        ("/console/accounts", "Accounts", "user-list"),
-        ("/console/groups", "Groups", "group-list"),
-        ("/console/sessions", "Sessions", "session-list"),
-        ("/console/invitations", "Invitations", "invitation-list"),
-        ("/console/reports", "Abuse reports", "report-list"),
-        ("/console/announcements", "Announcements", "notice-show"),
+        ("/console/accounts", "Accounts", ops::users::UserList::NAME),
+        ("/console/groups", "Groups", ops::groups::GroupList::NAME),
+        ("/console/sessions", "Sessions", ops::sessions::SessionList::NAME),
+        ("/console/invitations", "Invitations", ops::invitations::InvitationList::NAME),
+        ("/console/reports", "Abuse reports", ops::reports::ReportList::NAME),
+        ("/console/announcements", "Announcements", ops::notices::NoticeShow::NAME),
     ]),
     ("Services", &[
-        ("/console/rooms", "Rooms", "room-list"),
-        ("/console/pubsub", "Pubsub", "pubsub-list"),
-        ("/console/uploads", "Uploads", "upload-list"),
-        ("/console/transfers", "File transfers", "transfer-list"),
-        ("/console/federation", "Federation", "federation-list"),
-        ("/console/components", "Components", "component-list"),
+        ("/console/rooms", "Rooms", ops::rooms::RoomList::NAME),
+        ("/console/pubsub", "Pubsub", ops::pubsub::PubsubList::NAME),
+        ("/console/uploads", "Uploads", ops::uploads::UploadList::NAME),
+        ("/console/transfers", "File transfers", ops::transfers::TransferList::NAME),
+        ("/console/federation", "Federation", ops::federation::FederationList::NAME),
+        ("/console/components", "Components", ops::components::ComponentList::NAME),
     ]),
     ("Server", &[
-        ("/console/members", "Members", "status"),
-        ("/console/hosts", "Hosts", "host-show"),
-        ("/console/certificates", "Certificates", "certificate-list"),
-        ("/console/hooks", "Hooks", "hook-list"),
-        ("/console/tokens", "API tokens", "token-list"),
-        ("/console/audit", "Audit log", "audit-list"),
+        ("/console/members", "Members", ops::server::ServerStatus::NAME),
+        ("/console/hosts", "Hosts", ops::hosts::HostShow::NAME),
+        ("/console/certificates", "Certificates", ops::certificates::CertificateList::NAME),
+        ("/console/hooks", "Hooks", ops::hooks::HookList::NAME),
+        ("/console/tokens", "API tokens", ops::tokens::TokenList::NAME),
+        ("/console/audit", "Audit log", ops::audit::AuditList::NAME),
         ("/console/operations", "Operations", ""),
     ]),
 ];

@@ -1,6 +1,9 @@
 //! Shows the result of any operation, by the shape of its JSON.
 
 use askama::Template;
+use eider_admin::operations::hooks::HookAdd;
+use eider_admin::operations::invitations::{InvitationCreate, InvitationReset};
+use eider_admin::operations::tokens::TokenAdd;
 use serde_json::Value;
 
 use crate::cell::{Cell, Tone};
@@ -22,12 +25,12 @@ struct Secret {
 impl Secret {
     /// Takes the secret out of the result of an operation that returns one.
     fn take(operation: &str, result: &mut Value) -> Option<Self> {
-        let is_link = matches!(operation, "invitation-create" | "invitation-reset");
+        let is_link = matches!(operation, InvitationCreate::NAME | InvitationReset::NAME);
         let key = match operation {
             _ if is_link && result["link"].is_string() => "link",
             _ if is_link => "uri",
-            "token-add" => "token",
-            "hook-add" => "secret",
+            TokenAdd::NAME => "token",
+            HookAdd::NAME => "secret",
             _ => return None,
         };
         let text = result.as_object_mut()?.remove(key)?.as_str()?.to_owned();

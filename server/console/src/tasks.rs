@@ -19,6 +19,7 @@ use axum::body::Bytes;
 use axum::extract::Path;
 use axum::http::{HeaderMap, header};
 use axum::response::Response;
+use eider_admin::operations as ops;
 use eider_admin::protocol::{Failure, FailureKind};
 use eider_admin::spreadsheet;
 use futures_util::future::BoxFuture;
@@ -43,7 +44,7 @@ pub struct Task {
 }
 
 macro_rules! task {
-    ($name:literal, $operation:literal, $form:path, $run:path) => {
+    ($name:literal, $operation:expr, $form:path, $run:path) => {
         Task {
             name: $name,
             operation: $operation,
@@ -55,23 +56,23 @@ macro_rules! task {
 
 #[rustfmt::skip]
 const TASKS: &[Task] = &[
-    task!("add-account", "user-add", accounts::add_form, accounts::add),
-    task!("edit-account", "user-set", accounts::edit_form, accounts::edit),
-    task!("set-password", "user-passwd", accounts::password_form, accounts::set_password),
-    task!("import", "user-import", import::form, import::run),
-    task!("print-codes", "invitation-reset", codes::form, codes::run),
-    task!("invite", "invitation-create", invitations::form, invitations::run),
-    task!("add-group", "group-add", groups::add_form, groups::add),
-    task!("edit-group", "group-set", groups::edit_form, groups::edit),
-    task!("add-members", "group-set", groups::add_members_form, groups::add_members),
-    task!("remove-member", "group-set", groups::remove_member_form, groups::remove_member),
-    task!("add-room", "room-create", rooms::add_form, rooms::add),
-    task!("edit-room", "room-set", rooms::edit_form, rooms::edit),
-    task!("room-access", "room-set", rooms::access_form, rooms::set_access),
-    task!("resolve-report", "room-moderate", reports::form, reports::run),
-    task!("add-token", "token-add", tokens::form, tokens::run),
-    task!("add-host", "host-add", hosts::add_form, hosts::add),
-    task!("edit-host", "contact-policy-set", hosts::edit_form, hosts::edit),
+    task!("add-account", ops::users::UserAdd::NAME, accounts::add_form, accounts::add),
+    task!("edit-account", ops::users::UserSet::NAME, accounts::edit_form, accounts::edit),
+    task!("set-password", ops::users::UserPasswd::NAME, accounts::password_form, accounts::set_password),
+    task!("import", ops::spreadsheets::UserImport::NAME, import::form, import::run),
+    task!("print-codes", ops::invitations::InvitationReset::NAME, codes::form, codes::run),
+    task!("invite", ops::invitations::InvitationCreate::NAME, invitations::form, invitations::run),
+    task!("add-group", ops::groups::GroupAdd::NAME, groups::add_form, groups::add),
+    task!("edit-group", ops::groups::GroupSet::NAME, groups::edit_form, groups::edit),
+    task!("add-members", ops::groups::GroupSet::NAME, groups::add_members_form, groups::add_members),
+    task!("remove-member", ops::groups::GroupSet::NAME, groups::remove_member_form, groups::remove_member),
+    task!("add-room", ops::rooms::RoomCreate::NAME, rooms::add_form, rooms::add),
+    task!("edit-room", ops::rooms::RoomSet::NAME, rooms::edit_form, rooms::edit),
+    task!("room-access", ops::rooms::RoomSet::NAME, rooms::access_form, rooms::set_access),
+    task!("resolve-report", ops::retraction::RoomModerate::NAME, reports::form, reports::run),
+    task!("add-token", ops::tokens::TokenAdd::NAME, tokens::form, tokens::run),
+    task!("add-host", ops::hosts::HostAdd::NAME, hosts::add_form, hosts::add),
+    task!("edit-host", ops::contact_policies::ContactPolicySet::NAME, hosts::edit_form, hosts::edit),
 ];
 
 pub fn find(name: &str) -> Option<&'static Task> {

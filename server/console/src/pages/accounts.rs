@@ -1,12 +1,21 @@
 //! The list of accounts, and one account with its sessions, devices, contacts and files.
 
 use eider_admin::accounts::date;
-use eider_admin::operations::devices::ClientList;
+use eider_admin::operations::archive::ArchiveConversations;
+use eider_admin::operations::clear_history::UserClearHistory;
+use eider_admin::operations::devices::{ClientList, ClientRevoke, PushSendTest};
+use eider_admin::operations::erasure::UserErase;
+use eider_admin::operations::invitations::InvitationReset;
+use eider_admin::operations::messages::MessageSend;
 use eider_admin::operations::presence::UserPresence;
-use eider_admin::operations::rosters::RosterShow;
+use eider_admin::operations::rebind::UserRebind;
+use eider_admin::operations::retraction::RoomRetract;
+use eider_admin::operations::rosters::{RosterRemove, RosterSet, RosterShow};
 use eider_admin::operations::sessions::SessionList;
-use eider_admin::operations::uploads::UploadList;
-use eider_admin::operations::users::UserList;
+use eider_admin::operations::sources::UserTest;
+use eider_admin::operations::spreadsheets::UserExport;
+use eider_admin::operations::uploads::{UploadDelete, UploadList};
+use eider_admin::operations::users::{UserAdd, UserEnable, UserFind, UserList, UserRemove};
 use eider_admin::protocol::{AccountInfo, Failure, FailureKind};
 use eider_storage::AccountSource;
 
@@ -21,10 +30,10 @@ use crate::visit::{LIMIT, Visit};
 
 /// The tabs of an account: their parameter, label and operation.
 const TABS: [(&str, &str, &str); 4] = [
-    ("summary", "Summary", "user-find"),
-    ("devices", "Devices", "client-list"),
-    ("contacts", "Contacts", "roster-show"),
-    ("uploads", "Uploads", "upload-list"),
+    ("summary", "Summary", UserFind::NAME),
+    ("devices", "Devices", ClientList::NAME),
+    ("contacts", "Contacts", RosterShow::NAME),
+    ("uploads", "Uploads", UploadList::NAME),
 ];
 
 /// A choice of the filter "Only": its value, its label, and how it narrows the list.
@@ -127,7 +136,7 @@ fn toggle(visit: &Visit, account: &AccountInfo) -> Option<Action> {
         ("Enable", "true")
     };
     let fixed = [("account", account.account.as_str()), ("enabled", enabled)];
-    visit.action(label, "user-enable", &fixed)
+    visit.action(label, UserEnable::NAME, &fixed)
 }
 
 fn role(visit: &Visit, account: &AccountInfo) -> Cell {
@@ -163,9 +172,9 @@ fn set_password(visit: &Visit, account: &AccountInfo) -> Option<Action> {
 pub fn add_account_buttons(visit: &Visit) -> Vec<Action> {
     let mut actions = vec![visit.task("Import spreadsheet", "import", &[])];
     if visit.has_source() {
-        actions.push(visit.action("Test source", "user-test", &[]));
-        actions.push(visit.action("Rebind", "user-rebind", &[]));
-        actions.push(visit.action("Add account", "user-add", &[]));
+        actions.push(visit.action("Test source", UserTest::NAME, &[]));
+        actions.push(visit.action("Rebind", UserRebind::NAME, &[]));
+        actions.push(visit.action("Add account", UserAdd::NAME, &[]));
     } else {
         actions.push(visit.task("Add account", "add-account", &[]));
         actions.push(visit.task("Invite", "invite", &[]).map(Action::primary));
@@ -183,7 +192,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let rows = accounts.iter().map(|one| {
         let name = one.account.as_str();
         let first = if awaits_approval(one) {
-            visit.action("Reject", "user-remove", &[("account", name)])
+            visit.action("Reject", UserRemove::NAME, &[("account", name)])
         } else {
             set_password(&visit, one)
         };
@@ -208,7 +217,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let table = Table::new(&columns, rows, empty(&visit)).pages(pages);
     let host = visit.host();
     let export = visit.link(
-        "user-export",
+        UserExport::NAME,
         "/console/accounts/export",
         &[("host", &host)],
     );
@@ -254,20 +263,24 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
     let fixed = [("account", name)];
     let host = name.rsplit('@').next().unwrap_or_default();
     let list = url("/console/accounts", &[("host", host)]);
-    let archive = visit.link("archive-conversations", "/console/accounts/archive", &fixed);
+    let archive = visit.link(
+        ArchiveConversations::NAME,
+        "/console/accounts/archive",
+        &fixed,
+    );
     let summary_section = Section::new("Account", details(&visit, &account).await?)
         .action(visit.task("Edit", "edit-account", &fixed))
         .action(set_password(&visit, &account))
         .action(
             visit
-                .action("Reset link", "invitation-reset", &fixed)
+                .action("Reset link", InvitationReset::NAME, &fixed)
                 .filter(|_| account.source == "local"),
         )
         .action(toggle(&visit, &account))
-        .action(visit.action("Retract messages", "room-retract", &[("sender", name)]))
-        .action(visit.action("Clear history", "user-clear-history", &fixed))
-        .action(visit.action("Erase", "user-erase", &[fixed[0], ("back", &list)]))
-        .action(visit.action("Remove", "user-remove", &[fixed[0], ("back", &list)]));
+        .action(visit.action("Retract messages", RoomRetract::NAME, &[("sender", name)]))
+        .action(visit.action("Clear history", UserClearHistory::NAME, &fixed))
+        .action(visit.action("Erase", UserErase::NAME, &[fixed[0], ("back", &list)]))
+        .action(visit.action("Remove", UserRemove::NAME, &[fixed[0], ("back", &list)]));
     let tabs = TABS.iter().filter(|tab| visit.may(tab.2));
     let tabs: Vec<(&str, &str)> = tabs.map(|tab| (tab.0, tab.1)).collect();
     let selected = visit.query.get("tab").or(tabs.first().map(|tab| tab.0));
@@ -281,7 +294,7 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
     let mut page = Page::new(name, "")
         .action(archive.map(|href| Action::link("Read archive", href)))
         .action(sessions::trace_button(&visit, name))
-        .action(visit.primary("Send message", "message-send", &[("to", name)]))
+        .action(visit.primary("Send message", MessageSend::NAME, &[("to", name)]))
         .section(is_first.then_some(summary_section))
         .section(tab_section);
     page.tabs = visit.tabs("tab", &tabs);
@@ -318,7 +331,7 @@ async fn devices(visit: &Visit, account: &str) -> Option<Section> {
             };
             let name = one.software.unwrap_or_else(|| unnamed.to_owned());
             let fixed = [("account", account), ("revoke", one.id.as_str())];
-            let revoke = visit.action(button, "client-revoke", &fixed);
+            let revoke = visit.action(button, ClientRevoke::NAME, &fixed);
             let state = if one.connected {
                 cell::badge(Tone::Good, "Connected")
             } else {
@@ -337,7 +350,7 @@ async fn devices(visit: &Visit, account: &str) -> Option<Section> {
         let empty = "No device has identified itself. Clients do so when they log in with SASL2.";
         Table::new(&columns, rows, empty).pages(pages)
     })?;
-    Some(section.action(visit.action("Test push", "push-test", &[("account", account)])))
+    Some(section.action(visit.action("Test push", PushSendTest::NAME, &[("account", account)])))
 }
 
 async fn contacts(visit: &Visit, account: &str) -> Option<Section> {
@@ -351,7 +364,7 @@ async fn contacts(visit: &Visit, account: &str) -> Option<Section> {
         let pages = visit.pages(&mut found, |one| one.jid.clone());
         let rows = found.into_iter().map(|one| {
             let fixed = [("account", account), ("contact", one.jid.as_str())];
-            let remove = visit.action("Remove", "roster-remove", &fixed);
+            let remove = visit.action("Remove", RosterRemove::NAME, &fixed);
             [
                 text(&one.jid).link(visit.account_link(&one.jid)),
                 cell::optional(one.name),
@@ -363,7 +376,7 @@ async fn contacts(visit: &Visit, account: &str) -> Option<Section> {
         let columns = ["Contact", "Name", "Subscription", "Groups", ""];
         Table::new(&columns, rows, "This account has no contacts.").pages(pages)
     })?;
-    Some(section.action(visit.action("Add contact", "roster-set", &[("account", account)])))
+    Some(section.action(visit.action("Add contact", RosterSet::NAME, &[("account", account)])))
 }
 
 async fn files(visit: &Visit, account: &str) -> Option<Section> {
@@ -382,7 +395,10 @@ async fn files(visit: &Visit, account: &str) -> Option<Section> {
                 text(&one.name),
                 cell::size(one.bytes),
                 cell::time(&one.created),
-                cell::buttons(&one.name, [visit.action("Delete", "upload-delete", &fixed)]),
+                cell::buttons(
+                    &one.name,
+                    [visit.action("Delete", UploadDelete::NAME, &fixed)],
+                ),
             ]
         });
         let columns = ["File", "Size", "Uploaded", ""];
@@ -409,6 +425,6 @@ pub async fn uploads(visit: Visit) -> Result<Page, Failure> {
     });
     let table = Table::new(&["Account", "Last logout", ""], rows, empty(&visit)).pages(pages);
     let page = Page::new("Uploads", "Choose an account to see or delete its files.")
-        .action(visit.action("Delete by URL", "upload-delete", &[]));
+        .action(visit.action("Delete by URL", UploadDelete::NAME, &[]));
     Ok(with_filters(&visit, page.section(Section::new("", table))))
 }

@@ -13,8 +13,8 @@ use crate::{cell, layout};
 const FILTERS: [(&str, &str); 3] = [("with", "With"), ("text", "Words"), ("thread", "Thread")];
 
 pub async fn show(visit: Visit) -> Result<Page, Failure> {
-    if !visit.may("archive-messages") {
-        return Err(layout::forbidden("archive-messages"));
+    if !visit.may(ArchiveMessages::NAME) {
+        return Err(layout::forbidden(ArchiveMessages::NAME));
     }
     let account = visit.require("account")?;
     let summary = "These are private messages. Each page that you read is recorded in the audit log, with your reason.";

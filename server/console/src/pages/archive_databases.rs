@@ -1,6 +1,6 @@
 //! The section of the members page that shows the archive databases and the progress of moves.
 
-use eider_admin::operations::archive_databases::ArchiveDbList;
+use eider_admin::operations::archive_databases::{ArchiveDbDrain, ArchiveDbList, ArchiveDbResume};
 
 use crate::cell::{Tone, text};
 use crate::view::{Section, Table};
@@ -17,12 +17,12 @@ pub async fn section(visit: &Visit) -> Option<Section> {
         let (tone, action) = if one.state == "active" {
             (
                 Tone::Good,
-                visit.action("Drain", "archive-db-drain", &fixed),
+                visit.action("Drain", ArchiveDbDrain::NAME, &fixed),
             )
         } else {
             (
                 Tone::Neutral,
-                visit.action("Resume", "archive-db-resume", &fixed),
+                visit.action("Resume", ArchiveDbResume::NAME, &fixed),
             )
         };
         let state = match &one.problem {

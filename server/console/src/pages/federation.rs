@@ -1,7 +1,9 @@
 //! Remote servers and external components.
 
-use eider_admin::operations::components::ComponentList;
-use eider_admin::operations::federation::FederationList;
+use eider_admin::operations::components::{ComponentAdd, ComponentList, ComponentRemove};
+use eider_admin::operations::federation::{
+    FederationClose, FederationList, FederationRetry, FederationTest,
+};
 use eider_admin::protocol::Failure;
 
 use crate::cell::{Cell, Tone, text};
@@ -35,12 +37,16 @@ pub async fn domains(visit: Visit) -> Result<Page, Failure> {
         };
         let domain = [("domain", one.to.as_str())];
         let actions = [
-            visit.action("Test", "federation-test", &[domain[0], ("from", &one.from)]),
+            visit.action(
+                "Test",
+                FederationTest::NAME,
+                &[domain[0], ("from", &one.from)],
+            ),
             visit
-                .action("Retry", "federation-retry", &domain)
+                .action("Retry", FederationRetry::NAME, &domain)
                 .filter(|_| one.waiting > 0),
             visit
-                .action("Close", "federation-close", &domain)
+                .action("Close", FederationClose::NAME, &domain)
                 .filter(|_| is_open),
         ];
         [
@@ -58,7 +64,7 @@ pub async fn domains(visit: Visit) -> Result<Page, Failure> {
         "Remote servers, how each direction is authenticated, and the stanzas that wait for them.";
     let table = Table::new(&columns, rows, empty).pages(pages);
     Ok(Page::new("Federation", summary)
-        .action(visit.primary("Test a domain", "federation-test", &[]))
+        .action(visit.primary("Test a domain", FederationTest::NAME, &[]))
         .section(Section::new("", table)))
 }
 
@@ -77,7 +83,7 @@ pub async fn components(visit: Visit) -> Result<Page, Failure> {
             cell::badge(Tone::Good, "Connected")
         };
         let addresses = one.connections.iter().map(|one| one.address.as_str());
-        let remove = visit.action("Remove", "component-remove", &[("name", name)]);
+        let remove = visit.action("Remove", ComponentRemove::NAME, &[("name", name)]);
         [
             text(name),
             state,
@@ -98,6 +104,6 @@ pub async fn components(visit: Visit) -> Result<Page, Failure> {
     let table = Table::new(&columns, rows, "There are no components.").pages(pages);
     let summary = "Gateways and bots that connect with their own domain (XEP-0114).";
     Ok(Page::new("Components", summary)
-        .action(visit.primary("Add component", "component-add", &[]))
+        .action(visit.primary("Add component", ComponentAdd::NAME, &[]))
         .section(Section::new("", table)))
 }

@@ -1,6 +1,7 @@
 //! Shared groups and their members.
 
-use eider_admin::operations::groups::{GroupInfo, GroupList, GroupShow};
+use eider_admin::operations::groups::{GroupInfo, GroupList, GroupRemove, GroupShow, GroupSync};
+use eider_admin::operations::rooms::RoomShow;
 use eider_admin::protocol::Failure;
 
 use crate::cell;
@@ -39,7 +40,7 @@ fn room(visit: &Visit, group: &GroupInfo) -> Cell {
     let link = group
         .room
         .as_deref()
-        .and_then(|room| visit.link("room-show", "/console/rooms/show", &[("room", room)]));
+        .and_then(|room| visit.link(RoomShow::NAME, "/console/rooms/show", &[("room", room)]));
     cell::optional(group.room.clone()).link(link)
 }
 
@@ -68,7 +69,11 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     Ok(Page::new("Groups", &summary)
         .action(
             visit
-                .action("Read directory", "group-sync", &[("host", host.as_str())])
+                .action(
+                    "Read directory",
+                    GroupSync::NAME,
+                    &[("host", host.as_str())],
+                )
                 .filter(|_| visit.has_source()),
         )
         .action(visit.task("Host settings", "edit-host", &[]))
@@ -139,7 +144,7 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
         &localpart(group.1),
         &format!("A group of {}.", visit.host()),
     )
-    .action(visit.action("Remove group", "group-remove", &[group, ("back", &list)]))
+    .action(visit.action("Remove group", GroupRemove::NAME, &[group, ("back", &list)]))
     .action(
         visit
             .task("Edit or rename", "edit-group", &[group])

@@ -1,6 +1,6 @@
 //! The page that lists the hooks, with their state and their queued events.
 
-use eider_admin::operations::hooks::HookList;
+use eider_admin::operations::hooks::{HookAdd, HookAdopt, HookList, HookRemove, HookTest};
 use eider_admin::protocol::Failure;
 use serde_json::json;
 
@@ -30,10 +30,10 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
         };
         let host = host.as_deref().unwrap_or_default();
         let fixed = [("name", one.name.as_str()), ("host", host)];
-        let test = visit.action("Test", "hook-test", &fixed);
-        let adopt = visit.action("Adopt", "hook-adopt", &fixed);
+        let test = visit.action("Test", HookTest::NAME, &fixed);
+        let adopt = visit.action("Adopt", HookAdopt::NAME, &fixed);
         let adopt = adopt.filter(|_| is_paused);
-        let remove = visit.action("Remove", "hook-remove", &fixed);
+        let remove = visit.action("Remove", HookRemove::NAME, &fixed);
         let hosts = if one.hosts.is_empty() {
             "All".to_owned()
         } else {
@@ -64,7 +64,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let table = Table::new(&columns, rows, empty).pages(pages);
     let summary = "Webhooks, programs and JIDs that are notified of events, or that allow and refuse actions.";
     Ok(Page::new("Hooks", summary)
-        .action(visit.primary("Add hook", "hook-add", &[]))
+        .action(visit.primary("Add hook", HookAdd::NAME, &[]))
         .filter(visit.host_filter(true))
         .section(Section::new("", table)))
 }

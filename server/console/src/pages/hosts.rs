@@ -2,8 +2,8 @@
 
 use eider_admin::hosts::{HostDetails, HostInfo, HostSource, HostState, is_open_to_host_admins};
 use eider_admin::operations::Limit;
-use eider_admin::operations::certificates::CertificateList;
-use eider_admin::operations::hosts::{HostList, HostShow};
+use eider_admin::operations::certificates::{CertificateList, CertificateRenew};
+use eider_admin::operations::hosts::{HostAdd, HostList, HostRemove, HostSet, HostShow};
 use eider_admin::protocol::Failure;
 use eider_config::KEEP_TOGETHER;
 use serde_json::{Value, json};
@@ -37,11 +37,15 @@ fn actions(visit: &Visit, info: &HostInfo) -> Vec<Option<Action>> {
     match (&info.source, &info.state) {
         (HostSource::File, _) => Vec::new(),
         (_, HostState::Served | HostState::Invalid) => {
-            vec![visit.action("Remove", "host-remove", &[host, ("erase", "false"), back])]
+            vec![visit.action(
+                "Remove",
+                HostRemove::NAME,
+                &[host, ("erase", "false"), back],
+            )]
         }
         _ => vec![
-            visit.action("Serve again", "host-add", &[host, back]),
-            visit.action("Erase", "host-remove", &[host, ("erase", "true"), back]),
+            visit.action("Serve again", HostAdd::NAME, &[host, back]),
+            visit.action("Erase", HostRemove::NAME, &[host, ("erase", "true"), back]),
         ],
     }
 }
@@ -51,7 +55,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let summary = "The domains that this server serves. Hosts from the configuration file can only be changed there.";
     let page = Page::new("Hosts", summary)
         .action(visit.task("Add host", "add-host", &[]).map(Action::primary));
-    if !visit.may("host-list") {
+    if !visit.may(HostList::NAME) {
         let rows = visit.hosts().into_iter().map(|host| [name(&host)]);
         return Ok(page.section(Section::new("", Table::new(&["Host"], rows, ""))));
     }
@@ -118,7 +122,7 @@ fn options(visit: &Visit, host: &HostDetails) -> Table {
     options.sort_by_key(|(key, _)| !host.changed.contains(key));
     let rows = options.into_iter().map(|(key, value)| {
         let fixed = [("host", host.info.host.as_str()), ("only", key.as_str())];
-        let change = visit.action("Change", "host-set", &fixed);
+        let change = visit.action("Change", HostSet::NAME, &fixed);
         let is_changed = host.changed.contains(key);
         [
             cell::code(key),
@@ -151,7 +155,7 @@ pub async fn certificates(visit: Visit) -> Result<Page, Failure> {
             Some("local") => "Local CA",
             other => other.unwrap_or_default(),
         };
-        let renew = visit.action("Renew", "certificate-renew", &[("host", &one.host)]);
+        let renew = visit.action("Renew", CertificateRenew::NAME, &[("host", &one.host)]);
         let can_renew = source == "ACME" || one.next_try.is_some();
         [
             text(&one.name),

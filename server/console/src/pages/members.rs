@@ -1,7 +1,7 @@
 //! The members of the cluster, or the single server.
 
-use eider_admin::operations::cluster::ClusterShow;
-use eider_admin::operations::server::ServerStatus;
+use eider_admin::operations::cluster::{ClusterDrain, ClusterRemove, ClusterShow, ClusterTraffic};
+use eider_admin::operations::server::{LogSet, Reload, ServerStatus};
 use eider_admin::protocol::{ClusterMember, ClusterStatus, Failure, Status};
 use futures_util::future::join_all;
 
@@ -35,7 +35,7 @@ pub fn version(member: &ClusterMember) -> Cell {
 }
 
 pub async fn list(visit: Visit) -> Result<Page, Failure> {
-    if !visit.in_cluster() || !visit.may("cluster-traffic") {
+    if !visit.in_cluster() || !visit.may(ClusterTraffic::NAME) {
         return members(&visit).await;
     }
     let mut page = match visit.query.get("tab") {
@@ -79,8 +79,8 @@ async fn members(visit: &Visit) -> Result<Page, Failure> {
         ("Log levels", cell::code(&status.log_levels)),
     ]);
     let this_server = Section::new("This server", details)
-        .action(visit.action("Change log level", "log-set", &[]))
-        .action(visit.action("Reload configuration", "reload", &[]));
+        .action(visit.action("Change log level", LogSet::NAME, &[]))
+        .action(visit.action("Reload configuration", Reload::NAME, &[]));
     let page = Page::new("Members", &summary).section(members);
     let page = page.section(super::archive_databases::section(visit).await);
     Ok(page.section(this_server).live())
@@ -107,9 +107,9 @@ fn table(visit: &Visit, cluster: &ClusterStatus, statuses: Vec<Option<Status>>) 
         let status_cell =
             |show: fn(&Status) -> Cell| status.as_ref().map_or_else(|| text(""), show);
         let action = if one.up {
-            visit.action("Drain", "cluster-drain", &[("member", id)])
+            visit.action("Drain", ClusterDrain::NAME, &[("member", id)])
         } else {
-            visit.action("Remove", "cluster-remove", &[("member", id)])
+            visit.action("Remove", ClusterRemove::NAME, &[("member", id)])
         };
         [
             cell::code(id).note(format!("{} {}", one.address, one.zone)),

@@ -115,7 +115,7 @@ pub async fn check(visit: Visit) -> Result<Page, Failure> {
     let summary = "The findings of `eider check` on this server, each with its fix.";
     let mut page = Page::new("Check", summary);
     if visit.in_cluster() {
-        page = page.action(visit.action("Check another member", "check", &[]));
+        page = page.action(visit.action("Check another member", Check::NAME, &[]));
     }
     page.tabs = visit.tabs("dns", &[("no", "Without DNS"), ("yes", "With DNS")]);
     if visit.query.get("run").is_none() {

@@ -1,6 +1,6 @@
 //! The operator's own commands, and every built-in operation that the caller may run.
 
-use eider_admin::operations::custom::CommandList;
+use eider_admin::operations::custom::{CommandList, CommandRun};
 use eider_admin::operations::table;
 use eider_admin::protocol::Failure;
 
@@ -21,7 +21,11 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
         let pages = visit.pages(&mut commands, |one| one.name.clone());
         let rows = commands.iter().map(|one| {
             let host = host.as_deref().unwrap_or_default();
-            let run = visit.action("Run", "command-run", &[("name", &one.name), ("host", host)]);
+            let run = visit.action(
+                "Run",
+                CommandRun::NAME,
+                &[("name", &one.name), ("host", host)],
+            );
             let name = cell::code(&one.name).note(&one.description);
             [name, cell::buttons(&one.name, [run])]
         });

@@ -30,7 +30,7 @@ const VALUES_MIN: usize = 60;
 const LIMITS_SHOWN: usize = 4;
 
 pub async fn show(visit: Visit) -> Result<Page, Failure> {
-    if !visit.may("status") {
+    if !visit.may(ServerStatus::NAME) {
         return Ok(host_overview::page(&visit).await);
     }
     let charts = ["sessions", "stanzas", "traffic", "latency", "cpu", "memory"];

@@ -1,7 +1,10 @@
 //! The list of abuse reports, and one report with its messages.
 
 use eider_admin::operations::host_of;
-use eider_admin::operations::reports::{ReportDetails, ReportInfo, ReportList, ReportShow};
+use eider_admin::operations::reports::{
+    ReportClose, ReportDetails, ReportForward, ReportInfo, ReportList, ReportShow,
+};
+use eider_admin::operations::rooms::RoomShow;
 use eider_admin::protocol::Failure;
 
 use super::accounts::look_up;
@@ -22,7 +25,7 @@ fn reason(report: &ReportInfo) -> Cell {
 fn close(visit: &Visit, report: &ReportInfo) -> Option<Action> {
     let report_key = [("id", report.id.as_str()), ("host", report.host.as_str())];
     visit
-        .action("Close report", "report-close", &report_key)
+        .action("Close report", ReportClose::NAME, &report_key)
         .filter(|_| report.closed.is_none())
 }
 
@@ -102,7 +105,7 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
         ("Closed", when(&report.closed)),
     ]);
     let report_key = [("id", report.id.as_str()), ("host", report.host.as_str())];
-    let forward = visit.action("Forward", "report-forward", &report_key);
+    let forward = visit.action("Forward", ReportForward::NAME, &report_key);
     Ok(Page::new("Abuse report", "")
         .action(forward.filter(|_| report.to_origin || report.to_third_party))
         .action(close(&visit, report))
@@ -114,7 +117,7 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
 fn room_link(visit: &Visit, occupant: &str) -> Option<String> {
     let (config, (room, _)) = (visit.commands.config.get(), occupant.split_once('/')?);
     host_of(room, &config).filter(|host| visit.caller.hosts.allows(host))?;
-    visit.link("room-show", "/console/rooms/show", &[("room", room)])
+    visit.link(RoomShow::NAME, "/console/rooms/show", &[("room", room)])
 }
 
 async fn messages(visit: &Visit, found: &ReportDetails) -> Table {

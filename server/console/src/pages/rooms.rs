@@ -2,9 +2,12 @@
 
 use std::collections::HashMap;
 
-use eider_admin::operations::pubsub::{PubsubList, PubsubShow};
+use eider_admin::operations::clear_history::RoomClearHistory;
+use eider_admin::operations::messages::MessageSend;
+use eider_admin::operations::pubsub::{PubsubDelete, PubsubList, PubsubPublish, PubsubShow};
+use eider_admin::operations::retraction::RoomRetract;
 use eider_admin::operations::rooms::{
-    RoomAffiliations, RoomInfo, RoomList, RoomOccupants, RoomShow,
+    RoomAffiliations, RoomDestroy, RoomInfo, RoomList, RoomOccupants, RoomShow,
 };
 use eider_admin::protocol::Failure;
 
@@ -38,7 +41,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let pages = visit.pages(&mut rooms, |one| super::localpart(&one.room));
     let rows = rooms.iter().map(|one| {
         let room = one.room.as_str();
-        let send = visit.action("Send message", "message-send", &[("to", room)]);
+        let send = visit.action("Send message", MessageSend::NAME, &[("to", room)]);
         [
             text(room).link(Some(url("/console/rooms/show", &[("room", room)]))),
             text(&one.name),
@@ -56,7 +59,7 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
     let table = Table::new(&columns, rows, empty).pages(pages);
     let search = visit.filter("prefix", "Address starts with");
     Ok(Page::new("Rooms", &format!("The group chats of {host}."))
-        .action(visit.action("Retract messages", "room-retract", &[("host", &host)]))
+        .action(visit.action("Retract messages", RoomRetract::NAME, &[("host", &host)]))
         .action(
             visit
                 .task("Create room", "add-room", &[])
@@ -78,9 +81,9 @@ pub async fn show(visit: Visit) -> Result<Page, Failure> {
         info.name.as_str()
     };
     let mut page = Page::new(title, room.1)
-        .action(visit.action("Clear history", "room-clear-history", &[room]))
-        .action(visit.action("Destroy", "room-destroy", &[room, ("back", &list)]))
-        .action(visit.action("Send message", "message-send", &[("to", room.1)]))
+        .action(visit.action("Clear history", RoomClearHistory::NAME, &[room]))
+        .action(visit.action("Destroy", RoomDestroy::NAME, &[room, ("back", &list)]))
+        .action(visit.action("Send message", MessageSend::NAME, &[("to", room.1)]))
         .action(
             visit
                 .task("Edit settings", "edit-room", &[room])
@@ -192,7 +195,7 @@ pub async fn nodes(visit: Visit) -> Result<Page, Failure> {
             cell::time(&one.created),
             cell::buttons(
                 &one.node,
-                [visit.action("Publish", "pubsub-publish", &node)],
+                [visit.action("Publish", PubsubPublish::NAME, &node)],
             ),
         ]
     });
@@ -228,7 +231,7 @@ pub async fn node(visit: Visit) -> Result<Page, Failure> {
         ("back", "/console/pubsub"),
     ];
     Ok(Page::new(node, "")
-        .action(visit.action("Delete", "pubsub-delete", &fixed))
-        .action(visit.primary("Publish", "pubsub-publish", &fixed[..2]))
+        .action(visit.action("Delete", PubsubDelete::NAME, &fixed))
+        .action(visit.primary("Publish", PubsubPublish::NAME, &fixed[..2]))
         .section(Section::new("", details)))
 }

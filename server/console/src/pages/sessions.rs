@@ -1,7 +1,7 @@
 //! The list of sessions. It needs no database.
 
-use eider_admin::operations::sessions::SessionList;
 use eider_admin::operations::sessions::listing::SessionInfo;
+use eider_admin::operations::sessions::{SessionKick, SessionList, Trace};
 use eider_admin::protocol::Failure;
 
 use crate::cell::{Action, Tone, text};
@@ -27,7 +27,11 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
 }
 
 pub fn trace_button(visit: &Visit, account: &str) -> Option<Action> {
-    let href = visit.link("trace", "/console/sessions/trace", &[("account", account)]);
+    let href = visit.link(
+        Trace::NAME,
+        "/console/sessions/trace",
+        &[("account", account)],
+    );
     href.map(|href| Action::link("Trace", href))
 }
 
@@ -47,7 +51,7 @@ pub fn table(visit: &Visit, mut sessions: Vec<SessionInfo>, empty: &str) -> Tabl
         let queued = format!("{} queued", format::size(one.queue_bytes as f64));
         let [incoming, outgoing] =
             [one.stanzas_in, one.stanzas_out].map(|n| format::number(n as f64));
-        let kick = visit.action("Kick", "session-kick", &[("jid", jid)]);
+        let kick = visit.action("Kick", SessionKick::NAME, &[("jid", jid)]);
         [
             text(account).note(resource).link(visit.account_link(jid)),
             state,

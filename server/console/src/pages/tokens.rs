@@ -1,6 +1,6 @@
 //! The page that lists the API tokens.
 
-use eider_admin::operations::tokens::TokenList;
+use eider_admin::operations::tokens::{TokenList, TokenRemove};
 use eider_admin::protocol::Failure;
 
 use crate::cell;
@@ -35,7 +35,10 @@ pub async fn list(visit: Visit) -> Result<Page, Failure> {
             text(hosts),
             cell::time(&one.created).note(format!("by {}", one.created_by)),
             expires,
-            cell::buttons(&one.name, [visit.action("Revoke", "token-remove", &fixed)]),
+            cell::buttons(
+                &one.name,
+                [visit.action("Revoke", TokenRemove::NAME, &fixed)],
+            ),
         ]
     });
     let columns = ["Token", "Scopes", "Hosts", "Created", "Expires", ""];

@@ -1,6 +1,7 @@
 //! The page about the traffic between cluster members, and the hosts, accounts, rooms and domains that cause it.
 
-use eider_admin::operations::cluster::{ClusterBusiest, ClusterTraffic};
+use eider_admin::operations::cluster::{ClusterBusiest, ClusterPin, ClusterTraffic};
+use eider_admin::operations::hosts::HostShow;
 use eider_admin::operations::metrics::MetricHistory;
 use eider_admin::protocol::{Failure, HostTraffic, Talker};
 
@@ -48,7 +49,7 @@ fn host_table(visit: &Visit, hosts: Vec<HostTraffic>) -> Table {
         let query = [("host", one.host.as_str())];
         let share = one.internal_per_second / one.per_second;
         [
-            text(&one.host).link(visit.link("host-show", "/console/hosts/show", &query)),
+            text(&one.host).link(visit.link(HostShow::NAME, "/console/hosts/show", &query)),
             if one.keep_together {
                 cell::badge(Tone::Good, "One member")
             } else {
@@ -73,7 +74,7 @@ fn host_table(visit: &Visit, hosts: Vec<HostTraffic>) -> Table {
 fn name_table(visit: &Visit, names: Vec<Talker>) -> Table {
     let rows = names.into_iter().map(|one| {
         let name = one.home.name.as_str();
-        let pin = visit.action("Pin", "cluster-pin", &[("name", name)]);
+        let pin = visit.action("Pin", ClusterPin::NAME, &[("name", name)]);
         [
             text(name).link(visit.account_link(name)),
             cell::code(one.home.member.as_deref().unwrap_or("none")),

@@ -1,7 +1,7 @@
 //! Invitations and announcements.
 
-use eider_admin::operations::invitations::InvitationList;
-use eider_admin::operations::notices::NoticeShow;
+use eider_admin::operations::invitations::{InvitationList, InvitationRevoke};
+use eider_admin::operations::notices::{Announce, MotdSet, NoticeShow, WelcomeSet};
 use eider_admin::protocol::Failure;
 
 use crate::cell::{Action, Tone, text};
@@ -36,7 +36,7 @@ pub async fn invitations(visit: Visit) -> Result<Page, Failure> {
             cell::time(&one.expires),
             cell::buttons(
                 &one.id,
-                [visit.action("Revoke", "invitation-revoke", &fixed)],
+                [visit.action("Revoke", InvitationRevoke::NAME, &fixed)],
             ),
         ]
     });
@@ -76,13 +76,18 @@ pub async fn announcements(visit: Visit) -> Result<Page, Failure> {
     let summary =
         format!("Messages to the users of {host}. An announcement reaches everyone who is online.");
     Ok(Page::new("Announcements", &summary)
-        .action(visit.primary("Send announcement", "announce", &fixed))
+        .action(visit.primary("Send announcement", Announce::NAME, &fixed))
         .filter(visit.host_filter(false))
-        .section(section("Message of the day", motd, texts.motd, "motd-set"))
+        .section(section(
+            "Message of the day",
+            motd,
+            texts.motd,
+            MotdSet::NAME,
+        ))
         .section(section(
             "Welcome message",
             welcome,
             texts.welcome,
-            "welcome-set",
+            WelcomeSet::NAME,
         )))
 }

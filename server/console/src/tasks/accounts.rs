@@ -106,7 +106,7 @@ pub(super) async fn add(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
     saved.map_err(|failure| {
         failure.hint("the account was created; open it to set its name and groups")
     })?;
-    Ok(Outcome::Done("user-add"))
+    Ok(Outcome::Done(UserAdd::NAME))
 }
 
 pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
@@ -148,7 +148,7 @@ pub(super) async fn edit(visit: &Visit, entered: &Entered) -> Result<Outcome, Fa
     }
     let profile = visit.profile(account).await?;
     save_profile(visit, entered, account, &profile.groups).await?;
-    Ok(Outcome::Done("user-set"))
+    Ok(Outcome::Done(UserSet::NAME))
 }
 
 pub(super) async fn password_form(visit: &Visit) -> Result<TaskForm, Failure> {
@@ -167,5 +167,5 @@ pub(super) async fn set_password(visit: &Visit, entered: &Entered) -> Result<Out
     let account = visit.require("account")?.to_owned();
     let password = password(visit, entered)?;
     visit.call(UserPasswd { account, password }).await?;
-    Ok(Outcome::Done("user-passwd"))
+    Ok(Outcome::Done(UserPasswd::NAME))
 }

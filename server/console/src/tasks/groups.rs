@@ -27,7 +27,7 @@ pub(super) async fn names(visit: &Visit, with_directory: bool) -> Result<Vec<Str
 
 /// The names of the groups whose members the caller can change.
 pub(super) async fn editable(visit: &Visit) -> Result<Vec<String>, Failure> {
-    if visit.may("group-list") && visit.may("group-set") {
+    if visit.may(GroupList::NAME) && visit.may(GroupSet::NAME) {
         names(visit, false).await
     } else {
         Ok(Vec::new())
@@ -76,7 +76,7 @@ pub(super) async fn add(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
         everybody: entered.is_on("everybody"),
     };
     let added = visit.call(group).await?;
-    Ok(Outcome::Open(page_of(&added.group), "group-add"))
+    Ok(Outcome::Open(page_of(&added.group), GroupAdd::NAME))
 }
 
 pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
@@ -99,7 +99,7 @@ pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
         )
         .any_of(others),
     ]);
-    if visit.may("contact-policy-set") {
+    if visit.may(ContactPolicySet::NAME) {
         let policy = info.talks_to.as_deref().unwrap_or("default");
         fields.extend(contact_policy::fields(
             "Members may talk to",
@@ -136,7 +136,7 @@ pub(super) async fn edit(visit: &Visit, entered: &Entered) -> Result<Outcome, Fa
         ..GroupSet::default()
     };
     let changed = visit.call(change).await?;
-    Ok(Outcome::Open(page_of(&changed.group), "group-set"))
+    Ok(Outcome::Open(page_of(&changed.group), GroupSet::NAME))
 }
 
 pub(super) async fn add_members_form(visit: &Visit) -> Result<TaskForm, Failure> {
@@ -158,7 +158,7 @@ pub(super) async fn add_members(visit: &Visit, entered: &Entered) -> Result<Outc
         ..GroupSet::default()
     };
     visit.call(change).await?;
-    Ok(Outcome::Done("group-set"))
+    Ok(Outcome::Done(GroupSet::NAME))
 }
 
 pub(super) async fn remove_member_form(visit: &Visit) -> Result<TaskForm, Failure> {
@@ -177,5 +177,5 @@ pub(super) async fn remove_member(visit: &Visit, _: &Entered) -> Result<Outcome,
         ..GroupSet::default()
     };
     visit.call(change).await?;
-    Ok(Outcome::Done("group-set"))
+    Ok(Outcome::Done(GroupSet::NAME))
 }

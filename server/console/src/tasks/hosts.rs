@@ -109,7 +109,7 @@ pub(super) async fn add(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
     Ok(Outcome::result(
         visit,
         Page::new(host, "The host was added."),
-        "host-add",
+        HostAdd::NAME,
         json!(added),
     ))
 }
@@ -131,7 +131,7 @@ pub(super) async fn edit_form(visit: &Visit) -> Result<TaskForm, Failure> {
     );
     if !host.is_stored {
         summary.push_str(" The other settings are in the server's configuration file.");
-    } else if visit.may("host-set") {
+    } else if visit.may(HostSet::NAME) {
         let show = HostShow {
             host: host.name,
             check: false,
@@ -173,5 +173,5 @@ pub(super) async fn edit(visit: &Visit, entered: &Entered) -> Result<Outcome, Fa
     if !options.is_empty() {
         visit.call(HostSet { host, options }).await?;
     }
-    Ok(Outcome::Done("host-set"))
+    Ok(Outcome::Done(HostSet::NAME))
 }

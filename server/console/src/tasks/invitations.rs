@@ -20,7 +20,7 @@ fn own_account(visit: &Visit) -> Option<String> {
 
 /// Whether the caller has an account without a name, which a group would list by its address.
 async fn is_nameless(visit: &Visit) -> bool {
-    let Some(account) = own_account(visit).filter(|_| visit.may("profile-set")) else {
+    let Some(account) = own_account(visit).filter(|_| visit.may(ProfileSet::NAME)) else {
         return false;
     };
     let profile = visit.profile(&account).await;
@@ -37,7 +37,7 @@ pub(super) async fn form(visit: &Visit) -> Result<TaskForm, Failure> {
         Field::new("groups", "Add them to these groups", &selected)
             .any_of(groups::editable(visit).await?),
     ];
-    if visit.may("group-add") {
+    if visit.may(GroupAdd::NAME) {
         let help =
             "For example, Family. Its members have each other as contacts, and share a chat room.";
         fields.push(
@@ -133,5 +133,5 @@ pub(super) async fn run(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
         "Invitation",
         "Send the link, or let people scan the code with a phone's camera.",
     );
-    Ok(Outcome::result(visit, page, "invitation-create", shown))
+    Ok(Outcome::result(visit, page, InvitationCreate::NAME, shown))
 }

@@ -32,7 +32,7 @@ pub(super) async fn form(visit: &Visit) -> Result<TaskForm, Failure> {
         Field::checkbox("ban", "Ban the writer from this room", true)
             .help("You can lift the ban on the room's page."),
     ];
-    if visit.may("user-enable")
+    if visit.may(UserEnable::NAME)
         && visit.account_link(writer).is_some()
         && visit.role(writer).is_none()
     {
@@ -42,7 +42,7 @@ pub(super) async fn form(visit: &Visit) -> Result<TaskForm, Failure> {
             false,
         ));
     }
-    if visit.may("report-close") {
+    if visit.may(ReportClose::NAME) {
         fields.push(Field::checkbox("close", "Close the report", true));
     }
     fields.push(

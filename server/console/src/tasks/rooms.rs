@@ -71,7 +71,7 @@ pub(super) async fn add(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
     let created = visit.call(room).await?;
     Ok(Outcome::Open(
         url("/console/rooms/show", &[("room", &created.room)]),
-        "room-create",
+        RoomCreate::NAME,
     ))
 }
 
@@ -131,7 +131,7 @@ pub(super) async fn edit(visit: &Visit, entered: &Entered) -> Result<Outcome, Fa
         ..RoomSet::default()
     };
     visit.call(change).await?;
-    Ok(Outcome::Done("room-set"))
+    Ok(Outcome::Done(RoomSet::NAME))
 }
 
 pub(super) async fn access_form(visit: &Visit) -> Result<TaskForm, Failure> {
@@ -164,5 +164,5 @@ pub(super) async fn set_access(visit: &Visit, entered: &Entered) -> Result<Outco
         ..RoomSet::default()
     };
     visit.call(change).await?;
-    Ok(Outcome::Done("room-set"))
+    Ok(Outcome::Done(RoomSet::NAME))
 }

@@ -69,5 +69,5 @@ pub(super) async fn run(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
         "API token",
         "Programs send it in the header `Authorization: Bearer`.",
     );
-    Ok(Outcome::result(visit, page, "token-add", json!(token)))
+    Ok(Outcome::result(visit, page, TokenAdd::NAME, json!(token)))
 }
