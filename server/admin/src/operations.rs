@@ -125,7 +125,7 @@ pub use self::caller::{
     ALL_READ_SCOPES, ALL_SCOPES, ARCHIVE_SCOPE, Caller, Identity, Limit, authorize, host_of,
 };
 pub use self::context::Context;
-pub use self::declaration::{Declaration, FrontEnd, Needs, Paging, Placement, Tag};
+pub use self::declaration::{Declaration, FrontEnd, Needs, Paging, Placement, Tag, Wording};
 pub use self::request::{Entry, Invocation, Request, Schemas, schema_of};
 use crate::protocol::Failure;
 

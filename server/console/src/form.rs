@@ -102,11 +102,11 @@ impl OperationForm {
 
     /// The warning that the confirmation shows. It is extended if the operation would lock an administrator out.
     fn warning(&self, visit: &Visit) -> String {
-        let warning = wording::warning(self.key);
+        let warning = wording::of(self.key).warning;
         let account = visit.address(visit.query.get("account").unwrap_or_default());
         let locks_out = matches!(
             self.key,
-            "user-disable" | UserErase::NAME | UserRemove::NAME
+            wording::USER_DISABLE | UserErase::NAME | UserRemove::NAME
         );
         if !locks_out
             || visit
@@ -196,7 +196,7 @@ pub async fn submit(visit: Visit, Path(name): Path<String>, body: Bytes) -> Resp
     };
     let back = back(&visit);
     let is_complete = visit.silent.lock().is_empty() && value["pending_members"][0].is_null();
-    if is_complete && !wording::done(operation.key).is_empty() {
+    if is_complete && !wording::of(operation.key).success.is_empty() {
         return redirect_when_done(back, operation.key);
     }
     let mut page = Page::new(&wording::title(operation.key), "This is the result.")

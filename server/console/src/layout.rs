@@ -121,7 +121,7 @@ pub async fn render(visit: &Visit, status: StatusCode, page: Page) -> Response {
         menu: menu(visit),
         user: Text::new(user),
         trouble,
-        done: wording::done(visit.query.get("done").unwrap_or_default()),
+        done: wording::of(visit.query.get("done").unwrap_or_default()).success,
         version: assets::version(),
     };
     respond(status, &document)

@@ -334,7 +334,7 @@ impl Visit {
             query.push(("back", back.as_str()));
         }
         let href = url(&format!("/console/run/{operation}"), &query);
-        let is_safe = wording::warning(operation).is_empty();
+        let is_safe = wording::of(operation).warning.is_empty();
         self.may(operation).then(|| Action {
             class: if is_safe { "" } else { "danger" },
             ..Action::link(label, href)

@@ -139,8 +139,10 @@ impl Operation for ArchiveDbList {
 
 impl Operation for ArchiveDbDrain {
     type Output = ArchiveDbs;
-    const DECLARATION: Declaration =
-        Declaration::changes("server", "archive-db-drain").needs(Needs::Database);
+    const DECLARATION: Declaration = Declaration::changes("server", "archive-db-drain")
+        .needs(Needs::Database)
+        .title("Drain archive database")
+        .success("Its messages are being moved out.");
     audit!(name);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
@@ -150,8 +152,10 @@ impl Operation for ArchiveDbDrain {
 
 impl Operation for ArchiveDbResume {
     type Output = ArchiveDbs;
-    const DECLARATION: Declaration =
-        Declaration::changes("server", "archive-db-resume").needs(Needs::Database);
+    const DECLARATION: Declaration = Declaration::changes("server", "archive-db-resume")
+        .needs(Needs::Database)
+        .title("Resume archive database")
+        .success("It receives messages again.");
     audit!(name);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {

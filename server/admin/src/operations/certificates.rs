@@ -58,7 +58,9 @@ impl Operation for CertificateList {
 
 impl Operation for CertificateRenew {
     type Output = Count;
-    const DECLARATION: Declaration = Declaration::changes("certificates", "certificate-renew");
+    const DECLARATION: Declaration = Declaration::changes("certificates", "certificate-renew")
+        .title("Renew certificates")
+        .success("New certificates are being ordered.");
     concerns!(host);
     audit!(host);
 

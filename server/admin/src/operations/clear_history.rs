@@ -42,8 +42,11 @@ pub struct HistoryCleared {
 
 impl Operation for UserClearHistory {
     type Output = HistoryCleared;
-    const DECLARATION: Declaration =
-        Declaration::changes("accounts", "user-clear-history").needs(Needs::Database);
+    const DECLARATION: Declaration = Declaration::changes("accounts", "user-clear-history")
+        .needs(Needs::Database)
+        .title("Clear history")
+        .success("The history was cleared.")
+        .warning("All archived messages are deleted from the server. Copies on devices remain. This cannot be undone.");
     concerns!(account);
     audit!(account);
 
@@ -60,7 +63,10 @@ impl Operation for RoomClearHistory {
     type Output = HistoryCleared;
     const DECLARATION: Declaration = Declaration::changes("rooms", "room-clear-history")
         .on(Placement::Home)
-        .needs(Needs::Database);
+        .needs(Needs::Database)
+        .title("Clear history")
+        .success("The history was cleared.")
+        .warning("All archived messages are deleted from the server. Copies on devices remain. This cannot be undone.");
     concerns!(room);
     audit!(room);
 

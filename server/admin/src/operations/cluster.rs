@@ -88,7 +88,10 @@ impl Operation for ClusterShow {
 
 impl Operation for ClusterRemove {
     type Output = ();
-    const DECLARATION: Declaration = Declaration::changes("cluster", "cluster-remove");
+    const DECLARATION: Declaration = Declaration::changes("cluster", "cluster-remove")
+        .title("Remove member")
+        .success("The member was removed.")
+        .warning("The member can never join again with its present data.");
 
     fn audit(&self) -> Value {
         json!({ "member": self.member })
@@ -101,7 +104,9 @@ impl Operation for ClusterRemove {
 
 impl Operation for ClusterPin {
     type Output = ();
-    const DECLARATION: Declaration = Declaration::changes("cluster", "cluster-pin");
+    const DECLARATION: Declaration = Declaration::changes("cluster", "cluster-pin")
+        .title("Pin to a member")
+        .success("The pin was changed.");
 
     fn audit(&self) -> Value {
         json!({ "name": self.name, "member": self.member })
@@ -167,8 +172,11 @@ impl Operation for ClusterTraffic {
 
 impl Operation for ClusterDrain {
     type Output = ();
-    const DECLARATION: Declaration =
-        Declaration::changes("cluster", "cluster-drain").on(Placement::Member);
+    const DECLARATION: Declaration = Declaration::changes("cluster", "cluster-drain")
+        .on(Placement::Member)
+        .title("Drain member")
+        .success("The member is handing over its work, and then stops.")
+        .warning("The member stops, and the console cannot start it again.");
 
     fn place(&self, _: &Config) -> Option<&str> {
         self.member.as_deref()

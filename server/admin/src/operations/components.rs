@@ -69,7 +69,9 @@ impl Operation for ComponentAdd {
     type Output = Vec<ComponentInfo>;
     const DECLARATION: Declaration = Declaration::changes("components", "component-add")
         .tagged_in("component", "add")
-        .on(Placement::Keeper);
+        .on(Placement::Keeper)
+        .title("Add component")
+        .success("The component may connect now.");
 
     fn audit(&self) -> Value {
         json!({ "name": self.component.name, "further_names": self.component.further_names })
@@ -86,7 +88,10 @@ impl Operation for ComponentRemove {
     type Output = Vec<ComponentInfo>;
     const DECLARATION: Declaration = Declaration::changes("components", "component-remove")
         .tagged_in("component", "remove")
-        .on(Placement::Keeper);
+        .on(Placement::Keeper)
+        .title("Remove component")
+        .success("The component was removed.")
+        .warning("The component is disconnected, and its secret is deleted.");
     audit!(name);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {

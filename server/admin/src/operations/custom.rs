@@ -124,7 +124,9 @@ impl Operation for CommandList {
 
 impl Operation for CommandRun {
     type Output = CommandOutput;
-    const DECLARATION: Declaration = Declaration::changes("commands", "command-run").ad_hoc();
+    const DECLARATION: Declaration = Declaration::changes("commands", "command-run")
+        .ad_hoc()
+        .title("Run command");
     concerns!(host);
 
     fn audit(&self) -> Value {

@@ -73,6 +73,25 @@ pub enum Paging {
     Cursor,
 }
 
+/// The texts of an operation's form in the console. Each can be empty.
+#[derive(Debug, Clone, Copy)]
+pub struct Wording {
+    /// The heading of the form and the label of its button. Without it, the operation's name is used.
+    pub title: &'static str,
+    /// The message after success. Without it, the result is shown.
+    pub success: &'static str,
+    /// What the confirmation says, if the operation is destructive.
+    pub warning: &'static str,
+}
+
+impl Wording {
+    pub const NONE: Self = Self {
+        title: "",
+        success: "",
+        warning: "",
+    };
+}
+
 /// Describes an operation. Start with [`Declaration::reads`] or [`Declaration::changes`].
 #[derive(Debug, Clone, Copy)]
 pub struct Declaration {
@@ -97,6 +116,7 @@ pub struct Declaration {
     pub streams: bool,
     /// Returns empty values for the fields of a change's result that only a caller with the scope for reading may see.
     pub withheld: Option<fn() -> Value>,
+    pub wording: Wording,
 }
 
 impl Declaration {
@@ -118,6 +138,7 @@ impl Declaration {
             paging: None,
             streams: false,
             withheld: None,
+            wording: Wording::NONE,
         }
     }
 
@@ -200,6 +221,24 @@ impl Declaration {
     /// Keeps it off the network, for example because it takes a path on the server.
     pub const fn control_socket_only(mut self) -> Self {
         self.front_ends = &[FrontEnd::ControlSocket];
+        self
+    }
+
+    /// Sets [`Wording::title`].
+    pub const fn title(mut self, text: &'static str) -> Self {
+        self.wording.title = text;
+        self
+    }
+
+    /// Sets [`Wording::success`].
+    pub const fn success(mut self, text: &'static str) -> Self {
+        self.wording.success = text;
+        self
+    }
+
+    /// Sets [`Wording::warning`].
+    pub const fn warning(mut self, text: &'static str) -> Self {
+        self.wording.warning = text;
         self
     }
 

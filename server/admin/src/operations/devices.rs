@@ -62,8 +62,11 @@ impl Operation for ClientList {
 
 impl Operation for ClientRevoke {
     type Output = Vec<ClientInfo>;
-    const DECLARATION: Declaration =
-        Declaration::changes("accounts", "client-revoke").tagged_with("client", "revoke");
+    const DECLARATION: Declaration = Declaration::changes("accounts", "client-revoke")
+        .tagged_with("client", "revoke")
+        .title("Log out device")
+        .success("The device was logged out.")
+        .warning("The device is disconnected, and needs the password to log in again.");
     concerns!(account);
     audit!(account, revoke);
 
@@ -75,7 +78,9 @@ impl Operation for ClientRevoke {
 
 impl Operation for PushSendTest {
     type Output = Vec<PushTest>;
-    const DECLARATION: Declaration = Declaration::changes("accounts", "push-test").tagged("push");
+    const DECLARATION: Declaration = Declaration::changes("accounts", "push-test")
+        .tagged("push")
+        .title("Test push notifications");
     concerns!(account);
     audit!(account);
 

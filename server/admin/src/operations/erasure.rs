@@ -60,7 +60,9 @@ impl Operation for UserErase {
     type Output = Erased;
     const DECLARATION: Declaration = Declaration::changes("accounts", "user-erase")
         .on(Placement::Keeper)
-        .needs(Needs::Database);
+        .needs(Needs::Database)
+        .title("Erase account")
+        .warning("Its contacts, messages and files are deleted. Not even a backup can undo this.");
     audit!(account, room_messages);
 
     fn concerns(&self) -> Vec<&str> {

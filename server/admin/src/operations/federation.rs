@@ -74,7 +74,8 @@ impl Operation for FederationTest {
     type Output = Vec<Step>;
     const DECLARATION: Declaration = Declaration::changes("federation", "federation-test")
         .tagged_in("federation", "test")
-        .on(Placement::Keeper);
+        .on(Placement::Keeper)
+        .title("Test a domain");
     audit!(domain, from);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
@@ -90,7 +91,9 @@ impl Operation for FederationRetry {
     type Output = Count;
     const DECLARATION: Declaration = Declaration::changes("federation", "federation-retry")
         .tagged_in("federation", "retry")
-        .on(Placement::Keeper);
+        .on(Placement::Keeper)
+        .title("Retry now")
+        .success("The queued stanzas are being sent again.");
     audit!(domain);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
@@ -106,7 +109,10 @@ impl Operation for FederationClose {
     type Output = Count;
     const DECLARATION: Declaration = Declaration::changes("federation", "federation-close")
         .tagged_in("federation", "close")
-        .on(Placement::Keeper);
+        .on(Placement::Keeper)
+        .title("Close streams")
+        .success("The streams were closed.")
+        .warning("Stanzas for this domain wait until a new stream is open.");
     audit!(domain);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {

@@ -424,7 +424,9 @@ impl Operation for GroupAdd {
     const DECLARATION: Declaration = Declaration::changes("groups", "group-add")
         .withholding(group_details)
         .on(Placement::Keeper)
-        .needs(Needs::Database);
+        .needs(Needs::Database)
+        .title("Create shared group")
+        .success("The group was created.");
 
     fn concerns(&self) -> Vec<&str> {
         domain(&self.group)
@@ -467,7 +469,9 @@ impl Operation for GroupSet {
     const DECLARATION: Declaration = Declaration::changes("groups", "group-set")
         .withholding(group_details)
         .on(Placement::Keeper)
-        .needs(Needs::Database);
+        .needs(Needs::Database)
+        .title("Change shared group")
+        .success("The group was changed.");
 
     fn concerns(&self) -> Vec<&str> {
         domain(&self.group)
@@ -493,7 +497,12 @@ impl Operation for GroupRemove {
     type Output = ();
     const DECLARATION: Declaration = Declaration::changes("groups", "group-remove")
         .on(Placement::Keeper)
-        .needs(Needs::Database);
+        .needs(Needs::Database)
+        .title("Remove shared group")
+        .success("The group was removed.")
+        .warning(
+            "Its members lose the contacts and the room membership that only this group gave them.",
+        );
 
     fn concerns(&self) -> Vec<&str> {
         domain(&self.group)
@@ -517,8 +526,9 @@ impl Operation for GroupRemove {
 
 impl Operation for GroupSync {
     type Output = Vec<String>;
-    const DECLARATION: Declaration =
-        Declaration::changes("groups", "group-sync").on(Placement::Keeper);
+    const DECLARATION: Declaration = Declaration::changes("groups", "group-sync")
+        .on(Placement::Keeper)
+        .title("Read groups from the directory");
 
     fn concerns(&self) -> Vec<&str> {
         vec![self.host.as_str()]

@@ -94,7 +94,7 @@ impl Operation for HookList {
 
 impl Operation for HookAdd {
     type Output = HookAdded;
-    const DECLARATION: Declaration = Declaration::changes("hooks", "hook-add");
+    const DECLARATION: Declaration = Declaration::changes("hooks", "hook-add").title("Add hook");
     concerns!(host);
 
     fn audit(&self) -> Value {
@@ -121,7 +121,10 @@ impl Operation for HookAdd {
 
 impl Operation for HookAdopt {
     type Output = ();
-    const DECLARATION: Declaration = Declaration::changes("hooks", "hook-adopt");
+    const DECLARATION: Declaration = Declaration::changes("hooks", "hook-adopt")
+        .title("Adopt hook")
+        .success("The hook is now yours.")
+        .warning("Its target gets the waiting events and all new ones. Its former creator may still control that target.");
     concerns!(host);
     audit!(name, host);
 
@@ -132,8 +135,11 @@ impl Operation for HookAdopt {
 
 impl Operation for HookRemove {
     type Output = ();
-    const DECLARATION: Declaration =
-        Declaration::changes("hooks", "hook-remove").on(Placement::Keeper);
+    const DECLARATION: Declaration = Declaration::changes("hooks", "hook-remove")
+        .on(Placement::Keeper)
+        .title("Remove hook")
+        .success("The hook was removed.")
+        .warning("The hook gets no more events.");
     concerns!(host);
     audit!(name, host);
 
@@ -144,7 +150,7 @@ impl Operation for HookRemove {
 
 impl Operation for HookTest {
     type Output = HookTested;
-    const DECLARATION: Declaration = Declaration::changes("hooks", "hook-test");
+    const DECLARATION: Declaration = Declaration::changes("hooks", "hook-test").title("Test hook");
     concerns!(host);
     audit!(name, host);
 

@@ -95,8 +95,9 @@ impl Operation for HostShow {
 /// could add that host again, without its limits.
 impl Operation for HostAdd {
     type Output = HostChanged;
-    const DECLARATION: Declaration =
-        Declaration::changes("hosts", "host-add").needs(Needs::NewOrExistingDatabase);
+    const DECLARATION: Declaration = Declaration::changes("hosts", "host-add")
+        .needs(Needs::NewOrExistingDatabase)
+        .title("Add host");
     audit!(host, options);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
@@ -109,7 +110,9 @@ impl Operation for HostSet {
     type Output = HostChanged;
     const DECLARATION: Declaration = Declaration::changes("hosts", "host-set")
         .needs(Needs::Database)
-        .ad_hoc();
+        .ad_hoc()
+        .title("Change host")
+        .success("The host was changed.");
     concerns!(host);
     audit!(host, options);
 
@@ -122,7 +125,10 @@ impl Operation for HostRemove {
     type Output = HostChanged;
     const DECLARATION: Declaration = Declaration::changes("hosts", "host-remove")
         .needs(Needs::Database)
-        .on(Placement::Keeper);
+        .on(Placement::Keeper)
+        .title("Remove host")
+        .success("The host is no longer served.")
+        .warning("All users of this host are disconnected. Its data is kept, unless you erase it.");
     audit!(host, erase);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {

@@ -162,7 +162,8 @@ impl Operation for InvitationCreate {
     type Output = Created;
     const DECLARATION: Declaration = Declaration::changes("invitations", "invitation-create")
         .tagged_in("invitation", "create")
-        .needs(Needs::Database);
+        .needs(Needs::Database)
+        .title("Create invitation");
     concerns!(host, from);
     audit!(host, name, from, valid_seconds, groups, uses);
 
@@ -210,7 +211,8 @@ impl Operation for InvitationReset {
     type Output = Created;
     const DECLARATION: Declaration = Declaration::changes("accounts", "invitation-reset")
         .tagged_in("invitation", "reset")
-        .needs(Needs::Database);
+        .needs(Needs::Database)
+        .title("Create password reset link");
     concerns!(account);
     audit!(account, valid_seconds);
 
@@ -270,7 +272,10 @@ impl Operation for InvitationRevoke {
     type Output = Count;
     const DECLARATION: Declaration = Declaration::changes("invitations", "invitation-revoke")
         .tagged_in("invitation", "revoke")
-        .needs(Needs::Database);
+        .needs(Needs::Database)
+        .title("Revoke invitation")
+        .success("The invitation was revoked.")
+        .warning("The link stops working.");
     concerns!(host);
     audit!(id, host);
 
@@ -287,8 +292,10 @@ impl Operation for InvitationRevoke {
 
 impl Operation for UserRelease {
     type Output = Count;
-    const DECLARATION: Declaration =
-        Declaration::changes("accounts", "user-release").needs(Needs::Database);
+    const DECLARATION: Declaration = Declaration::changes("accounts", "user-release")
+        .needs(Needs::Database)
+        .title("Release a removed name")
+        .success("The name was released.");
     concerns!(account);
     audit!(account);
 

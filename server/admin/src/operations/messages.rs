@@ -47,8 +47,10 @@ inputs! {
 
 impl Operation for MessageSend {
     type Output = Sent;
-    const DECLARATION: Declaration =
-        Declaration::changes("messages", "message-send").on(Placement::Home);
+    const DECLARATION: Declaration = Declaration::changes("messages", "message-send")
+        .on(Placement::Home)
+        .title("Send message")
+        .success("The message was sent.");
     audit!(to, from, nick);
 
     fn concerns(&self) -> Vec<&str> {

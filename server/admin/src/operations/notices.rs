@@ -51,7 +51,10 @@ inputs! {
 
 impl Operation for Announce {
     type Output = Count;
-    const DECLARATION: Declaration = Declaration::changes("notices", "announce").ad_hoc();
+    const DECLARATION: Declaration = Declaration::changes("notices", "announce")
+        .ad_hoc()
+        .title("Send announcement")
+        .success("The announcement was sent.");
 
     fn concerns(&self) -> Vec<&str> {
         vec![self.host.as_str()]
@@ -89,7 +92,9 @@ impl Operation for MotdSet {
     type Output = ();
     const DECLARATION: Declaration = Declaration::changes("notices", "motd-set")
         .on(Placement::Keeper)
-        .ad_hoc();
+        .ad_hoc()
+        .title("Set message of the day")
+        .success("The message of the day was changed.");
 
     fn concerns(&self) -> Vec<&str> {
         vec![self.host.as_str()]
@@ -114,7 +119,9 @@ impl Operation for WelcomeSet {
     type Output = ();
     const DECLARATION: Declaration = Declaration::changes("notices", "welcome-set")
         .on(Placement::Keeper)
-        .ad_hoc();
+        .ad_hoc()
+        .title("Set welcome message")
+        .success("The welcome message was changed.");
 
     fn concerns(&self) -> Vec<&str> {
         vec![self.host.as_str()]

@@ -127,7 +127,10 @@ impl Operation for PubsubDelete {
         .tagged_in("pubsub", "delete")
         .withholding(node_details)
         .on(Placement::Keeper)
-        .needs(Needs::Database);
+        .needs(Needs::Database)
+        .title("Delete node")
+        .success("The node was deleted.")
+        .warning("The node's items and subscriptions are deleted. This cannot be undone.");
     concerns!(service);
     audit!(service, node);
 
@@ -145,8 +148,10 @@ impl Operation for PubsubDelete {
 
 impl Operation for PubsubPublish {
     type Output = Published;
-    const DECLARATION: Declaration =
-        Declaration::changes("pubsub", "pubsub-publish").on(Placement::Home);
+    const DECLARATION: Declaration = Declaration::changes("pubsub", "pubsub-publish")
+        .on(Placement::Home)
+        .title("Publish item")
+        .success("The item was published.");
     audit!(from, service, node, id);
 
     fn concerns(&self) -> Vec<&str> {

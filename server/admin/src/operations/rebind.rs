@@ -130,7 +130,9 @@ impl Operation for UserRebind {
     type Output = Rebound;
     const DECLARATION: Declaration = Declaration::changes("accounts", "user-rebind")
         .on(Placement::Keeper)
-        .needs(Needs::Database);
+        .needs(Needs::Database)
+        .title("Rebind to account source")
+        .warning("Whoever has the name in the account source now can read the account's messages.");
     audit!(target, include_disabled);
 
     /// Only administrators of the whole server may run this, because a source's errors reveal the server's configuration.

@@ -114,7 +114,9 @@ impl Operation for ReportClose {
     type Output = ReportInfo;
     const DECLARATION: Declaration = Declaration::changes("reports", "report-close")
         .withholding(report_details)
-        .needs(Needs::Database);
+        .needs(Needs::Database)
+        .title("Close report")
+        .success("The report was closed.");
     concerns!(host);
     audit!(id, host);
 
@@ -133,7 +135,9 @@ impl Operation for ReportClose {
 
 impl Operation for ReportForward {
     type Output = ForwardedReport;
-    const DECLARATION: Declaration = Declaration::changes("reports", "report-forward");
+    const DECLARATION: Declaration = Declaration::changes("reports", "report-forward")
+        .title("Forward report")
+        .success("The report was forwarded.");
     concerns!(host);
     audit!(id, host, to);
 

@@ -65,7 +65,10 @@ fn check_reason(reason: Option<&str>) -> Result<(), Failure> {
 
 impl Operation for RoomModerate {
     type Output = Count;
-    const DECLARATION: Declaration = Declaration::changes("rooms", "room-moderate");
+    const DECLARATION: Declaration = Declaration::changes("rooms", "room-moderate")
+        .title("Retract message")
+        .success("The message was retracted.")
+        .warning("The message is retracted for everybody. This cannot be undone.");
     concerns!(room);
     audit!(room, id, reason);
 
@@ -129,7 +132,11 @@ impl RoomRetract {
 
 impl Operation for RoomRetract {
     type Output = Retracted;
-    const DECLARATION: Declaration = Declaration::changes("rooms", "room-retract");
+    const DECLARATION: Declaration = Declaration::changes("rooms", "room-retract")
+        .title("Retract a user's messages")
+        .warning(
+            "All messages that this user has sent in rooms are retracted. This cannot be undone.",
+        );
 
     fn concerns(&self) -> Vec<&str> {
         Vec::from_iter(self.host.as_deref())

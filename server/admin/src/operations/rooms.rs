@@ -197,7 +197,9 @@ impl Operation for RoomCreate {
     const DECLARATION: Declaration = Declaration::changes("rooms", "room-create")
         .tagged_in("room", "create")
         .on(Placement::Keeper)
-        .needs(Needs::Database);
+        .needs(Needs::Database)
+        .title("Create room")
+        .success("The room was created.");
     concerns!(room, owner);
 
     fn audit(&self) -> Value {
@@ -247,7 +249,9 @@ impl Operation for RoomSet {
         .tagged_in("room", "set")
         .withholding(room_details)
         .on(Placement::Keeper)
-        .needs(Needs::Database);
+        .needs(Needs::Database)
+        .title("Change room")
+        .success("The room was changed.");
     concerns!(room);
 
     fn audit(&self) -> Value {
@@ -277,7 +281,12 @@ impl Operation for RoomDestroy {
         .tagged_in("room", "destroy")
         .withholding(room_details)
         .on(Placement::Keeper)
-        .needs(Needs::Database);
+        .needs(Needs::Database)
+        .title("Destroy room")
+        .success("The room was destroyed.")
+        .warning(
+            "All occupants are removed, and the room's history is deleted. This cannot be undone.",
+        );
     concerns!(room);
     audit!(room, to, reason);
 

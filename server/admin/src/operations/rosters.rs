@@ -78,8 +78,10 @@ impl Operation for RosterShow {
 
 impl Operation for RosterSet {
     type Output = ();
-    const DECLARATION: Declaration =
-        Declaration::changes("rosters", "roster-set").on(Placement::Home);
+    const DECLARATION: Declaration = Declaration::changes("rosters", "roster-set")
+        .on(Placement::Home)
+        .title("Add or change contact")
+        .success("The contact was saved.");
     audit!(account, contact, mutual);
 
     fn concerns(&self) -> Vec<&str> {
@@ -137,8 +139,11 @@ async fn make_contacts(context: &Context, account: &BareJid, contact: &str) -> R
 
 impl Operation for RosterRemove {
     type Output = ();
-    const DECLARATION: Declaration =
-        Declaration::changes("rosters", "roster-remove").on(Placement::Home);
+    const DECLARATION: Declaration = Declaration::changes("rosters", "roster-remove")
+        .on(Placement::Home)
+        .title("Remove contact")
+        .success("The contact was removed.")
+        .warning("The two no longer see each other's presence.");
     concerns!(account);
     audit!(account, contact);
 

@@ -134,7 +134,9 @@ impl Operation for ServerStatus {
 
 impl Operation for Reload {
     type Output = Reloaded;
-    const DECLARATION: Declaration = Declaration::changes("server", "reload").on(Placement::Member);
+    const DECLARATION: Declaration = Declaration::changes("server", "reload")
+        .on(Placement::Member)
+        .title("Reload configuration");
     audit!(member);
 
     fn place(&self, _: &Config) -> Option<&str> {
@@ -180,7 +182,9 @@ impl Operation for LogSet {
     type Output = Levels;
     const DECLARATION: Declaration = Declaration::changes("server", "log-set")
         .tagged_with("log", "level")
-        .on(Placement::Member);
+        .on(Placement::Member)
+        .title("Change log level")
+        .success("The log level was changed.");
     audit!(level, module, for_seconds, member);
 
     fn place(&self, _: &Config) -> Option<&str> {

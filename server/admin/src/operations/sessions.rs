@@ -88,7 +88,10 @@ impl Operation for SessionKick {
     type Output = Count;
     const DECLARATION: Declaration = Declaration::changes("sessions", "session-kick")
         .on(Placement::SessionOrKeeper)
-        .ad_hoc();
+        .ad_hoc()
+        .title("Kick session")
+        .success("The session was closed.")
+        .warning("The client can log in again, unless you disable the account.");
     concerns!(jid);
     audit!(jid);
 

@@ -262,7 +262,8 @@ impl SourceTest {
 impl Operation for UserTest {
     type Output = UserTested;
     // This counts as a change, because it tries a password without the limits on failed logins.
-    const DECLARATION: Declaration = Declaration::changes("accounts", "user-test");
+    const DECLARATION: Declaration =
+        Declaration::changes("accounts", "user-test").title("Test account source");
 
     /// The steps show the server's configuration, which the administrator of one host may not read.
     fn concerns(&self) -> Vec<&str> {

@@ -208,8 +208,9 @@ fn expiry(
 
 impl Operation for TokenAdd {
     type Output = NewToken;
-    const DECLARATION: Declaration =
-        Declaration::changes("tokens", "token-add").needs(Needs::Database);
+    const DECLARATION: Declaration = Declaration::changes("tokens", "token-add")
+        .needs(Needs::Database)
+        .title("Create API token");
     concerns!(hosts);
     audit!(name, scopes, hosts, valid_seconds);
 
@@ -280,8 +281,11 @@ impl Operation for TokenList {
 
 impl Operation for TokenRemove {
     type Output = Count;
-    const DECLARATION: Declaration =
-        Declaration::changes("tokens", "token-remove").needs(Needs::Database);
+    const DECLARATION: Declaration = Declaration::changes("tokens", "token-remove")
+        .needs(Needs::Database)
+        .title("Revoke token")
+        .success("The token was revoked.")
+        .warning("Programs that use this token, or one that it has created, lose their access.");
     concerns!(host);
 
     fn audit(&self) -> Value {

@@ -94,8 +94,11 @@ impl Operation for UploadList {
 
 impl Operation for UploadDelete {
     type Output = DeletedFile;
-    const DECLARATION: Declaration =
-        Declaration::changes("uploads", "upload-delete").needs(Needs::Database);
+    const DECLARATION: Declaration = Declaration::changes("uploads", "upload-delete")
+        .needs(Needs::Database)
+        .title("Delete file")
+        .success("The file was deleted.")
+        .warning("Links to this file stop working. This cannot be undone.");
     concerns!(host);
     audit!(host);
 

@@ -137,7 +137,9 @@ impl Operation for UserAdd {
     const DECLARATION: Declaration = Declaration::changes("accounts", "user-add")
         .on(Placement::SessionOrKeeper)
         .needs(Needs::NewOrExistingDatabase)
-        .ad_hoc();
+        .ad_hoc()
+        .title("Add account")
+        .success("The account was created.");
     concerns!(account);
     audit!(account);
 
@@ -157,7 +159,9 @@ impl Operation for UserPasswd {
     const DECLARATION: Declaration = Declaration::changes("accounts", "user-passwd")
         .on(Placement::SessionOrKeeper)
         .needs(Needs::Database)
-        .ad_hoc();
+        .ad_hoc()
+        .title("Set password")
+        .success("The password was changed.");
     concerns!(account);
     audit!(account);
 
@@ -172,7 +176,10 @@ impl Operation for UserRemove {
     const DECLARATION: Declaration = Declaration::changes("accounts", "user-remove")
         .on(Placement::SessionOrKeeper)
         .needs(Needs::Database)
-        .ad_hoc();
+        .ad_hoc()
+        .title("Remove account")
+        .success("The account was removed.")
+        .warning("Its contacts, messages and files are deleted. This cannot be undone.");
     concerns!(account);
 
     fn audit(&self) -> Value {
@@ -208,7 +215,9 @@ impl Operation for UserSet {
     type Output = AccountInfo;
     const DECLARATION: Declaration = Declaration::changes("accounts", "user-set")
         .withholding(account_details)
-        .needs(Needs::Database);
+        .needs(Needs::Database)
+        .title("Change trust and contact policy")
+        .success("The account was changed.");
     concerns!(account);
     audit!(account, trust, talks_to);
 
@@ -233,7 +242,9 @@ impl Operation for UserEnable {
     const DECLARATION: Declaration = Declaration::changes("accounts", "user-enable")
         .on(Placement::SessionOrKeeper)
         .needs(Needs::Database)
-        .ad_hoc();
+        .ad_hoc()
+        .title("Enable account")
+        .success("The account was changed.");
     concerns!(account);
 
     fn audit(&self) -> Value {

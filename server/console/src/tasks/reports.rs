@@ -9,6 +9,7 @@ use eider_admin::protocol::Failure;
 use super::{Entered, Outcome, TaskForm};
 use crate::field::Field;
 use crate::visit::Visit;
+use crate::wording;
 
 /// The report's messages by one writer in one room. A nickname can have had several users.
 async fn messages(visit: &Visit) -> Result<Vec<RoomMessageOrigin>, Failure> {
@@ -104,5 +105,5 @@ pub(super) async fn run(visit: &Visit, entered: &Entered) -> Result<Outcome, Fai
         };
         visit.call(close).await?;
     }
-    Ok(Outcome::Done("report-resolve"))
+    Ok(Outcome::Done(wording::REPORT_RESOLVE))
 }
