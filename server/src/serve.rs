@@ -23,8 +23,8 @@ pub fn run(global: &Global) -> Result<(), Failure> {
     let binary = std::env::current_exe();
     let config = global.load()?;
     let log = log::start(&config.logging);
-    for ignored in config.ignored() {
-        tracing::warn!(target: LOG_TARGET, "{ignored}");
+    for warning in config.warnings() {
+        tracing::warn!(target: LOG_TARGET, "{warning}");
     }
     if !global.sources().locate_data() && std::path::Path::new("eider.toml").is_file() {
         tracing::warn!(target: LOG_TARGET, "ignoring ./eider.toml; to use that file, add: --config ./eider.toml");

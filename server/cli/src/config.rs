@@ -78,7 +78,7 @@ fn check(global: &Global, no_files: bool) -> Result<(), Failure> {
     } else {
         global.load()?
     };
-    config.ignored().iter().for_each(output::warn);
+    config.warnings().iter().for_each(output::warn);
     let mut defaults = eider_config::Config::default();
     forget_if_replaced(&mut defaults.listeners.c2s, &config.listeners.c2s);
     forget_if_replaced(&mut defaults.listeners.web, &config.listeners.web);

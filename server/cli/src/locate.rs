@@ -85,7 +85,7 @@ pub async fn require_database(config: &Config) -> Result<(), Failure> {
 /// If it is unknown whether the database exists.
 pub async fn announce_if_new(config: &Config) -> Result<(), Failure> {
     if !eider_storage::exists(&config.storage_config()).await? {
-        config.ignored().iter().for_each(output::warn);
+        config.warnings().iter().for_each(output::warn);
         output::note(format_args!(
             "eider: creating a new database {}",
             database_location(config)

@@ -162,6 +162,12 @@ impl Dependency {
 }
 
 impl Config {
+    /// The warnings about a valid configuration, for the log and the terminal.
+    pub fn warnings(&self) -> Vec<String> {
+        let ignored = self.ignored().into_iter().map(|one| one.to_string());
+        ignored.chain(self.dsn_warnings()).collect()
+    }
+
     /// All settings that have no effect.
     pub fn ignored(&self) -> Vec<Ignored> {
         let set = Changes::between(&Config::default(), self);

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use eider_base::fault;
-use eider_storage::{Password, PostgresConfig, Run, SqliteConfig, Synchronous};
+use eider_storage::{Dsn, Password, PostgresConfig, Run, SqliteConfig, Synchronous};
 
 use crate::Config;
 use crate::schema::{choice, section};
 use crate::secret::Secret;
+use crate::sources::SourceKind;
 
 section! {
     /// The database.
@@ -98,23 +99,47 @@ impl Storage {
     /// The host names of the PostgreSQL servers in `dsn`.
     pub fn hosts(&self) -> Vec<String> {
         let dsn = self.dsn.as_ref().map(Secret::reveal).unwrap_or_default();
-        let each = eider_storage::split_dsn(dsn).unwrap_or_default();
-        each.iter().filter_map(|dsn| host(dsn)).collect()
+        Dsn::parse(dsn).map(|dsn| dsn.hosts()).unwrap_or_default()
     }
 }
 
-fn host(dsn: &str) -> Option<String> {
-    let rest = dsn.split_once("://")?.1;
-    let authority = rest.split(['/', '?']).next()?;
-    let host = authority.rsplit('@').next()?;
-    let host = match host.strip_prefix('[') {
-        Some(literal) => literal.split(']').next()?,
-        None => host.split(':').next()?,
-    };
-    Some(host.to_owned())
-}
-
 impl Config {
+    /// The PostgreSQL URLs that are in use, each with its key. Unresolved references are left out.
+    pub(crate) fn dsns(&self) -> Vec<(String, &Secret)> {
+        let storage = &self.storage;
+        let mut all = Vec::new();
+        if storage.engine == Engine::Postgres {
+            all.push(("storage.dsn".to_owned(), &storage.dsn));
+            all.push(("storage.reader_dsn".to_owned(), &storage.reader_dsn));
+        }
+        for (index, archive) in storage.archives.iter().enumerate() {
+            all.push((format!("storage.archives.{index}.dsn"), &archive.dsn));
+        }
+        for (index, host) in self.hosts.iter().enumerate() {
+            if host.source.kind == Some(SourceKind::Sql) {
+                all.push((
+                    format!("hosts.{index}.source.sql.dsn"),
+                    &host.source.sql.dsn,
+                ));
+            }
+        }
+        all.into_iter()
+            .filter_map(|(key, dsn)| Some((key, dsn.as_ref()?)))
+            .filter(|(_, dsn)| !dsn.is_reference())
+            .collect()
+    }
+
+    /// The ways in which Eider treats the PostgreSQL URLs differently from libpq.
+    pub fn dsn_warnings(&self) -> Vec<String> {
+        let mut all = Vec::new();
+        for (key, dsn) in self.dsns() {
+            if let Ok(dsn) = Dsn::parse(dsn.reveal()) {
+                all.extend(dsn.warnings().iter().map(|what| format!("{key} {what}")));
+            }
+        }
+        all
+    }
+
     /// The storage settings for a cluster member. `run` identifies this start of the member.
     pub fn storage_config_of(&self, run: Run) -> eider_storage::Config {
         match self.storage_config() {

@@ -1,41 +1,199 @@
-//! Splits a PostgreSQL connection URL that lists several hosts, in libpq's syntax.
+//! Reads a PostgreSQL connection URL in libpq's syntax, for every database that Eider connects to.
+//!
+//! sqlx accepts only one host, ignores unknown parameters, and verifies less than libpq. It therefore gets one URL for each
+//! server with only the parameters that it handles correctly, and the TLS settings separately.
+
+mod tls;
+
+use sqlx::postgres::PgConnectOptions;
+
+use tls::Tls;
+pub(crate) use tls::{explain_login_failure, stricter};
 
 /// The parameters that can have a comma-separated value for each server.
 const LIST_PARAMETERS: [&str; 3] = ["host", "hostaddr", "port"];
+/// The other parameters that are passed to sqlx, in addition to `options[NAME]`.
+const SQLX_PARAMETERS: [&str; 8] = [
+    "dbname",
+    "user",
+    "password",
+    "application_name",
+    "options",
+    "sslcert",
+    "sslkey",
+    "statement-cache-capacity",
+];
 
-/// The address of each server that `dsn` names: `postgres://u@a,b:5433/db` is `postgres://u@a/db` and `postgres://u@b:5433/db`.
+/// Reads an environment variable.
+type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+/// A valid connection URL. It does not implement `Debug`, because it may contain a password.
 ///
-/// # Errors
-/// If the URL is invalid. The message never quotes the URL, which may contain a password.
-pub fn split_dsn(dsn: &str) -> Result<Vec<String>, &'static str> {
-    let Some((scheme, rest)) = dsn.split_once("://") else {
-        return Ok(vec![dsn.to_owned()]);
+/// Errors and warnings continue a sentence that starts with the URL's option. They quote no value.
+pub struct Dsn {
+    /// The URL of each server: `postgres://u@a,b:5433/db` is `postgres://u@a/db` and `postgres://u@b:5433/db`.
+    urls: Vec<String>,
+    tls: Tls,
+    warnings: Vec<String>,
+}
+
+/// A decoded parameter of the URL's query.
+struct Parameter {
+    name: String,
+    value: String,
+    /// What messages call it. This is its position if its name may be part of a password that was not percent-encoded.
+    label: String,
+}
+
+impl Parameter {
+    fn is_list(&self) -> bool {
+        LIST_PARAMETERS.contains(&self.name.as_str())
+    }
+
+    fn is_for_sqlx(&self) -> bool {
+        self.is_list()
+            || SQLX_PARAMETERS.contains(&self.name.as_str())
+            || self.name.starts_with("options[")
+    }
+}
+
+impl Dsn {
+    /// Parses a URL. As in libpq, the `PG*` environment variables supply the settings that it lacks.
+    ///
+    /// # Errors
+    /// If the URL is invalid, or asks for a protection that Eider cannot provide.
+    pub fn parse(url: &str) -> Result<Dsn, String> {
+        Dsn::parse_in(url, &|name| std::env::var(name).ok())
+    }
+
+    fn parse_in(url: &str, environment: Environment<'_>) -> Result<Dsn, String> {
+        // Like the URL parser of sqlx, ignore the line breaks that a secret file may contain.
+        let url = url.trim().replace(['\t', '\n', '\r'], "");
+        check_syntax(&url)?;
+        let (location, query) = url.split_once('?').unwrap_or((url.as_str(), ""));
+        let parameters = parameters(query);
+        let mut warnings = Vec::new();
+        let tls = Tls::read(&parameters, environment, &mut warnings)?;
+        for parameter in &parameters {
+            // Not needed: writers always look for the primary, and readers accept any server.
+            let is_redundant = parameter.name == "target_session_attrs";
+            if !parameter.is_for_sqlx() && !tls::reads(&parameter.name) && !is_redundant {
+                let label = &parameter.label;
+                warnings.push(format!("has {label}, which Eider ignores"));
+            }
+        }
+        Ok(Dsn {
+            urls: split(location, &parameters)?,
+            tls,
+            warnings,
+        })
+    }
+
+    /// The ways in which Eider treats this URL differently from libpq.
+    pub fn warnings(&self) -> &[String] {
+        &self.warnings
+    }
+
+    /// The host names in front of the URL's path.
+    pub fn hosts(&self) -> Vec<String> {
+        self.urls.iter().filter_map(|url| host(url)).collect()
+    }
+
+    /// The options for connecting to each server. There is at least one.
+    pub(crate) fn servers(&self) -> Result<Vec<PgConnectOptions>, sqlx::Error> {
+        let server = |url: &String| -> Result<PgConnectOptions, sqlx::Error> {
+            let options: PgConnectOptions = url.parse()?;
+            // Remove the brackets of an IPv6 address, or it would be resolved as a DNS name.
+            let host = options.get_host().trim_matches(['[', ']']).to_owned();
+            Ok(self.tls.apply(options.host(&host)))
+        };
+        self.urls.iter().map(server).collect()
+    }
+}
+
+/// Finds the usual mistakes in front of the query.
+fn check_syntax(url: &str) -> Result<(), &'static str> {
+    let scheme = url.split_once("://").filter(|(scheme, _)| {
+        scheme.starts_with(|first: char| first.is_ascii_alphabetic())
+            && scheme
+                .chars()
+                .all(|c| c.is_ascii_alphanumeric() || "+-.".contains(c))
+    });
+    let Some((_, rest)) = scheme else {
+        return Err(
+            "must be written as postgres://user:password@host/database, without quotes in it",
+        );
     };
-    let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
-    let (authority, tail) = rest.split_at(end);
+    let (server, tail) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+    let addresses = server.rsplit('@').next().unwrap_or(server);
+    let is_port = addresses.split(',').all(|address| {
+        let end = address.rsplit(']').next().unwrap_or(address);
+        let port = end.split_once(':').map_or("", |(_, port)| port);
+        port.is_empty() || port.parse::<u16>().is_ok()
+    });
+    if tail.contains('@') && !server.contains('@') && (!is_port || tail.starts_with('#')) {
+        Err(
+            "has a special character in its password that must be percent-encoded: write %23 for #, %2F for /, %3F for ?",
+        )
+    } else if !is_port {
+        Err("has an invalid port after the host: use a number up to 65535")
+    } else {
+        Ok(())
+    }
+}
+
+/// Decodes a query, and replaces the aliases of sqlx with libpq's names.
+fn parameters(query: &str) -> Vec<Parameter> {
+    let mut all: Vec<Parameter> = Vec::new();
+    let mut may_be_password = query.contains('@');
+    for (index, (name, value)) in form_urlencoded::parse(query.as_bytes()).enumerate() {
+        let is_word = name.chars().all(|c| c.is_alphabetic() || "_-".contains(c));
+        let label = if is_word && !value.is_empty() && !may_be_password {
+            format!("the parameter {name}")
+        } else {
+            format!("a parameter in position {}", index + 1)
+        };
+        may_be_password |= name.contains("pass");
+        let name = match &*name {
+            "ssl-mode" => "sslmode",
+            "ssl-root-cert" | "ssl-ca" => "sslrootcert",
+            "ssl-cert" => "sslcert",
+            "ssl-key" => "sslkey",
+            other => other,
+        };
+        if name == "host" {
+            // The last one counts, but sqlx would keep the Unix socket of an earlier one.
+            all.retain(|earlier| earlier.name != "host");
+        }
+        all.push(Parameter {
+            name: name.to_owned(),
+            value: value.into_owned(),
+            label,
+        });
+    }
+    all
+}
+
+/// The URL that sqlx gets for each server. `location` is the part in front of the query.
+fn split(location: &str, parameters: &[Parameter]) -> Result<Vec<String>, &'static str> {
+    let (scheme, rest) = location.split_once("://").unwrap_or_default();
+    let (authority, path) = rest.split_at(rest.find(['/', '#']).unwrap_or(rest.len()));
     let at = authority.rfind('@').map_or(0, |at| at + 1);
     let (user, addresses) = authority.split_at(at);
-    let (path, query) = tail.split_once('?').unwrap_or((tail, ""));
 
     let addresses: Vec<_> = addresses.split(',').collect();
     let mut count = addresses.len();
-    let mut parameters = Vec::new();
-    for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
-        let (key, value) = parameter.split_once('=').unwrap_or((parameter, ""));
-        // Not needed: writers always look for the primary, and readers accept any server.
-        if key == "target_session_attrs" {
-            continue;
-        }
-        let value = value.replace("%2C", ",").replace("%2c", ",");
-        let values: Vec<_> = if LIST_PARAMETERS.contains(&key) {
-            value.split(',').map(str::to_owned).collect()
+    let mut lists = Vec::new();
+    for parameter in parameters.iter().filter(|one| one.is_for_sqlx()) {
+        let values: Vec<&str> = if parameter.is_list() {
+            parameter.value.split(',').collect()
         } else {
-            vec![value]
+            vec![parameter.value.as_str()]
         };
         count = count.max(values.len());
-        parameters.push((key, values));
+        lists.push((parameter.name.as_str(), values));
     }
-    let lengths = parameters.iter().map(|(_, values)| values.len());
+    let lengths = lists.iter().map(|(_, values)| values.len());
     if lengths
         .chain([addresses.len()])
         .any(|n| n != 1 && n != count)
@@ -49,60 +207,80 @@ pub fn split_dsn(dsn: &str) -> Result<Vec<String>, &'static str> {
 
     let nth = |n: usize| {
         let address = addresses.get(n).unwrap_or(&addresses[0]);
-        let parameters: Vec<_> = parameters
-            .iter()
-            .map(|(key, values)| format!("{key}={}", values.get(n).unwrap_or(&values[0])))
-            .collect();
-        let mark = if parameters.is_empty() { "" } else { "?" };
-        let parameters = parameters.join("&");
-        format!("{scheme}://{user}{address}{path}{mark}{parameters}")
+        let mut query = form_urlencoded::Serializer::new(String::new());
+        for (name, values) in &lists {
+            query.append_pair(name, values.get(n).unwrap_or(&values[0]));
+        }
+        let mark = if lists.is_empty() { "" } else { "?" };
+        format!("{scheme}://{user}{address}{path}{mark}{}", query.finish())
     };
     Ok((0..count).map(nth).collect())
 }
 
+fn host(url: &str) -> Option<String> {
+    let rest = url.split_once("://")?.1;
+    let authority = rest.split(['/', '?']).next()?;
+    let host = authority.rsplit('@').next()?;
+    let host = match host.strip_prefix('[') {
+        Some(literal) => literal.split(']').next()?,
+        None => host.split(':').next()?,
+    };
+    Some(host.to_owned())
+}
+
 #[cfg(test)]
 mod tests {
-    use super::split_dsn;
+    use super::Dsn;
+
+    fn parse(url: &str) -> Result<Dsn, String> {
+        Dsn::parse_in(url, &|_| None)
+    }
 
     #[test]
     fn each_server_has_its_address() {
         for (dsn, expected) in [
             (
-                "postgres://u:a,b@a:1,[::1]:2,c/db?target_session_attrs=read-write&sslmode=require",
+                "postgres://u:a,b@a:1,[::1]:2,c/db?target_session_attrs=read-write&dbname=x",
                 &[
-                    "postgres://u:a,b@a:1/db?sslmode=require",
-                    "postgres://u:a,b@[::1]:2/db?sslmode=require",
-                    "postgres://u:a,b@c/db?sslmode=require",
+                    "postgres://u:a,b@a:1/db?dbname=x",
+                    "postgres://u:a,b@[::1]:2/db?dbname=x",
+                    "postgres://u:a,b@c/db?dbname=x",
                 ][..],
             ),
             (
                 "postgres:///db?host=/run/a,b&port=5433",
                 &[
-                    "postgres:///db?host=/run/a&port=5433",
+                    "postgres:///db?host=%2Frun%2Fa&port=5433",
                     "postgres:///db?host=b&port=5433",
                 ],
             ),
             (
                 "postgres:///db?host=a%2Cb&port=1,2&password=x,y",
                 &[
-                    "postgres:///db?host=a&port=1&password=x,y",
-                    "postgres:///db?host=b&port=2&password=x,y",
+                    "postgres:///db?host=a&port=1&password=x%2Cy",
+                    "postgres:///db?host=b&port=2&password=x%2Cy",
                 ],
             ),
             (
-                "postgres://a/db?target_session_attrs=any",
+                "postgres:///db?host=/run&host=b",
+                &["postgres:///db?host=b"],
+            ),
+            (
+                "postgres://a/db?target_session_attrs=any\n",
                 &["postgres://a/db"],
             ),
             ("postgres://", &["postgres://"]),
-            ("no address", &["no address"]),
         ] {
-            assert_eq!(split_dsn(dsn).unwrap(), expected, "{dsn}");
+            let parsed = parse(dsn).unwrap();
+            assert_eq!(parsed.urls, expected, "{dsn}");
+            assert!(parsed.warnings.is_empty(), "{dsn}");
         }
     }
 
     #[test]
-    fn invalid_host_lists_are_refused() {
+    fn invalid_addresses_are_refused() {
         for (dsn, what) in [
+            ("host=a password=hunter2", "must be written as"),
             ("postgres://u:hunter2@a,/db", "empty entry"),
             ("postgres://u:hunter2@a,:5432/db", "empty entry"),
             (
@@ -110,11 +288,28 @@ mod tests {
                 "numbers of hosts and ports",
             ),
         ] {
-            let error = split_dsn(dsn).unwrap_err();
+            let error = parse(dsn).err().unwrap();
             assert!(
                 error.contains(what) && !error.contains("hunter2"),
                 "{error}"
             );
+        }
+    }
+
+    #[test]
+    fn an_unknown_parameter_is_named_unless_it_may_be_a_password() {
+        for (dsn, label) in [
+            ("postgres://a/db?keepalives=1", "the parameter keepalives"),
+            ("postgres://a/db?pasword=hunter", "the parameter pasword"),
+            ("postgres://a/db?hunter", "a parameter in position 1"),
+            ("postgres://u:12?hunter=2@a/db", "a parameter in position 1"),
+            (
+                "postgres://a/db?password=x&hunter=2",
+                "a parameter in position 2",
+            ),
+        ] {
+            let expected = format!("has {label}, which Eider ignores");
+            assert_eq!(parse(dsn).unwrap().warnings, [expected]);
         }
     }
 }

@@ -86,7 +86,7 @@ pub use config::{Config, PostgresConfig, SqliteConfig, Synchronous};
 pub use conversations::{ArchiveHead, Conversations, Window};
 pub use copy::{check_restorable, copy, restore};
 pub use device_passwords::DevicePassword;
-pub use dsn::split_dsn;
+pub use dsn::Dsn;
 pub use erasures::Erasures;
 pub use error::Error;
 pub use groups::{GroupPerson, GroupProgress, Groups, SharedGroup};

@@ -26,6 +26,15 @@ const IGNORED: Kind = Kind {
     remedy: "add the missing setting or remove {key}, then run `eider config check`",
 };
 
+const DSN_PARAMETER: Kind = Kind {
+    id: "database-url-parameter",
+    severity: Severity::Warning,
+    symptom: Symptom::Start,
+    what: "{problem}",
+    effect: "Eider does not connect in the same way as psql",
+    remedy: "remove an ignored parameter, or set sslmode=verify-full to verify the server, then run `eider config check`",
+};
+
 const FILE_READABLE: Kind = Kind {
     id: "configuration-file-readable",
     severity: Severity::Warning,
@@ -104,6 +113,7 @@ const PROXY_HEADER_UNSET: Kind = Kind {
 pub(crate) const KINDS: &[&Kind] = &[
     &INVALID,
     &IGNORED,
+    &DSN_PARAMETER,
     &FILE_READABLE,
     &DIRECTORY_MISSING,
     &DIRECTORY_UNUSABLE,
@@ -130,6 +140,9 @@ pub fn check(config: &Config, file: Option<&Path>) -> Vec<Finding> {
     findings.extend(super::push::check(config));
     for ignored in config.ignored() {
         findings.push(IGNORED.found(&[("key", &ignored.key), ("reason", &ignored.reason)]));
+    }
+    for problem in config.dsn_warnings() {
+        findings.push(DSN_PARAMETER.found(&[("problem", &problem)]));
     }
     if config.hosts.iter().all(|h| h.name == "localhost") {
         findings.push(ONLY_LOCALHOST.found(&[]));

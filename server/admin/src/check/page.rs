@@ -116,6 +116,11 @@ const OVERRIDES: &[(&str, &str, &str)] = &[
     ("database-engine", "remedy", "upgrade PostgreSQL"),
     ("database-schema-newer", "schema", "9"),
     (
+        "database-url-parameter",
+        "problem",
+        "storage.dsn has the parameter keepalives, which Eider ignores",
+    ),
+    (
         "dns-srv-direct-missing",
         "line",
         "_xmpps-client._tcp.example.org. 3600 IN SRV 0 5 5223 example.org.",

@@ -118,8 +118,8 @@ impl Reloader {
                 return Err(e);
             }
         };
-        for ignored in new.ignored() {
-            tracing::warn!("{ignored}");
+        for warning in new.warnings() {
+            tracing::warn!("{warning}");
         }
         let running = self.current();
         let mut changes = Changes::between(&running, &new);

@@ -1,5 +1,7 @@
 //! Validates `[storage]`.
 
+use eider_storage::Dsn;
+
 use super::Findings;
 use crate::{Config, Engine};
 
@@ -9,16 +11,9 @@ pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
         let what = "is missing: PostgreSQL needs storage.dsn, storage.dsn_file or a credential storage.dsn";
         found.add("storage.dsn", "", what);
     }
-    let addresses = [
-        ("storage.dsn", &storage.dsn),
-        ("storage.reader_dsn", &storage.reader_dsn),
-    ];
-    for (key, dsn) in addresses {
-        let dsn = dsn
-            .as_ref()
-            .filter(|dsn| storage.engine == Engine::Postgres && !dsn.is_reference());
-        if let Some(what) = dsn.and_then(|dsn| dsn_fault(dsn.reveal())) {
-            found.add(key, dsn, what);
+    for (key, dsn) in config.dsns() {
+        if let Err(what) = Dsn::parse(dsn.reveal()) {
+            found.add(&key, dsn, what);
         }
     }
     if storage.engine == Engine::Sqlite && config.cluster.is_on() {
@@ -76,44 +71,9 @@ fn validate_archives<P: Fn(&str) -> String>(config: &Config, found: &mut Finding
                 "is used twice: give each archive database its own name",
             );
         }
-        let fault = match &one.dsn {
-            None => Some("is missing: set dsn or dsn_file"),
-            Some(dsn) if dsn.is_reference() => None,
-            Some(dsn) => dsn_fault(dsn.reveal()),
-        };
-        if let Some(what) = fault {
+        if one.dsn.is_none() {
+            let what = "is missing: set dsn or dsn_file";
             found.add(&format!("storage.archives.{index}.dsn"), "", what);
         }
-    }
-}
-
-/// Why a DSN is invalid. The message does not quote it.
-fn dsn_fault(dsn: &str) -> Option<&'static str> {
-    let scheme = dsn.trim().split_once("://").filter(|(scheme, _)| {
-        scheme.starts_with(|first: char| first.is_ascii_alphabetic())
-            && scheme
-                .chars()
-                .all(|c| c.is_ascii_alphanumeric() || "+-.".contains(c))
-    });
-    let Some((_, rest)) = scheme else {
-        return Some(
-            "must be written as postgres://user:password@host/database, without quotes in it",
-        );
-    };
-    let (server, tail) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
-    let addresses = server.rsplit('@').next().unwrap_or(server);
-    let is_port = addresses.split(',').all(|address| {
-        let end = address.rsplit(']').next().unwrap_or(address);
-        let port = end.split_once(':').map_or("", |(_, port)| port);
-        port.is_empty() || port.parse::<u16>().is_ok()
-    });
-    if tail.contains('@') && !server.contains('@') && (!is_port || tail.starts_with('#')) {
-        Some(
-            "has a special character in its password that must be percent-encoded: write %23 for #, %2F for /, %3F for ?",
-        )
-    } else if !is_port {
-        Some("has an invalid port after the host: use a number up to 65535")
-    } else {
-        eider_storage::split_dsn(dsn).err()
     }
 }

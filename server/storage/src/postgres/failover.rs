@@ -18,7 +18,8 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::connection::{Setup, check_primary, connect_error};
 use super::latency::Latency;
-use crate::{Error, Password, PostgresConfig, split_dsn};
+use crate::dsn::{explain_login_failure, stricter};
+use crate::{Dsn, Error, Password, PostgresConfig};
 
 /// How long one of several servers may take to answer.
 const HOST_TIMEOUT: Duration = Duration::from_millis(1_500);
@@ -124,16 +125,10 @@ impl Hosts {
         config: &PostgresConfig,
         prepare: fn(PgConnectOptions) -> PgConnectOptions,
     ) -> Result<Arc<Hosts>, Error> {
-        let parse = |url: &String| -> Result<PgConnectOptions, sqlx::Error> {
-            let options: PgConnectOptions = url.parse()?;
-            // Remove the brackets of an IPv6 address, or it would be resolved as a DNS name.
-            let host = options.get_host().trim_matches(['[', ']']).to_owned();
-            Ok(prepare(options.host(&host)))
-        };
-        let urls =
-            split_dsn(dsn).map_err(|what| Error::Other(format!("the database address {what}")))?;
-        let all: Result<Vec<_>, sqlx::Error> = urls.iter().map(parse).collect();
-        let all = all.map_err(|e| Error::Other(e.to_string()))?;
+        let parsed =
+            Dsn::parse(dsn).map_err(|what| Error::Other(format!("the database address {what}")))?;
+        let servers = parsed.servers().map_err(|e| Error::Other(e.to_string()))?;
+        let all: Vec<_> = servers.into_iter().map(prepare).collect();
         Ok(Arc::new(Hosts {
             may_fail_over: primary && (all.len() > 1 || all.iter().any(is_dns_name)),
             slow: all.iter().map(|_| AtomicBool::new(false)).collect(),
@@ -166,7 +161,8 @@ impl Hosts {
         }
     }
 
-    /// The options for a server with this password or URL. A new URL cannot change the server or the database.
+    /// The options for a server with this password or URL. A new URL cannot change the server or the database, or weaken
+    /// `sslmode`.
     fn with_secret(
         &self,
         host: &PgConnectOptions,
@@ -175,15 +171,17 @@ impl Hosts {
         if self.password.is_some() {
             return Ok(host.clone().password(secret));
         }
-        let url = split_dsn(secret)
-            .unwrap_or_default()
-            .pop()
-            .unwrap_or_default();
-        let mut options = (self.prepare)(url.parse()?)
+        let dsn = Dsn::parse(secret).map_err(|what| sqlx::Error::Configuration(what.into()))?;
+        let Some(reread) = dsn.servers()?.pop() else {
+            return Ok(host.clone());
+        };
+        let mode = stricter(reread.get_ssl_mode(), host.get_ssl_mode());
+        let mut options = (self.prepare)(reread)
+            .ssl_mode(mode)
             .host(host.get_host())
             .port(host.get_port());
         match host.get_socket() {
-            Some(socket) => options = options.socket(socket),
+            Some(socket) => options = options.socket(socket).ssl_mode(host.get_ssl_mode()),
             None if options.get_socket().is_some() => return Ok(host.clone()),
             None => {}
         }
@@ -252,7 +250,10 @@ impl Hosts {
             return Err(Error::Unavailable(NO_RESPONSE.into()));
         };
         slow.store(began.elapsed() > limit / 2, Ordering::Relaxed);
-        dialled.map_err(connect_error)
+        dialled.map_err(|failure| {
+            let explained = explain_login_failure(&self.all[index], &failure);
+            explained.map_or_else(|| connect_error(failure), Error::Other)
+        })
     }
 
     fn primary_watch(&self) -> PrimaryWatch {

@@ -22,5 +22,6 @@ mod server;
 mod slow;
 mod spans;
 mod sqlite;
+mod tls;
 mod waiting;
 mod word_index;

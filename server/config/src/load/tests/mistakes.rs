@@ -248,6 +248,31 @@ fn mistakes_do_not_show_secrets() {
 }
 
 #[test]
+fn the_parameters_of_every_database_url_are_checked() {
+    let load = |query: &str| {
+        let dsn = format!("'postgres://u:hunter2@h/db?{query}'");
+        let text = format!(
+            "[storage]\nengine = 'postgres'\ndsn = {dsn}\nreader_dsn = {dsn}\narchives = [{{ name = 'a', dsn = {dsn} }}]\n\
+             [[hosts]]\nname = 'example.org'\nsource = {{ kind = 'sql', sql = {{ dsn = {dsn}, query = 'SELECT $1' }} }}\n"
+        );
+        from_text(Path::new("eider.toml"), &text)
+    };
+    let refused = load("channel_binding=require").unwrap_err().to_string();
+    assert!(!refused.contains("hunter2"), "{refused}");
+    let warnings = load("keepalives=1").unwrap().warnings();
+    for key in [
+        "storage.dsn",
+        "storage.reader_dsn",
+        "storage.archives.0.dsn",
+        "hosts.0.source.sql.dsn",
+    ] {
+        assert!(refused.contains(key), "{refused}");
+        let warning = format!("{key} has the parameter keepalives, which Eider ignores");
+        assert!(warnings.contains(&warning), "{warnings:?}");
+    }
+}
+
+#[test]
 fn database_urls_are_validated() {
     let load = |engine: &str, dsn: &str| {
         let text = format!("[storage]\nengine = \"{engine}\"\ndsn = '{dsn}'\n");
