@@ -32,6 +32,9 @@ pub(crate) const POOLED: &str = "the database is behind a connection pooler in t
 pub(crate) const MUST_OWN: &str =
     ": the connecting role must own the database (ALTER DATABASE … OWNER TO …)";
 
+/// Part of each error for a connection that PostgreSQL or a pooler has no room for.
+pub(super) const NO_FREE_CONNECTION: &str = "no free connection";
+
 /// Permanent errors that poolers report with the code of a broken connection (08P01).
 const PERMANENT_ERRORS: [&str; 7] = [
     "unsupported",
@@ -261,6 +264,10 @@ pub(crate) fn error(error: sqlx::Error) -> Error {
     match &error {
         sqlx::Error::Database(database) => match database.code().as_deref() {
             Some("25006") => Error::Unavailable(format!("the server is read-only: {text}")),
+            // PgBouncer has no code of its own for this.
+            Some(code) if code == "53300" || text.contains("no more connections allowed") => {
+                Error::Unavailable(format!("the server has {NO_FREE_CONNECTION}: {text}"))
+            }
             Some("XX001" | "XX002") => Error::Corrupt(text),
             Some("42501") => Error::Other(format!("{text}{MUST_OWN}")),
             // A missing or duplicate prepared statement.

@@ -16,7 +16,7 @@ use sqlx::{ConnectOptions, Connection, Row};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::connection::{Setup, check_primary, connect_error};
+use super::connection::{NO_FREE_CONNECTION, Setup, check_primary, connect_error};
 use super::latency::Latency;
 use crate::dsn::{explain_login_failure, stricter};
 use crate::{Dsn, Error, Password, PostgresConfig};
@@ -236,8 +236,16 @@ impl Hosts {
                 Ok(PrimaryWatch::default())
             }
         });
-        let primary_watch = before.set_up(preparing).await?;
-        Ok((connection, primary_watch))
+        match before.set_up(preparing).await {
+            Ok(primary_watch) => Ok((connection, primary_watch)),
+            // A pooler accepts the login itself, and then holds the first statement until a connection is free.
+            Err(Error::Unavailable(text)) if text == NO_RESPONSE => {
+                Err(Error::Unavailable(format!(
+                    "{text} after the login; a pooler in front of it may have {NO_FREE_CONNECTION} (PgBouncer: default_pool_size)"
+                )))
+            }
+            Err(failure) => Err(failure),
+        }
     }
 
     /// Logs in to one server. A server that times out is either down or distant, so short and long timeouts alternate.

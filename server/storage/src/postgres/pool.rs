@@ -12,7 +12,7 @@ use sqlx::{AssertSqlSafe, Connection, Postgres};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::connection::{Setup, commit_error, error};
+use super::connection::{NO_FREE_CONNECTION, Setup, commit_error, error};
 use super::failover::{NO_RESPONSE, PRIMARY_CHANGED, PrimaryWatch};
 use crate::{Error, PoolState};
 
@@ -29,6 +29,11 @@ const STATEMENT_ROUND_TRIPS: u32 = 2;
 
 /// The interval at which idle connections to a former primary are closed.
 const OLD_PRIMARY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long a pool stays smaller by one connection after the server had no room for it.
+const FULL_RETRY_DELAY: Duration = Duration::from_secs(1);
+/// The minimum interval between warnings about that.
+const FULL_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 pub(crate) type Statement<'q> = Query<'q, Postgres, PgArguments>;
 
@@ -61,6 +66,8 @@ pub(crate) struct Pool {
     open: AtomicU32,
     waiting: AtomicU32,
     closed: AtomicBool,
+    /// When the log last said that the server has no free connection.
+    warned_at: Mutex<Option<Instant>>,
 }
 
 impl Pool {
@@ -82,6 +89,7 @@ impl Pool {
             open: AtomicU32::new(0),
             waiting: AtomicU32::new(0),
             closed: AtomicBool::new(false),
+            warned_at: Mutex::default(),
         });
         if pool.setup.may_fail_over() {
             tokio::spawn(close_stale_periodically(Arc::downgrade(&pool)));
@@ -133,8 +141,17 @@ impl Pool {
         is_alive
     }
 
-    /// Waits for a permit, and returns an idle connection that still works, or else a new one.
+    /// Waits for a connection. While the server has no room for another one, callers share those that are open.
     async fn lease(self: &Arc<Pool>) -> Result<Lease, Error> {
+        loop {
+            if let Some(lease) = self.try_lease().await? {
+                return Ok(lease);
+            }
+        }
+    }
+
+    /// Waits for a permit, and returns an idle connection that still works, or else a new one. `None` if the server is full.
+    async fn try_lease(self: &Arc<Pool>) -> Result<Option<Lease>, Error> {
         let closed = || Error::Unavailable("database is closed".into());
         let permit = self
             .permits
@@ -157,18 +174,47 @@ impl Pool {
             }
             let trusted = idle.since.elapsed() < TRUSTED_IDLE + self.extension(TRUSTED_ROUND_TRIPS);
             if trusted || self.is_alive(&mut idle.connection).await {
-                return Ok(self.lend(idle.connection, idle.server, permit));
+                return Ok(Some(self.lend(idle.connection, idle.server, permit)));
             }
             // All older connections are probably broken too.
             self.generation.fetch_add(1, Ordering::Relaxed);
         }
         // Connect in a separate task. If the caller times out, the connection still becomes an idle one for the next caller.
-        let pool = self.clone();
-        let connecting = tokio::spawn(async move {
-            let (connection, server) = pool.setup.connect().await?;
-            Ok(pool.lend(connection, server, permit))
-        });
+        let connecting = tokio::spawn(self.clone().grow(permit));
         connecting.await.map_err(|_| closed())?
+    }
+
+    /// Opens a connection. If the server is full, the permit is withheld for a while, so that callers queue for the other ones.
+    async fn grow(self: Arc<Pool>, permit: OwnedSemaphorePermit) -> Result<Option<Lease>, Error> {
+        let reason = match self.setup.connect().await {
+            Ok((connection, server)) => return Ok(Some(self.lend(connection, server, permit))),
+            Err(Error::Unavailable(reason)) if reason.contains(NO_FREE_CONNECTION) => reason,
+            Err(failure) => return Err(failure),
+        };
+        self.warn_full(&reason);
+        let is_only_caller = self.permits.available_permits() + 1 == self.connections_max as usize;
+        if is_only_caller && self.open.load(Ordering::Relaxed) == 0 {
+            // There is no connection to wait for.
+            return Err(Error::Unavailable(reason));
+        }
+        tokio::spawn(async move {
+            tokio::time::sleep(FULL_RETRY_DELAY).await;
+            drop(permit);
+        });
+        Ok(None)
+    }
+
+    fn warn_full(&self, reason: &str) {
+        let mut warned_at = self.warned_at.lock();
+        if warned_at.is_none_or(|at| at.elapsed() >= FULL_WARNING_INTERVAL) {
+            *warned_at = Some(Instant::now());
+            tracing::warn!(
+                "the {} pool cannot grow, so requests wait for its open connections ({} of {}): {reason}",
+                self.name,
+                self.open.load(Ordering::Relaxed),
+                self.connections_max
+            );
+        }
     }
 
     fn lend(

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use crate::conformance::{OWED, account, at, row, single};
 use crate::server::Postgres;
-use crate::waiting::{Other, until};
-use eider_storage::{CommitError, Config, Error, PostgresConfig};
+use crate::waiting::{Other, TIMEOUT, until};
+use eider_storage::{AccountTable, CommitError, Config, Error, PostgresConfig};
 
 /// From now on no backend of ours can write to a file: the next commit ends in a PANIC of the whole server.
 fn stop_writes(server: &Postgres) {
@@ -149,6 +149,25 @@ async fn other_roles_are_seen() {
     );
     other.close().await;
     s.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn requests_share_the_open_connections_of_a_full_server() {
+    let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
+    let role = "CREATE ROLE eider LOGIN CONNECTION LIMIT 1";
+    server.sql("postgres", role).expect("creates");
+    let url = format!("postgres://eider@127.0.0.1:{}/postgres", server.port);
+    let query = "SELECT pg_sleep(0.05)::text AS slept WHERE $1 <> $2";
+    let pool = || AccountTable::postgres(&url, query, 4, TIMEOUT).expect("is valid");
+    let first = pool();
+    first.rows("alice", "example.org").await.expect("connects");
+    let requests = (0..12).map(|_| first.rows("alice", "example.org"));
+    for rows in futures_util::future::join_all(requests).await {
+        assert_eq!(rows.expect("waits for its turn").len(), 1);
+    }
+    let refused = pool().rows("alice", "example.org").await;
+    let refusal = refused.expect_err("has no connection to wait for");
+    assert!(refusal.contains("no free connection"), "{refusal}");
 }
 
 /// A start tries again then: the database may come back elsewhere, and nobody would tell a connection that waits.

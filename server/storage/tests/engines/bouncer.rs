@@ -4,6 +4,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use sqlx::ConnectOptions as _;
+use sqlx::postgres::PgConnectOptions;
+
 use crate::conformance::{OWED, account, at, row, single};
 use crate::server::{Postgres, free_port, new_directory};
 use crate::waiting::TIMEOUT;
@@ -112,6 +115,29 @@ async fn members_are_fenced_behind_a_pooler() {
     next.claim().await.expect("follows");
     assert_eq!(next.meta_get("key").await, Ok(None));
     next.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_start_behind_an_exhausted_pooler_names_the_pool_size() {
+    const DEFAULT_POOL_SIZE: usize = 20;
+    let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
+    server.database("eider").expect("makes");
+    let bouncer = Bouncer::start(&server, "session");
+    let mut others = Vec::new();
+    for _ in 0..DEFAULT_POOL_SIZE {
+        // PgBouncer refuses this start-up parameter, which sqlx sends by default.
+        let options: PgConnectOptions = bouncer.url.parse().expect("is valid");
+        let other = options.extra_float_digits(None).connect().await;
+        let mut other = other.expect("connects");
+        let first = sqlx::query("SELECT 1").execute(&mut other).await;
+        first.expect("gets a backend");
+        others.push(other);
+    }
+    let opened = eider_storage::open(&config(&bouncer.url)).await;
+    let failure = opened.map(drop).expect_err("no backend is left");
+    assert!(failure.is_transient(), "{failure}");
+    let text = failure.to_string();
+    assert!(text.contains("default_pool_size"), "{text}");
 }
 
 /// Whatever would be refused for ever is said at once, not waited for.
