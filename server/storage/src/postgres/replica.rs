@@ -9,6 +9,7 @@ use sqlx::AssertSqlSafe;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::archive::LAST_POSITION;
+use super::connection::MUST_OWN;
 use super::failover::NO_RESPONSE;
 use super::pool::{Lease, Pool};
 use super::{get, scalar};
@@ -120,8 +121,15 @@ impl Replica {
     /// If the primary cannot be queried.
     pub(super) async fn check(&self) -> Result<Option<String>, Error> {
         let statement = sqlx::query("SELECT pg_current_wal_lsn()::text");
-        let row = self.primary.acquire().await?.optional(statement).await?;
-        let written: String = scalar(row)?.unwrap_or_default();
+        let row = self.primary.acquire().await?.optional(statement).await;
+        // Some services, such as Aurora, refuse this function. The primary works without it.
+        if let Err(Error::Other(refusal)) = &row {
+            let refusal = refusal.replace(MUST_OWN, "");
+            return Ok(Some(format!(
+                "its lag is unknown, because the primary refuses pg_current_wal_lsn(): {refusal}"
+            )));
+        }
+        let written: String = scalar(row?)?.unwrap_or_default();
         let mut lag = self.lag(&written).await;
         if matches!(lag, Ok(Some(_))) {
             sleep(REPLAY_TIME).await;

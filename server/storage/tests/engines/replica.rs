@@ -185,3 +185,25 @@ async fn a_page_that_the_replica_cancels_comes_from_the_primary() {
     }
     s.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_primary_that_hides_its_wal_position_is_usable() {
+    let primary = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
+    let url = primary.database("eider").expect("makes");
+    let restrict = "CREATE ROLE eider LOGIN; ALTER DATABASE eider OWNER TO eider;
+                    REVOKE EXECUTE ON FUNCTION pg_current_wal_lsn() FROM PUBLIC";
+    primary.sql("eider", restrict).expect("revokes");
+    let standby = primary.standby().expect("a standby starts");
+    let mut config = PostgresConfig::new(url.replace("postgres@", "eider@"));
+    config.reader_url = Some(standby.url("eider"));
+    let opened = eider_storage::open(&Config::Postgres(config)).await;
+    let s = opened.expect("opens");
+    let alice = account(&s, "alice").await;
+    say(&s, alice, BOB, "one", 0).await;
+    assert_eq!(page(&s, &standby, alice).await.0.len(), 1);
+    let described = s.describe().await.expect("describes");
+    let problem = described.replica_problem.expect("the replica is unused");
+    assert!(problem.contains("pg_current_wal_lsn"), "{problem}");
+    assert!(!problem.contains("OWNER TO"), "{problem}");
+    s.close().await;
+}
