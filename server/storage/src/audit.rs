@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 
+use crate::sql::{Row, Sql, Workload, statement};
 use crate::{Error, Timestamp};
 
 /// One entry of the audit log.
@@ -25,9 +26,28 @@ pub struct AuditEntry {
 }
 
 #[async_trait]
-pub trait Audit {
+pub trait Audit: Sql {
     /// Stores an entry, or the outcome of a stored entry that has none yet. Writes can be repeated and can arrive in any order.
-    async fn audit_put(&self, entry: &AuditEntry) -> Result<(), Error>;
+    /// They use the connections for logins, so that a backup or maintenance does not delay them.
+    async fn audit_put(&self, entry: &AuditEntry) -> Result<(), Error> {
+        let sql = "INSERT INTO audit_entry (id, at, host, caller, front_end, address, operation, arguments, outcome, detail)
+                   VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)
+                   ON CONFLICT (id) DO UPDATE SET outcome = $9, detail = $10 WHERE audit_entry.outcome IS NULL";
+        let put = statement!(
+            sql,
+            entry.id,
+            entry.at,
+            entry.host,
+            entry.caller,
+            entry.front_end,
+            entry.address,
+            entry.operation,
+            entry.arguments,
+            entry.outcome,
+            entry.detail
+        );
+        self.execute(put).await.map(drop)
+    }
 
     /// At most `limit` entries of one host or of all, with ids below `before`, newest first.
     async fn audit_list(
@@ -35,16 +55,61 @@ pub trait Audit {
         host: Option<&str>,
         before: &str,
         limit: u32,
-    ) -> Result<Vec<AuditEntry>, Error>;
+    ) -> Result<Vec<AuditEntry>, Error> {
+        // With `OR`, the query could not use the index.
+        let of_host = host.map_or("$1 IS NULL", |_| "host = $1");
+        let sql = format!(
+            "SELECT id, at, host, caller, front_end, address, operation, arguments, outcome, detail FROM audit_entry
+             WHERE {of_host} AND id < $2 ORDER BY id DESC LIMIT $3"
+        );
+        let rows = self.select(statement!(sql, host, before, limit)).await?;
+        rows.all(read_entry)
+    }
 
     /// The number of entries of each host, and of the whole server.
-    async fn audit_counts(&self) -> Result<Vec<(Option<String>, i64)>, Error>;
+    async fn audit_counts(&self) -> Result<Vec<(Option<String>, i64)>, Error> {
+        let counts = statement!("SELECT host, count(*) FROM audit_entry GROUP BY host");
+        let rows = self.select_as(Workload::Maintenance, counts).await?;
+        rows.all(|row| Ok((row.get(0)?, row.get(1)?)))
+    }
 
     /// Deletes the `count` oldest entries of a host or of the whole server, and returns their number.
-    async fn audit_drop(&self, host: Option<&str>, count: u32) -> Result<u64, Error>;
+    async fn audit_drop(&self, host: Option<&str>, count: u32) -> Result<u64, Error> {
+        // Two statements, so that each uses the index.
+        let oldest = match host {
+            Some(host) => statement!(
+                "DELETE FROM audit_entry WHERE id IN (SELECT id FROM audit_entry WHERE host = $1 ORDER BY id LIMIT $2)",
+                host,
+                count
+            ),
+            None => statement!(
+                "DELETE FROM audit_entry WHERE id IN (SELECT id FROM audit_entry WHERE host IS NULL ORDER BY host, id LIMIT $1)",
+                count
+            ),
+        };
+        self.execute(oldest).await
+    }
 
     /// Deletes at most `limit` entries with ids below `before`, and returns their number.
-    async fn audit_sweep(&self, before: &str, limit: u32) -> Result<u64, Error>;
+    async fn audit_sweep(&self, before: &str, limit: u32) -> Result<u64, Error> {
+        let sql = "DELETE FROM audit_entry WHERE id IN (SELECT id FROM audit_entry WHERE id < $1 ORDER BY id LIMIT $2)";
+        self.execute(statement!(sql, before, limit)).await
+    }
 }
 
-pub(crate) const COUNTS: &str = "SELECT host, count(*) FROM audit_entry GROUP BY host";
+impl<T: Sql> Audit for T {}
+
+fn read_entry(row: &Row) -> Result<AuditEntry, Error> {
+    Ok(AuditEntry {
+        id: row.get(0)?,
+        at: row.get(1)?,
+        host: row.get(2)?,
+        caller: row.get(3)?,
+        front_end: row.get(4)?,
+        address: row.get(5)?,
+        operation: row.get(6)?,
+        arguments: row.get(7)?,
+        outcome: row.get(8)?,
+        detail: row.get(9)?,
+    })
+}

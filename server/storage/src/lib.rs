@@ -49,6 +49,7 @@ mod rooms;
 mod roster;
 mod schema_version;
 mod sessions;
+mod sql;
 mod sqlite;
 mod stored_hosts;
 mod strangers;

@@ -422,6 +422,16 @@ impl Lease {
         })
         .await
     }
+
+    /// Like `write`, but returns the number of changed rows.
+    pub(crate) async fn write_counted(&mut self, statement: Statement<'_>) -> Result<u64, Error> {
+        let done = self
+            .run_with_deadline(true, async |c: &mut PgConnection| {
+                statement.execute(c).await
+            })
+            .await?;
+        Ok(done.rows_affected())
+    }
 }
 
 impl Drop for Lease {

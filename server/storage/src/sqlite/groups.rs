@@ -3,16 +3,12 @@
 use async_trait::async_trait;
 use rusqlite::{Connection, Params, params, params_from_iter};
 
+use super::sql::numbered;
 use super::{Sqlite, all, execute, optional};
 use crate::codec::decode_strings;
 use crate::groups::writes::{self, Write};
 use crate::groups::{self, MemberRow, collect};
 use crate::{AccountId, ContactPolicy, Error, GroupPerson, GroupProgress, Groups, SharedGroup};
-
-/// Converts the placeholders of a shared statement from `$n` to SQLite's `?n`.
-pub(super) fn numbered(sql: &str) -> String {
-    sql.replace('$', "?")
-}
 
 fn select(
     connection: &Connection,

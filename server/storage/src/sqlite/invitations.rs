@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use rusqlite::{Connection, Params, params};
 
 use super::accounts::{create, set_keys};
-use super::groups::numbered;
+use super::sql::numbered;
 use super::{Sqlite, all, execute, hooks, optional};
 use crate::codec::encode_credentials;
 use crate::groups::{MARK_ACCOUNT, split_names};

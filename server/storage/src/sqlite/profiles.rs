@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use rusqlite::params;
 
-use super::groups::numbered;
+use super::sql::numbered;
 use super::{Sqlite, all, execute, optional};
 use crate::groups::MARK_ACCOUNT;
 use crate::profiles::{

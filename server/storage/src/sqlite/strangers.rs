@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use rusqlite::{Connection, params};
 
-use super::groups::numbered;
+use super::sql::numbered;
 use super::{Sqlite, all, execute, optional};
 use crate::strangers::{COUNTS, Counts, LIST, PUT, SET_LIMITED_AT, SHARES, Write, window_start};
 use crate::tables::check_key;

@@ -11,7 +11,7 @@ use crate::tables::{
 };
 use crate::{Error, Progress, TableCount};
 
-fn cell(value: ValueRef<'_>) -> Result<Cell, Error> {
+pub(super) fn cell(value: ValueRef<'_>) -> Result<Cell, Error> {
     Ok(match value {
         ValueRef::Null => Cell::Null,
         ValueRef::Integer(value) => Cell::Integer(value),

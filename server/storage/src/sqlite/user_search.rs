@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use rusqlite::params;
 
-use super::groups::numbered;
+use super::sql::numbered;
 use super::{Sqlite, all, execute, optional};
 use crate::codec::{decode_strings, encode_strings};
 use crate::user_search::{IS_LISTED, PUT, find_query};
