@@ -3,6 +3,8 @@
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
+use crate::sql::{Row, Sql, statement};
+use crate::values::split;
 use crate::{AccountId, Error, Timestamp};
 
 /// Who created a link or a hook. Names can be reused, so an administrator's right is tied to an id.
@@ -57,12 +59,15 @@ pub struct ApiToken {
 }
 
 #[async_trait]
-pub trait AdminAccess {
+pub trait AdminAccess: Sql {
     /// Stores a token. Fails with `Conflict` if its name is taken, and with `Full` if there are already `tokens_max`.
     async fn token_add(&self, token: &ApiToken, tokens_max: u32) -> Result<(), Error>;
 
     /// The token with this id, even if it has expired.
-    async fn token_get(&self, id: &str) -> Result<Option<ApiToken>, Error>;
+    async fn token_get(&self, id: &str) -> Result<Option<ApiToken>, Error> {
+        let sql = "SELECT id, name, scopes, hosts, created_by, created_at, expires_at FROM api_token WHERE id = $1";
+        self.select(statement!(sql, id)).await?.first(read_token)
+    }
 
     /// At most `limit` tokens whose name comes after `after`, ordered by name. With `host`, only those for that host alone.
     async fn token_list(
@@ -70,12 +75,24 @@ pub trait AdminAccess {
         host: Option<&str>,
         after: &str,
         limit: u32,
-    ) -> Result<Vec<ApiToken>, Error>;
+    ) -> Result<Vec<ApiToken>, Error> {
+        let sql =
+            "SELECT id, name, scopes, hosts, created_by, created_at, expires_at FROM api_token
+                   WHERE ($1 IS NULL OR hosts = $1) AND name > $2 ORDER BY name LIMIT $3";
+        let rows = self.select(statement!(sql, host, after, limit)).await?;
+        rows.all(read_token)
+    }
 
     /// Deletes a token, and returns whether it existed. With `host`, the token must be for that host alone. Tokens that were
     /// created with it (their `created_by` is `token NAME`) are deleted too, recursively, and so are the links that any of them
     /// created.
-    async fn token_remove(&self, host: Option<&str>, name: &str) -> Result<bool, Error>;
+    async fn token_remove(&self, host: Option<&str>, name: &str) -> Result<bool, Error> {
+        let sql = "WITH RECURSIVE family (name) AS (
+                       SELECT name FROM api_token WHERE ($1 IS NULL OR hosts = $1) AND name = $2
+                       UNION SELECT t.name FROM api_token t JOIN family f ON t.created_by = 'token ' || f.name)
+                   DELETE FROM api_token WHERE name IN (SELECT name FROM family)";
+        Ok(self.execute(statement!(sql, host, name)).await? > 0)
+    }
 
     /// Revokes the rights tied to the name of an account that is being removed: the tokens that it created (recursively), unused
     /// invitations for its name, and its right to recreate rooms that it destroyed. Returns the tokens' names.
@@ -90,7 +107,22 @@ pub trait AdminAccess {
     ) -> Result<(), Error>;
 
     /// Whether a console session has been ended.
-    async fn logout_exists(&self, session: &str) -> Result<bool, Error>;
+    async fn logout_exists(&self, session: &str) -> Result<bool, Error> {
+        let sql = "SELECT 1 FROM console_logout WHERE session = $1";
+        Ok(!self.select(statement!(sql, session)).await?.is_empty())
+    }
+}
+
+fn read_token(row: &Row) -> Result<ApiToken, Error> {
+    Ok(ApiToken {
+        id: row.get(0)?,
+        name: row.get(1)?,
+        scopes: split(&row.get::<String>(2)?),
+        hosts: split(&row.get::<String>(3)?),
+        created_by: row.get(4)?,
+        created_at: row.get(5)?,
+        expires_at: row.get(6)?,
+    })
 }
 
 /// The statements of [`AdminAccess::access_revoke`], which are the same on both engines.

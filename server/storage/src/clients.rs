@@ -3,7 +3,11 @@
 
 use async_trait::async_trait;
 
-use crate::{AccountId, Credentials, DevicePassword, Error, Timestamp};
+use crate::codec::encode_credentials;
+use crate::sql::{Dialect, Row, Sql, Transaction, statement};
+use crate::{
+    AccountId, Credentials, DevicePassword, Error, MissingKeys, Timestamp, device_passwords,
+};
 
 /// One installation of a client. Texts that are not known are empty.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,12 +30,23 @@ pub struct ClientRecord {
 }
 
 #[async_trait]
-pub trait Clients {
-    async fn client_get(&self, account: AccountId, id: &str)
-    -> Result<Option<ClientRecord>, Error>;
+pub trait Clients: Sql {
+    async fn client_get(
+        &self,
+        account: AccountId,
+        id: &str,
+    ) -> Result<Option<ClientRecord>, Error> {
+        let sql = format!("{SELECT} WHERE account = $1 AND id = $2");
+        let rows = self.select(statement!(sql, account, id)).await?;
+        rows.first(read_client)
+    }
 
     /// All clients of an account, the most recently seen first.
-    async fn client_list(&self, account: AccountId) -> Result<Vec<ClientRecord>, Error>;
+    async fn client_list(&self, account: AccountId) -> Result<Vec<ClientRecord>, Error> {
+        let sql = format!("{SELECT} WHERE account = $1 ORDER BY last_seen DESC, id");
+        let rows = self.select(statement!(sql, account)).await?;
+        rows.all(read_client)
+    }
 
     /// Adds a client, or replaces all its fields except the resource. Keeps only the account's `clients_max` most recently seen
     /// clients.
@@ -40,11 +55,56 @@ pub trait Clients {
         account: AccountId,
         client: &ClientRecord,
         clients_max: u32,
-    ) -> Result<(), Error>;
+    ) -> Result<(), Error> {
+        let sql = "INSERT INTO client
+                   (account, id, software, device, resource, first_seen, last_seen, keys_fingerprint, token_expiry, previous_expiry)
+                   VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)
+                   ON CONFLICT (account, id) DO UPDATE SET software = $3, device = $4, first_seen = $6, last_seen = $7,
+                   keys_fingerprint = $8, token_expiry = $9, previous_expiry = $10";
+        let insert = statement!(
+            sql,
+            account,
+            client.id,
+            client.software,
+            client.device,
+            client.resource,
+            client.first_seen,
+            client.last_seen,
+            client.keys_fingerprint,
+            client.token_expiry,
+            client.previous_expiry
+        );
+        let offset = self.dialect().offset();
+        let sql = format!(
+            "DELETE FROM client WHERE account = $1 AND id IN
+             (SELECT id FROM client WHERE account = $1 ORDER BY last_seen DESC {offset} $2)"
+        );
+        let transaction = Transaction::of([insert, statement!(sql, account, clients_max)]);
+        self.transact(transaction).await.map(drop)
+    }
 
     /// Updates all fields except the resource. Returns false if there is no client with this `id` and `first_seen`.
-    async fn client_update(&self, account: AccountId, client: &ClientRecord)
-    -> Result<bool, Error>;
+    async fn client_update(
+        &self,
+        account: AccountId,
+        client: &ClientRecord,
+    ) -> Result<bool, Error> {
+        let sql = "UPDATE client SET software = $4, device = $5, last_seen = $6, keys_fingerprint = $7, token_expiry = $8,
+                   previous_expiry = $9 WHERE account = $1 AND id = $2 AND first_seen = $3";
+        let update = statement!(
+            sql,
+            account,
+            client.id,
+            client.first_seen,
+            client.software,
+            client.device,
+            client.last_seen,
+            client.keys_fingerprint,
+            client.token_expiry,
+            client.previous_expiry
+        );
+        Ok(self.execute(update).await? > 0)
+    }
 
     /// Records the resource that a client has bound, and returns its previous resource. `None` if there is no such client.
     async fn client_set_resource(
@@ -55,10 +115,24 @@ pub trait Clients {
     ) -> Result<Option<String>, Error>;
 
     /// Deletes a client, and returns its resource.
-    async fn client_remove(&self, account: AccountId, id: &str) -> Result<Option<String>, Error>;
+    async fn client_remove(&self, account: AccountId, id: &str) -> Result<Option<String>, Error> {
+        let sql = "DELETE FROM client WHERE account = $1 AND id = $2 RETURNING resource";
+        let rows = self.execute_returning(statement!(sql, account, id)).await?;
+        rows.first(|row| row.get(0))
+    }
 
     /// Deletes at most `limit` clients that were last seen before this time. Returns their number.
-    async fn clients_forget(&self, before: Timestamp, limit: u32) -> Result<u64, Error>;
+    async fn clients_forget(&self, before: Timestamp, limit: u32) -> Result<u64, Error> {
+        // On PostgreSQL, a client can log in between the subquery and the deletion.
+        let recheck = match self.dialect() {
+            Dialect::Sqlite => "",
+            Dialect::Postgres => "last_seen < $1 AND",
+        };
+        let sql = format!(
+            "DELETE FROM client WHERE {recheck} (account, id) IN (SELECT account, id FROM client WHERE last_seen < $1 LIMIT $2)"
+        );
+        self.execute(statement!(sql, before, limit)).await
+    }
 
     /// Replaces an account's keys after a SCRAM upgrade (XEP-0480). Returns false if they are no longer `old`.
     async fn account_upgrade_keys(
@@ -66,7 +140,17 @@ pub trait Clients {
         account: AccountId,
         old: &Credentials,
         new: &Credentials,
-    ) -> Result<bool, Error>;
+    ) -> Result<bool, Error> {
+        let sql = "UPDATE account SET credentials = $3, missing_keys = missing_keys & $4 WHERE id = $1 AND credentials = $2";
+        let update = statement!(
+            sql,
+            account,
+            encode_credentials(old),
+            encode_credentials(new),
+            MissingKeys::of(new).bits()
+        );
+        Ok(self.execute(update).await? > 0)
+    }
 
     /// Replaces an account's device passwords. Returns false if they are no longer `old`.
     async fn device_passwords_swap(
@@ -74,10 +158,21 @@ pub trait Clients {
         account: AccountId,
         old: &[DevicePassword],
         new: &[DevicePassword],
-    ) -> Result<bool, Error>;
+    ) -> Result<bool, Error> {
+        let sql =
+            "UPDATE account SET device_passwords = $3 WHERE id = $1 AND device_passwords = $2";
+        let old = device_passwords::encode(old);
+        let new = device_passwords::encode(new);
+        Ok(self.execute(statement!(sql, account, old, new)).await? > 0)
+    }
 
     /// The encrypted state of an account's sign-in at its OpenID Connect provider. It is empty if there is none.
-    async fn oidc_grant_get(&self, account: AccountId) -> Result<Vec<u8>, Error>;
+    async fn oidc_grant_get(&self, account: AccountId) -> Result<Vec<u8>, Error> {
+        let sql = "SELECT oidc_grant FROM account WHERE id = $1";
+        let rows = self.select(statement!(sql, account)).await?;
+        let grant: Option<Vec<u8>> = rows.first(|row| row.get(0))?;
+        Ok(grant.unwrap_or_default())
+    }
 
     /// Replaces that state. Returns false if it is no longer `old`.
     async fn oidc_grant_swap(
@@ -85,5 +180,26 @@ pub trait Clients {
         account: AccountId,
         old: &[u8],
         new: &[u8],
-    ) -> Result<bool, Error>;
+    ) -> Result<bool, Error> {
+        let sql = "UPDATE account SET oidc_grant = $3 WHERE id = $1 AND oidc_grant = $2";
+        Ok(self.execute(statement!(sql, account, old, new)).await? > 0)
+    }
+}
+
+const SELECT: &str =
+    "SELECT id, software, device, resource, first_seen, last_seen, keys_fingerprint, token_expiry,
+                      previous_expiry FROM client";
+
+fn read_client(row: &Row) -> Result<ClientRecord, Error> {
+    Ok(ClientRecord {
+        id: row.get(0)?,
+        software: row.get(1)?,
+        device: row.get(2)?,
+        resource: row.get(3)?,
+        first_seen: row.get(4)?,
+        last_seen: row.get(5)?,
+        keys_fingerprint: row.get(6)?,
+        token_expiry: row.get(7)?,
+        previous_expiry: row.get(8)?,
+    })
 }

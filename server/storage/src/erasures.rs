@@ -2,14 +2,23 @@
 
 use async_trait::async_trait;
 
+use crate::sql::{Dialect, Sql, Transaction, statement};
 use crate::{AccountId, Error, Position, owners};
 
 /// Storage of the erasure list, whose entries the server encodes without any names. An entry is *due* while its account may still
 /// exist and has to be erased, for example after a restore.
 #[async_trait]
-pub trait Erasures {
+pub trait Erasures: Sql {
     /// Adds the entries that are not listed yet, and returns their number.
-    async fn erasure_add(&self, entries: &[String], is_due: bool) -> Result<u64, Error>;
+    async fn erasure_add(&self, entries: &[String], is_due: bool) -> Result<u64, Error> {
+        let items = self.dialect().items("$1");
+        // Without a `WHERE`, SQLite would take `ON` for the start of a join condition.
+        let sql = format!(
+            "INSERT INTO erasure (entry, is_due) SELECT value, $2 FROM {items} WHERE true ON CONFLICT DO NOTHING"
+        );
+        self.execute(statement!(sql, entries, i16::from(is_due)))
+            .await
+    }
 
     /// At most `limit` entries after `after`, in order: all of them, or only those that are due.
     async fn erasure_list(
@@ -17,10 +26,18 @@ pub trait Erasures {
         only_due: bool,
         after: &str,
         limit: u32,
-    ) -> Result<Vec<String>, Error>;
+    ) -> Result<Vec<String>, Error> {
+        let sql =
+            "SELECT entry FROM erasure WHERE is_due >= $1 AND entry > $2 ORDER BY entry LIMIT $3";
+        let query = statement!(sql, i16::from(only_due), after, limit);
+        self.select(query).await?.all(|row| row.get(0))
+    }
 
     /// Records that an entry is no longer due.
-    async fn erasure_finish(&self, entry: &str) -> Result<(), Error>;
+    async fn erasure_finish(&self, entry: &str) -> Result<(), Error> {
+        let sql = "UPDATE erasure SET is_due = 0 WHERE entry = $1";
+        self.execute(statement!(sql, entry)).await.map(drop)
+    }
 
     /// Replaces the address `sender` with `instead` in the rows of a room's archive up to a position.
     async fn erasure_replace_sender(
@@ -33,18 +50,29 @@ pub trait Erasures {
 
     /// Deletes the server's own records of a bare JID that are not deleted together with its account. This reads several tables
     /// without an index.
-    async fn erasure_forget(&self, account: &str) -> Result<(), Error>;
+    async fn erasure_forget(&self, account: &str) -> Result<(), Error> {
+        for sql in forget_statements(self.dialect()) {
+            let transaction = Transaction::of([statement!(sql, account)]);
+            self.transact(transaction.for_maintenance()).await?;
+        }
+        Ok(())
+    }
 }
 
-/// The statements of [`Erasures::erasure_forget`]. `jid` is the engine's placeholder, and `bytes` casts an SQL text to bytes.
-pub(crate) fn forget_statements(jid: &str, bytes: fn(&str) -> String) -> Vec<String> {
+/// The statements of [`Erasures::erasure_forget`]. Their parameter is the bare JID.
+fn forget_statements(dialect: Dialect) -> Vec<String> {
+    let bytes = |text: &str| match dialect {
+        Dialect::Sqlite => format!("CAST({text} AS BLOB)"),
+        Dialect::Postgres => format!("convert_to({text}, 'UTF8')"),
+    };
     // The record of who destroyed a room has the value `UNTIL JID` (see `RoomGone`).
-    let ending = bytes(&format!("' ' || {jid}"));
+    let ending = bytes("' ' || $1");
     let destroyed = format!(
         "FROM meta WHERE key > 'room_destroyed_by/' AND key < 'room_destroyed_by0'
          AND substr(value, length(value) - length({ending}) + 1) = {ending}"
     );
-    let (address, empty) = (bytes(jid), bytes("''"));
+    let address = bytes("$1");
+    let empty = bytes("''");
     let mut statements = vec![
         format!(
             "UPDATE room_gone SET reason = NULL WHERE 'room_destroyed_by/' || name || '@' || service IN (SELECT key {destroyed})"
@@ -55,6 +83,6 @@ pub(crate) fn forget_statements(jid: &str, bytes: fn(&str) -> String) -> Vec<Str
             "UPDATE meta SET value = {empty} WHERE key = 'first_account' AND value = {address}"
         ),
     ];
-    statements.extend(owners::on_erasure(jid));
+    statements.extend(owners::on_erasure("$1"));
     statements
 }

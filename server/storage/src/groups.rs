@@ -1,10 +1,12 @@
 //! Shared groups: sets of accounts that are automatically each other's contacts. A change to a group is applied to each member's
 //! rooms afterwards. An account is *due* while such a change, or one of its profile, is pending.
 
-pub(crate) mod writes;
+mod writes;
 
 use async_trait::async_trait;
 
+use crate::codec::decode_strings;
+use crate::sql::{Row, Sql, statement};
 use crate::{AccountId, ContactPolicy, Error};
 
 /// A group of accounts of one host.
@@ -53,14 +55,25 @@ pub struct GroupProgress {
 }
 
 #[async_trait]
-pub trait Groups {
+pub trait Groups: Sql {
     /// A host's groups in the order of their names, starting with the name `first`.
     async fn group_list(
         &self,
         host: &str,
         first: &str,
         limit: u32,
-    ) -> Result<Vec<SharedGroup>, Error>;
+    ) -> Result<Vec<SharedGroup>, Error> {
+        // A row with each group's settings, followed by a row for each member. The settings can be long, so they are not repeated.
+        let sql = "WITH g AS MATERIALIZED
+            (SELECT * FROM shared_group WHERE host = $1 AND name >= $2 ORDER BY name LIMIT $3)
+            SELECT g.name, g.from_directory, g.room, g.room_id, NULL, 0, g.entry_id, g.contact_policy,
+            (SELECT string_agg(v.viewer, '@') FROM group_viewer v WHERE v.host = g.host AND v.name = g.name) FROM g
+            UNION ALL SELECT g.name, g.from_directory, NULL, NULL, m.localpart, coalesce(a.changed - a.applied, 0), NULL, NULL, NULL
+            FROM g CROSS JOIN group_member m LEFT JOIN group_account a ON a.account = m.account
+            WHERE m.host = g.host AND m.name = g.name AND m.account IS NOT NULL ORDER BY 1, 5 NULLS FIRST";
+        let rows = self.select(statement!(sql, host, first, limit)).await?;
+        collect(rows.all(read_member)?)
+    }
 
     /// Replaces or removes a group, and makes its old and new members due, in one transaction. Names without an account are
     /// left out.
@@ -69,10 +82,19 @@ pub trait Groups {
         host: &str,
         name: &str,
         group: Option<&SharedGroup>,
-    ) -> Result<(), Error>;
+    ) -> Result<(), Error> {
+        let transaction = writes::put(self.dialect(), host, name, group);
+        self.transact(transaction).await.map(drop)
+    }
 
     /// The groups of an account, in the order of their names and without their members and viewers.
-    async fn group_memberships(&self, account: AccountId) -> Result<Vec<SharedGroup>, Error>;
+    async fn group_memberships(&self, account: AccountId) -> Result<Vec<SharedGroup>, Error> {
+        let sql = "SELECT g.name, g.from_directory, g.room, g.room_id,
+            CAST(NULL AS text), CAST(0 AS bigint), g.entry_id, g.contact_policy, CAST(NULL AS text)
+            FROM group_member m JOIN shared_group g ON g.host = m.host AND g.name = m.name WHERE m.account = $1 ORDER BY g.name";
+        let rows = self.select(statement!(sql, account)).await?;
+        collect(rows.all(read_member)?)
+    }
 
     /// Creates a group, or writes only the differences between `before` and `after`, so that members who have joined meanwhile
     /// stay. A different name renames the group. The affected accounts become due.
@@ -81,37 +103,100 @@ pub trait Groups {
         host: &str,
         before: Option<&SharedGroup>,
         after: &SharedGroup,
-    ) -> Result<(), Error>;
+    ) -> Result<(), Error> {
+        let transaction = writes::edit(self.dialect(), host, before, after);
+        self.transact(transaction).await.map(drop)
+    }
 
     /// The hosts that have groups or a default contact policy.
-    async fn group_hosts(&self) -> Result<Vec<String>, Error>;
+    async fn group_hosts(&self) -> Result<Vec<String>, Error> {
+        let sql = "SELECT host FROM shared_group UNION SELECT host FROM host_policy";
+        self.select(statement!(sql)).await?.all(|row| row.get(0))
+    }
 
     /// The members of a host's groups, and its first `others_max` accounts.
-    async fn group_people(&self, host: &str, others_max: u32) -> Result<Vec<GroupPerson>, Error>;
+    async fn group_people(&self, host: &str, others_max: u32) -> Result<Vec<GroupPerson>, Error> {
+        let sql = "SELECT a.id, a.localpart, p.name, coalesce(e.card, '[]') FROM account a
+                   LEFT JOIN profile p ON p.account = a.id LEFT JOIN search_entry e ON e.account = a.id
+                   WHERE a.id IN (SELECT account FROM group_member WHERE host = $1
+                   UNION SELECT id FROM (SELECT id FROM account WHERE host = $1 ORDER BY localpart LIMIT $2) o)";
+        let rows = self.select(statement!(sql, host, others_max)).await?;
+        rows.all(|row| {
+            Ok(GroupPerson {
+                id: row.get(0)?,
+                localpart: row.get(1)?,
+                name: row.get(2)?,
+                card: decode_strings(&row.get::<String>(3)?)?,
+            })
+        })
+    }
 
     /// A JID's affiliation with a group's room, which can be `none`. Returns `None` if the room was destroyed.
-    async fn group_affiliation(&self, room: AccountId, jid: &str) -> Result<Option<String>, Error>;
+    async fn group_affiliation(&self, room: AccountId, jid: &str) -> Result<Option<String>, Error> {
+        let sql = "SELECT coalesce((SELECT affiliation FROM room_affiliation WHERE room = $1 AND jid = $2), 'none')
+                   FROM room WHERE id = $1";
+        let rows = self.select(statement!(sql, room, jid)).await?;
+        rows.first(|row| row.get(0))
+    }
 
     /// Makes those accounts due that an older version has left with shared contacts in their roster, or an unpublished profile.
-    async fn group_mark_outdated(&self) -> Result<(), Error>;
+    async fn group_mark_outdated(&self) -> Result<(), Error> {
+        let sql = "UPDATE group_account SET changed = changed + 1
+                   WHERE EXISTS (SELECT 1 FROM roster r WHERE r.account = group_account.account AND r.shared IS NOT NULL)
+                   OR EXISTS (SELECT 1 FROM profile p WHERE p.account = group_account.account AND p.published IS NULL)";
+        self.execute(statement!(sql)).await.map(drop)
+    }
 
     /// The default contact policy of a host's accounts.
-    async fn host_policy(&self, host: &str) -> Result<ContactPolicy, Error>;
+    async fn host_policy(&self, host: &str) -> Result<ContactPolicy, Error> {
+        let sql = "SELECT contact_policy FROM host_policy WHERE host = $1";
+        let rows = self.select(statement!(sql, host)).await?;
+        let text: Option<String> = rows.first(|row| row.get(0))?;
+        ContactPolicy::decode(text.as_deref())
+    }
 
-    async fn host_policy_put(&self, host: &str, policy: &ContactPolicy) -> Result<(), Error>;
+    async fn host_policy_put(&self, host: &str, policy: &ContactPolicy) -> Result<(), Error> {
+        let put = "INSERT INTO host_policy (host, contact_policy) VALUES ($1, $2)
+                   ON CONFLICT (host) DO UPDATE SET contact_policy = $2";
+        let change = match policy.encode() {
+            Some(text) => statement!(put, host, text),
+            None => statement!("DELETE FROM host_policy WHERE host = $1", host),
+        };
+        self.execute(change).await.map(drop)
+    }
 
     /// The hosts and names of groups in which an account was removed since they were last written.
-    async fn groups_with_removed(&self, limit: u32) -> Result<Vec<(String, String)>, Error>;
+    async fn groups_with_removed(&self, limit: u32) -> Result<Vec<(String, String)>, Error> {
+        let sql = "SELECT DISTINCT host, name FROM group_member WHERE account IS NULL LIMIT $1";
+        let rows = self.select(statement!(sql, limit)).await?;
+        rows.all(|row| Ok((row.get(0)?, row.get(1)?)))
+    }
 
     /// The accounts that are due, with their bare JIDs, in the order of their keys.
     async fn group_due(
         &self,
         after: AccountId,
         limit: u32,
-    ) -> Result<Vec<(AccountId, String)>, Error>;
+    ) -> Result<Vec<(AccountId, String)>, Error> {
+        let sql = "SELECT g.account, a.localpart || '@' || a.host FROM group_account g JOIN account a ON a.id = g.account
+                   WHERE g.changed > g.applied AND g.account > $1 ORDER BY g.account LIMIT $2";
+        let rows = self.select(statement!(sql, after, limit)).await?;
+        rows.all(|row| Ok((row.get(0)?, row.get(1)?)))
+    }
 
     /// `None` if the account has never had a group or a profile.
-    async fn group_progress(&self, account: AccountId) -> Result<Option<GroupProgress>, Error>;
+    async fn group_progress(&self, account: AccountId) -> Result<Option<GroupProgress>, Error> {
+        let sql = "SELECT changed, rooms, changed > applied, (SELECT published FROM profile WHERE account = $1)
+                   FROM group_account WHERE account = $1";
+        self.select(statement!(sql, account)).await?.first(|row| {
+            Ok(GroupProgress {
+                changed: row.get(0)?,
+                rooms: row.get(1)?,
+                is_due: row.get(2)?,
+                published: row.get(3)?,
+            })
+        })
+    }
 
     /// Stores an account's `rooms`, and records that the changes up to `applied` are done. It stays due if there are later ones.
     async fn group_progress_put(
@@ -119,59 +204,45 @@ pub trait Groups {
         account: AccountId,
         applied: i64,
         rooms: &str,
-    ) -> Result<(), Error>;
+    ) -> Result<(), Error> {
+        let sql = "UPDATE group_account SET applied = $2, rooms = $3 WHERE account = $1";
+        let update = statement!(sql, account, applied, rooms);
+        self.execute(update).await.map(drop)
+    }
 }
 
-// The statements of both engines. SQLite needs `?` in place of `$`.
+impl<T: Sql> Groups for T {}
 
-/// A row with each group's settings, followed by a row for each member. The settings can be long, so they are not repeated.
-pub(crate) const LIST: &str = "WITH g AS MATERIALIZED
-    (SELECT * FROM shared_group WHERE host = $1 AND name >= $2 ORDER BY name LIMIT $3)
-    SELECT g.name, g.from_directory, g.room, g.room_id, NULL, 0, g.entry_id, g.contact_policy,
-    (SELECT string_agg(v.viewer, '@') FROM group_viewer v WHERE v.host = g.host AND v.name = g.name) FROM g
-    UNION ALL SELECT g.name, g.from_directory, NULL, NULL, m.localpart, coalesce(a.changed - a.applied, 0), NULL, NULL, NULL
-    FROM g CROSS JOIN group_member m LEFT JOIN group_account a ON a.account = m.account
-    WHERE m.host = g.host AND m.name = g.name AND m.account IS NOT NULL ORDER BY 1, 5 NULLS FIRST";
-pub(crate) const MEMBERSHIPS: &str = "SELECT g.name, g.from_directory, g.room, g.room_id,
-    CAST(NULL AS text), CAST(0 AS bigint), g.entry_id, g.contact_policy, CAST(NULL AS text)
-    FROM group_member m JOIN shared_group g ON g.host = m.host AND g.name = m.name WHERE m.account = $1 ORDER BY g.name";
-pub(crate) const HOSTS: &str = "SELECT host FROM shared_group UNION SELECT host FROM host_policy";
-pub(crate) const PEOPLE: &str =
-    "SELECT a.id, a.localpart, p.name, coalesce(e.card, '[]') FROM account a
-    LEFT JOIN profile p ON p.account = a.id LEFT JOIN search_entry e ON e.account = a.id
-    WHERE a.id IN (SELECT account FROM group_member WHERE host = $1
-    UNION SELECT id FROM (SELECT id FROM account WHERE host = $1 ORDER BY localpart LIMIT $2) o)";
-pub(crate) const AFFILIATION: &str =
-    "SELECT coalesce((SELECT affiliation FROM room_affiliation WHERE room = $1 AND jid = $2),
-    'none') FROM room WHERE id = $1";
-pub(crate) const MARK_OUTDATED: &str = "UPDATE group_account SET changed = changed + 1
-    WHERE EXISTS (SELECT 1 FROM roster r WHERE r.account = group_account.account AND r.shared IS NOT NULL)
-    OR EXISTS (SELECT 1 FROM profile p WHERE p.account = group_account.account AND p.published IS NULL)";
+/// Makes the account `$1` due.
 pub(crate) const MARK_ACCOUNT: &str =
     "INSERT INTO group_account (account) SELECT id FROM account WHERE id = $1
     ON CONFLICT (account) DO UPDATE SET changed = group_account.changed + 1";
-pub(crate) const HOST_POLICY: &str = "SELECT contact_policy FROM host_policy WHERE host = $1";
-pub(crate) const WITH_REMOVED: &str =
-    "SELECT DISTINCT host, name FROM group_member WHERE account IS NULL LIMIT $1";
-pub(crate) const DUE: &str = "SELECT g.account, a.localpart || '@' || a.host FROM group_account g JOIN account a ON a.id = g.account
-    WHERE g.changed > g.applied AND g.account > $1 ORDER BY g.account LIMIT $2";
-pub(crate) const PROGRESS: &str =
-    "SELECT changed, rooms, changed > applied, (SELECT published FROM profile WHERE account = $1)
-    FROM group_account WHERE account = $1";
-pub(crate) const PROGRESS_PUT: &str =
-    "UPDATE group_account SET applied = $2, rooms = $3 WHERE account = $1";
 
-/// A row of [`LIST`] or [`MEMBERSHIPS`]: a group, or one of its members.
-pub(crate) struct MemberRow {
-    pub name: String,
-    pub from_directory: bool,
-    pub room: Option<String>,
-    pub room_id: Option<i64>,
-    pub member: Option<String>,
-    pub changes_due: i64,
-    pub contact_policy: Option<String>,
-    pub viewers: Option<String>,
-    pub entry_id: Option<String>,
+/// A row of [`Groups::group_list`] or [`Groups::group_memberships`]: a group, or one of its members.
+struct MemberRow {
+    name: String,
+    from_directory: bool,
+    room: Option<String>,
+    room_id: Option<AccountId>,
+    member: Option<String>,
+    changes_due: i64,
+    entry_id: Option<String>,
+    contact_policy: Option<String>,
+    viewers: Option<String>,
+}
+
+fn read_member(row: &Row) -> Result<MemberRow, Error> {
+    Ok(MemberRow {
+        name: row.get(0)?,
+        from_directory: row.get(1)?,
+        room: row.get(2)?,
+        room_id: row.get(3)?,
+        member: row.get(4)?,
+        changes_due: row.get(5)?,
+        entry_id: row.get(6)?,
+        contact_policy: row.get(7)?,
+        viewers: row.get(8)?,
+    })
 }
 
 /// Splits and sorts group names that a query has joined by `@`, which no name contains.
@@ -187,7 +258,7 @@ pub(crate) fn split_names(joined: Option<String>) -> Vec<String> {
 }
 
 /// Joins the adjacent rows of each group.
-pub(crate) fn collect(rows: Vec<MemberRow>) -> Result<Vec<SharedGroup>, Error> {
+fn collect(rows: Vec<MemberRow>) -> Result<Vec<SharedGroup>, Error> {
     let mut groups: Vec<SharedGroup> = Vec::new();
     for row in rows {
         if groups.last().is_none_or(|last| last.name != row.name) {
@@ -204,7 +275,7 @@ pub(crate) fn collect(rows: Vec<MemberRow>) -> Result<Vec<SharedGroup>, Error> {
                 name: row.name,
                 from_directory: row.from_directory,
                 entry_id: row.entry_id,
-                room: row.room.zip(row.room_id.map(AccountId)),
+                room: row.room.zip(row.room_id),
                 ..SharedGroup::default()
             });
         }

@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 
+use crate::sql::{Dialect, Sql, Transaction, statement};
 use crate::{Error, Timestamp};
 
 /// A request with an idempotency key.
@@ -27,7 +28,7 @@ pub struct EarlierAttempt {
 }
 
 #[async_trait]
-pub trait Idempotency {
+pub trait Idempotency: Sql {
     /// Reserves the attempt's key, or returns the earlier attempt that has it. Keys from before `expired_before` are free again.
     async fn idempotency_begin(
         &self,
@@ -41,8 +42,34 @@ pub trait Idempotency {
         attempt: &Attempt,
         response: &[u8],
         keys_max: u32,
-    ) -> Result<(), Error>;
+    ) -> Result<(), Error> {
+        let sql = "UPDATE idempotency_key SET response = $4 WHERE caller = $1 AND id = $2 AND started_at = $3";
+        let update = statement!(
+            sql,
+            attempt.caller,
+            attempt.id,
+            attempt.started_at,
+            response
+        );
+        let sql = "DELETE FROM idempotency_key WHERE caller = $1 AND started_at <=
+                   (SELECT started_at FROM idempotency_key WHERE caller = $1 ORDER BY started_at DESC LIMIT 1 OFFSET $2)";
+        let trim = statement!(sql, attempt.caller, keys_max);
+        let transaction = Transaction::of([update, trim]);
+        self.transact(transaction).await.map(drop)
+    }
 
     /// Deletes at most `limit` keys from before this time, and returns their number.
-    async fn idempotency_sweep(&self, before: Timestamp, limit: u32) -> Result<u64, Error>;
+    async fn idempotency_sweep(&self, before: Timestamp, limit: u32) -> Result<u64, Error> {
+        let sql = match self.dialect() {
+            Dialect::Sqlite => {
+                "DELETE FROM idempotency_key WHERE rowid IN (SELECT rowid FROM idempotency_key WHERE started_at < $1 LIMIT $2)"
+            }
+            // The outer condition spares a key that a concurrent request has just reserved again.
+            Dialect::Postgres => {
+                "DELETE FROM idempotency_key WHERE started_at < $1 AND (caller, id) IN
+                 (SELECT caller, id FROM idempotency_key WHERE started_at < $1 LIMIT $2)"
+            }
+        };
+        self.execute(statement!(sql, before, limit)).await
+    }
 }

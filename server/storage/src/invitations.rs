@@ -3,6 +3,8 @@
 use async_trait::async_trait;
 
 use crate::account_status::group_policy;
+use crate::groups::split_names;
+use crate::sql::{Dialect, Row, Sql, statement};
 use crate::{AccountId, Creator, Credentials, Error, HookEvent, Timestamp};
 
 /// What an invitation's token allows. The numbers are stored.
@@ -17,7 +19,7 @@ pub enum InvitationKind {
 }
 
 impl InvitationKind {
-    pub(crate) fn decode(number: i16) -> Result<InvitationKind, Error> {
+    fn decode(number: i16) -> Result<InvitationKind, Error> {
         match number {
             0 => Ok(InvitationKind::Account),
             1 => Ok(InvitationKind::Contact),
@@ -107,13 +109,17 @@ pub(crate) use inherited_trust;
 /// Invitations. The calls that use one up do not check its expiry, because XEP-0445 §4 checks it only when the token is
 /// presented.
 #[async_trait]
-pub trait Invitations {
+pub trait Invitations: Sql {
     /// Stores an invitation. Returns false, and stores nothing, if its inviter already has `limit` invitations that have not
     /// expired. Used ones count too.
     async fn invitation_add(&self, new: &InvitationRecord, limit: u32) -> Result<bool, Error>;
 
     /// A usable invitation, which may have expired.
-    async fn invitation_get(&self, id: &str) -> Result<Option<InvitationRecord>, Error>;
+    async fn invitation_get(&self, id: &str) -> Result<Option<InvitationRecord>, Error> {
+        let sql = format!("{SELECT} WHERE id = $1 AND {}", usable!());
+        let rows = self.select(statement!(sql, id)).await?;
+        rows.first(read_invitation)
+    }
 
     /// The unused invitations of a host, or of all hosts, that have not expired; newest first. `after` is the creation time
     /// and the id of the last invitation of the previous page.
@@ -123,7 +129,15 @@ pub trait Invitations {
         after: Option<(Timestamp, &str)>,
         now: Timestamp,
         limit: u32,
-    ) -> Result<Vec<InvitationRecord>, Error>;
+    ) -> Result<Vec<InvitationRecord>, Error> {
+        let (at, id) = after.unwrap_or((Timestamp(i64::MAX), ""));
+        let sql = format!(
+            "{SELECT} WHERE ($1 IS NULL OR host = $1) AND state = 0 AND expires_at > $2 AND (created_at, id) < ($3, $4)
+             ORDER BY created_at DESC, id DESC LIMIT $5"
+        );
+        let query = statement!(sql, host, now, at, id, limit);
+        self.select(query).await?.all(read_invitation)
+    }
 
     /// Whether an unused invitation that has not expired is for a new account of this name.
     async fn invitation_reserves(
@@ -131,13 +145,25 @@ pub trait Invitations {
         host: &str,
         localpart: &str,
         now: Timestamp,
-    ) -> Result<bool, Error>;
+    ) -> Result<bool, Error> {
+        let sql = "SELECT 1 FROM invitation
+                   WHERE host = $1 AND localpart = $2 AND kind <> 2 AND state = 0 AND expires_at > $3 LIMIT 1";
+        let rows = self.select(statement!(sql, host, localpart, now)).await?;
+        Ok(!rows.is_empty())
+    }
 
     /// Deletes an unused invitation of this host, or of any. Returns false if there is none.
-    async fn invitation_revoke(&self, id: &str, host: Option<&str>) -> Result<bool, Error>;
+    async fn invitation_revoke(&self, id: &str, host: Option<&str>) -> Result<bool, Error> {
+        let sql =
+            "DELETE FROM invitation WHERE id = $1 AND state = 0 AND ($2 IS NULL OR host = $2)";
+        Ok(self.execute(statement!(sql, id, host)).await? > 0)
+    }
 
     /// Deletes an account's password reset links.
-    async fn invitation_revoke_resets(&self, account: AccountId) -> Result<(), Error>;
+    async fn invitation_revoke_resets(&self, account: AccountId) -> Result<(), Error> {
+        let sql = "DELETE FROM invitation WHERE account = $1 AND kind = 2";
+        self.execute(statement!(sql, account)).await.map(drop)
+    }
 
     /// Uses up an invitation and creates the account, in one transaction. Returns false if the invitation is not usable for this
     /// account. The result is `Conflict` if the account exists, and `Full` if the host has `accounts_max` accounts. The
@@ -169,14 +195,75 @@ pub trait Invitations {
         id: &str,
         inviter: AccountId,
         invitee: &str,
-    ) -> Result<bool, Error>;
+    ) -> Result<bool, Error> {
+        let sql = concat!(
+            "UPDATE invitation SET state = 2, contact = $3 WHERE id = $1 AND kind = 1 AND account = $2 AND ",
+            usable!()
+        );
+        Ok(self.execute(statement!(sql, id, inviter, invitee)).await? > 0)
+    }
 
     /// Used invitations for which [`Invitations::invitation_finish`] has not been called, in the order of their ids.
-    async fn invitation_pending(&self, limit: u32) -> Result<Vec<PendingContact>, Error>;
+    async fn invitation_pending(&self, limit: u32) -> Result<Vec<PendingContact>, Error> {
+        let sql = "SELECT id, inviter, contact, state = 1 FROM invitation WHERE contact IS NOT NULL ORDER BY id LIMIT $1";
+        self.select(statement!(sql, limit)).await?.all(|row| {
+            Ok(PendingContact {
+                id: row.get(0)?,
+                inviter: row.get(1)?,
+                invitee: row.get(2)?,
+                has_registered: row.get(3)?,
+            })
+        })
+    }
 
     /// Records that the inviter and the invitee of a used invitation need no further roster changes.
-    async fn invitation_finish(&self, id: &str) -> Result<(), Error>;
+    async fn invitation_finish(&self, id: &str) -> Result<(), Error> {
+        let sql =
+            "UPDATE invitation SET state = 3, contact = NULL WHERE id = $1 AND contact IS NOT NULL";
+        self.execute(statement!(sql, id)).await.map(drop)
+    }
 
     /// Deletes up to `limit` invitations that expired before a time, except pending ones. Returns their number.
-    async fn invitation_sweep(&self, before: Timestamp, limit: u32) -> Result<u64, Error>;
+    async fn invitation_sweep(&self, before: Timestamp, limit: u32) -> Result<u64, Error> {
+        // On PostgreSQL, an invitation can be used between the subquery and the deletion.
+        let recheck = match self.dialect() {
+            Dialect::Sqlite => "",
+            Dialect::Postgres => "contact IS NULL AND",
+        };
+        let sql = format!(
+            "DELETE FROM invitation WHERE {recheck} id IN
+             (SELECT id FROM invitation WHERE expires_at < $1 AND contact IS NULL LIMIT $2)"
+        );
+        self.execute(statement!(sql, before, limit)).await
+    }
+}
+
+const SELECT: &str = "SELECT id, kind, host, localpart, account, inviter, created_at, expires_at, extra_uses, note,
+                      (SELECT string_agg(g.name, '@') FROM invitation_group g WHERE g.invitation = id),
+                      created_by, creator_account, creator_token FROM invitation";
+
+fn read_invitation(row: &Row) -> Result<InvitationRecord, Error> {
+    Ok(InvitationRecord {
+        id: row.get(0)?,
+        kind: InvitationKind::decode(row.get(1)?)?,
+        host: row.get(2)?,
+        localpart: row.get(3)?,
+        account: row.get(4)?,
+        inviter: row.get(5)?,
+        creator: match row.get::<Option<String>>(11)? {
+            Some(name) => Some(Creator {
+                name,
+                account: row.get(12)?,
+                token: row.get(13)?,
+            }),
+            None => None,
+        },
+        created_at: row.get(6)?,
+        expires_at: row.get(7)?,
+        terms: InvitationTerms {
+            extra_uses: row.get(8)?,
+            note: row.get(9)?,
+            groups: split_names(row.get(10)?),
+        },
+    })
 }

@@ -1,5 +1,8 @@
 //! Eider's database access: one trait per topic, implemented for SQLite and PostgreSQL.
 //!
+//! A plain query is written once, as the body of its method in the trait (see `sql.rs`). The other methods are in `sqlite/` and
+//! `postgres/`.
+//!
 //! [`open`] returns an `Arc<dyn Storage>`, which combines the topic traits. Every method name starts with its topic. Each call
 //! returns within the configured timeout (4 s by default), so a database that hangs causes an error. JIDs are passed as prepared
 //! strings (RFC 7622): this crate compares them byte by byte and does not depend on XMPP.
@@ -183,43 +186,8 @@ pub trait Storage:
 {
 }
 
-impl<T> Storage for T where
-    T: Accounts
-        + AdminAccess
-        + Audit
-        + Roster
-        + Archive
-        + Groups
-        + UserSearch
-        + Captchas
-        + Conversations
-        + Erasures
-        + HookEvents
-        + Idempotency
-        + Imports
-        + Invitations
-        + MetricRows
-        + Outbox
-        + Preferences
-        + Profiles
-        + Pubsub
-        + PubsubCollections
-        + PubsubEvents
-        + Push
-        + Reports
-        + Rooms
-        + SavedSessions
-        + StoredHosts
-        + Transfers
-        + Strangers
-        + Uploads
-        + Clients
-        + Maintenance
-        + Send
-        + Sync
-        + 'static
-{
-}
+impl Storage for sqlite::Sqlite {}
+impl Storage for postgres::Postgres {}
 
 /// Whether the database has been created: its file on SQLite, its tables on PostgreSQL. Unlike [`open`], this creates nothing.
 ///

@@ -3,6 +3,8 @@
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
+use crate::codec::{decode_strings, encode_archive_preferences, encode_strings};
+use crate::sql::{Sql, statement};
 use crate::{AccountId, Error};
 
 /// Which messages are archived by default (XEP-0441 §2).
@@ -42,15 +44,28 @@ pub struct VCard {
 }
 
 #[async_trait]
-pub trait Preferences {
+pub trait Preferences: Sql {
     /// Writes the archive preferences; they are read with the account.
     async fn archive_preferences_set(
         &self,
         account: AccountId,
         preferences: &ArchivePreferences,
-    ) -> Result<(), Error>;
+    ) -> Result<(), Error> {
+        let sql = "UPDATE account SET archive_preferences = $2 WHERE id = $1";
+        let json = encode_archive_preferences(preferences);
+        self.execute(statement!(sql, account, json)).await.map(drop)
+    }
 
-    async fn blocking_list(&self, account: AccountId) -> Result<BlockList, Error>;
+    async fn blocking_list(&self, account: AccountId) -> Result<BlockList, Error> {
+        let sql = "SELECT blocked_version, blocked FROM account WHERE id = $1";
+        let list = self.select(statement!(sql, account)).await?.first(|row| {
+            Ok(BlockList {
+                version: row.get(0)?,
+                jids: decode_strings(&row.get::<String>(1)?)?,
+            })
+        })?;
+        Ok(list.unwrap_or_default())
+    }
 
     /// Adds JIDs; returns the new list. `Conflict` if it would exceed `blocked_max` or the account is gone.
     async fn blocking_add(
@@ -75,7 +90,12 @@ pub trait Preferences {
         lists: Option<&str>,
         blocked: &[String],
         version: i64,
-    ) -> Result<bool, Error>;
+    ) -> Result<bool, Error> {
+        let sql = "UPDATE account SET privacy_lists = $2, blocked = $3, blocked_version = blocked_version + 1
+                   WHERE id = $1 AND blocked_version = $4";
+        let update = statement!(sql, account, lists, encode_strings(blocked), version);
+        Ok(self.execute(update).await? > 0)
+    }
 
     /// The private XML element with this namespace and name.
     async fn private_get(
@@ -83,10 +103,18 @@ pub trait Preferences {
         account: AccountId,
         namespace: &str,
         name: &str,
-    ) -> Result<Option<String>, Error>;
+    ) -> Result<Option<String>, Error> {
+        let sql = "SELECT xml FROM private_xml WHERE account = $1 AND namespace = $2 AND name = $3";
+        let query = statement!(sql, account, namespace, name);
+        self.select(query).await?.first(|row| row.get(0))
+    }
 
     /// All private XML of an account, by namespace and name. [`Preferences::private_set`] limits its size.
-    async fn private_list(&self, account: AccountId) -> Result<Vec<String>, Error>;
+    async fn private_list(&self, account: AccountId) -> Result<Vec<String>, Error> {
+        let sql = "SELECT xml FROM private_xml WHERE account = $1 ORDER BY namespace, name";
+        let rows = self.select(statement!(sql, account)).await?;
+        rows.all(|row| row.get(0))
+    }
 
     /// Replaces private XML. Returns `Full` if the account's total size, including names, would grow beyond `bytes_max`.
     async fn private_set(
@@ -98,8 +126,24 @@ pub trait Preferences {
         bytes_max: u64,
     ) -> Result<(), Error>;
 
-    async fn vcard_get(&self, account: AccountId) -> Result<Option<VCard>, Error>;
+    async fn vcard_get(&self, account: AccountId) -> Result<Option<VCard>, Error> {
+        let sql = "SELECT xml, photo_hash FROM vcard WHERE account = $1";
+        self.select(statement!(sql, account)).await?.first(|row| {
+            Ok(VCard {
+                xml: row.get(0)?,
+                photo_hash: row.get(1)?,
+            })
+        })
+    }
 
     /// Replaces the vCard; `None` removes it.
-    async fn vcard_set(&self, account: AccountId, vcard: Option<&VCard>) -> Result<(), Error>;
+    async fn vcard_set(&self, account: AccountId, vcard: Option<&VCard>) -> Result<(), Error> {
+        let put = "INSERT INTO vcard (account, xml, photo_hash) VALUES ($1, $2, $3)
+                   ON CONFLICT (account) DO UPDATE SET xml = excluded.xml, photo_hash = excluded.photo_hash";
+        let change = match vcard {
+            Some(vcard) => statement!(put, account, vcard.xml, vcard.photo_hash),
+            None => statement!("DELETE FROM vcard WHERE account = $1", account),
+        };
+        self.execute(change).await.map(drop)
+    }
 }

@@ -5,6 +5,8 @@ use serde::{Deserialize, Serialize};
 use unicode_normalization::UnicodeNormalization;
 
 use crate::codec::encode_strings;
+use crate::groups::MARK_ACCOUNT;
+use crate::sql::{Dialect, Sql, Transaction, statement};
 use crate::{AccountFilter, AccountId, Error};
 
 /// The most entries that a search reads from each of its two indexes.
@@ -53,9 +55,23 @@ pub struct UnclassifiedName {
 }
 
 #[async_trait]
-pub trait Profiles {
+pub trait Profiles: Sql {
     /// The profile, which is empty if none was stored.
-    async fn profile_get(&self, account: AccountId) -> Result<Profile, Error>;
+    async fn profile_get(&self, account: AccountId) -> Result<Profile, Error> {
+        let sql =
+            "SELECT name, email, phone, photo, coalesce(name IS NOT NULL AND name_key = '', false)
+                   FROM profile WHERE account = $1";
+        let found = self.select(statement!(sql, account)).await?.first(|row| {
+            Ok(Profile {
+                name: row.get(0)?,
+                email: row.get(1)?,
+                phone: row.get(2)?,
+                photo: row.get(3)?,
+                is_name_chosen: row.get(4)?,
+            })
+        })?;
+        Ok(found.unwrap_or_default())
+    }
 
     /// Replaces the profile, and makes the account [due](crate::Groups::group_due). `name_key` is the key under which
     /// [`Profiles::profile_assigned`] finds it, and is empty unless it has an assigned name.
@@ -64,23 +80,84 @@ pub trait Profiles {
         account: AccountId,
         profile: &Profile,
         name_key: &str,
-    ) -> Result<(), Error>;
+    ) -> Result<(), Error> {
+        let sql = "INSERT INTO profile (account, name, email, phone, photo, words)
+                   SELECT id, $2, $3, $4, $5, $6 FROM account WHERE id = $1
+                   ON CONFLICT (account) DO UPDATE SET name = $2, email = $3, phone = $4, photo = $5, words = $6";
+        let put = statement!(
+            sql,
+            account,
+            profile.name,
+            profile.email,
+            profile.phone,
+            profile.photo,
+            words_of(profile)
+        );
+        // A trigger clears the key of a changed name, so the key is written afterwards.
+        let sql = "UPDATE profile SET name_key = $2 WHERE account = $1";
+        let put_key = statement!(sql, account, name_key);
+        let transaction = Transaction::of([put, put_key, statement!(MARK_ACCOUNT, account)]);
+        self.transact(transaction).await.map(drop)
+    }
 
     /// The bare JIDs of up to 10,000 accounts, on any host, whose assigned name has this key. The key must not be empty.
-    async fn profile_assigned(&self, name_key: &str) -> Result<Vec<String>, Error>;
+    async fn profile_assigned(&self, name_key: &str) -> Result<Vec<String>, Error> {
+        let sql =
+            "SELECT a.localpart || '@' || a.host FROM profile p JOIN account a ON a.id = p.account
+                   WHERE p.name_key = $1 LIMIT 10000";
+        let rows = self.select(statement!(sql, name_key)).await?;
+        rows.all(|row| row.get(0))
+    }
 
     /// Some of the profiles that have no name key yet.
-    async fn profile_unclassified(&self, limit: u32) -> Result<Vec<UnclassifiedName>, Error>;
+    async fn profile_unclassified(&self, limit: u32) -> Result<Vec<UnclassifiedName>, Error> {
+        let sql = "SELECT p.account, p.name, a.source = 0 AND a.new_since IS NOT NULL
+                   FROM profile p JOIN account a ON a.id = p.account WHERE p.name_key IS NULL LIMIT $1";
+        self.select(statement!(sql, limit)).await?.all(|row| {
+            Ok(UnclassifiedName {
+                account: row.get(0)?,
+                name: row.get(1)?,
+                is_self_registered: row.get(2)?,
+            })
+        })
+    }
 
     /// Stores the key of such a profile, unless its name has changed meanwhile.
-    async fn profile_classify(&self, name: &UnclassifiedName, name_key: &str) -> Result<(), Error>;
+    async fn profile_classify(&self, name: &UnclassifiedName, name_key: &str) -> Result<(), Error> {
+        let sql = "UPDATE profile SET name_key = $2 WHERE account = $1 AND name_key IS NULL AND coalesce(name, '') = $3";
+        let text = name.name.as_deref().unwrap_or_default();
+        let update = statement!(sql, name.account, name_key, text);
+        self.execute(update).await.map(drop)
+    }
 
     /// Records which name and photo have been published.
-    async fn profile_published(&self, account: AccountId, published: &str) -> Result<(), Error>;
+    async fn profile_published(&self, account: AccountId, published: &str) -> Result<(), Error> {
+        let sql = "UPDATE profile SET published = $2 WHERE account = $1";
+        let update = statement!(sql, account, published);
+        self.execute(update).await.map(drop)
+    }
 
     /// The summaries of those accounts that exist, in any order.
-    async fn profile_summaries(&self, accounts: &[AccountId])
-    -> Result<Vec<ProfileSummary>, Error>;
+    async fn profile_summaries(
+        &self,
+        accounts: &[AccountId],
+    ) -> Result<Vec<ProfileSummary>, Error> {
+        let is_listed = match self.dialect() {
+            Dialect::Sqlite => "a.id IN (SELECT value FROM json_each($1))",
+            Dialect::Postgres => "a.id = ANY($1)",
+        };
+        let sql = format!(
+            "SELECT a.id, p.name, p.photo IS NOT NULL OR coalesce(v.photo_hash, '') <> '' FROM account a
+             LEFT JOIN profile p ON p.account = a.id LEFT JOIN vcard v ON v.account = a.id WHERE {is_listed}"
+        );
+        self.select(statement!(sql, accounts)).await?.all(|row| {
+            Ok(ProfileSummary {
+                account: row.get(0)?,
+                name: row.get(1)?,
+                has_photo: row.get(2)?,
+            })
+        })
+    }
 
     /// Finds accounts in which each word of `text` is a prefix of the localpart or of a word of the display name. Returns their
     /// localparts after `after`, in order. The result can be incomplete if the longest word matches over 10,000 accounts.
@@ -91,31 +168,20 @@ pub trait Profiles {
         after: &str,
         filter: &AccountFilter,
         limit: u32,
-    ) -> Result<Vec<String>, Error>;
+    ) -> Result<Vec<String>, Error> {
+        let words = words(text);
+        let longest = words.iter().max_by_key(|word| word.len());
+        let first = longest.map_or("", String::as_str);
+        let last = format!("{first}{}", char::MAX);
+        let all = encode_strings(&words);
+        let part = filter.search.as_deref().unwrap_or_default();
+        let sql = search_query(self.dialect(), filter);
+        let query = statement!(sql, host, after, first, last, all, part, limit);
+        self.select(query).await?.all(|row| row.get(0))
+    }
 }
 
-// The statements of both engines. SQLite needs `?` in place of `$`.
-
-pub(crate) const GET: &str =
-    "SELECT name, email, phone, photo, coalesce(name IS NOT NULL AND name_key = '', false)
-    FROM profile WHERE account = $1";
-pub(crate) const PUT: &str = "INSERT INTO profile (account, name, email, phone, photo, words)
-    SELECT id, $2, $3, $4, $5, $6 FROM account WHERE id = $1
-    ON CONFLICT (account) DO UPDATE SET name = $2, email = $3, phone = $4, photo = $5, words = $6";
-/// Follows [`PUT`], whose trigger clears the key of a changed name.
-pub(crate) const PUT_KEY: &str = "UPDATE profile SET name_key = $2 WHERE account = $1";
-pub(crate) const ASSIGNED: &str =
-    "SELECT a.localpart || '@' || a.host FROM profile p JOIN account a ON a.id = p.account
-    WHERE p.name_key = $1 LIMIT 10000";
-pub(crate) const UNCLASSIFIED: &str =
-    "SELECT p.account, p.name, a.source = 0 AND a.new_since IS NOT NULL
-    FROM profile p JOIN account a ON a.id = p.account WHERE p.name_key IS NULL LIMIT $1";
-pub(crate) const CLASSIFY: &str = "UPDATE profile SET name_key = $2 WHERE account = $1 AND name_key IS NULL AND coalesce(name, '') = $3";
-pub(crate) const PUBLISHED: &str = "UPDATE profile SET published = $2 WHERE account = $1";
-/// Each engine appends its test for membership in a list.
-pub(crate) const SUMMARIES: &str =
-    "SELECT a.id, p.name, p.photo IS NOT NULL OR coalesce(v.photo_hash, '') <> '' FROM account a
-    LEFT JOIN profile p ON p.account = a.id LEFT JOIN vcard v ON v.account = a.id WHERE a.id";
+impl<T: Sql> Profiles for T {}
 
 fn words(text: &str) -> Vec<String> {
     let text = text.to_lowercase();
@@ -136,7 +202,7 @@ fn unaccented(word: &str) -> String {
 }
 
 /// The value of the column `words`: each word of the name, with and without accents, and its parts after any apostrophe.
-pub(crate) fn words_of(profile: &Profile) -> String {
+fn words_of(profile: &Profile) -> String {
     let mut all = Vec::new();
     for word in words(profile.name.as_deref().unwrap_or_default()) {
         let plain = unaccented(&word);
@@ -150,22 +216,13 @@ pub(crate) fn words_of(profile: &Profile) -> String {
     encode_strings(&all)
 }
 
-/// The query of [`Profiles::profile_search`], and its parameters `$3` to `$6`. `$1` is the host, `$2` is `after`, and `$7` is the
-/// limit. `each` is the engine's table function for the JSON list `$5`, and `find` its function that locates a substring.
-pub(crate) fn search_query(
-    text: &str,
-    filter: &AccountFilter,
-    each: &str,
-    find: &str,
-) -> (String, [String; 4]) {
-    let words = words(text);
-    let first = words
-        .iter()
-        .max_by_key(|word| word.len())
-        .cloned()
-        .unwrap_or_default();
-    let (last, conditions) = (format!("{first}{}", char::MAX), filter.conditions());
-    let sql = format!(
+/// The query of [`Profiles::profile_search`]. Its indexes are searched for the range from `$3` to `$4`, and the JSON array `$5` has
+/// all words.
+fn search_query(dialect: Dialect, filter: &AccountFilter) -> String {
+    let each = dialect.json_items("$5");
+    let find = dialect.find();
+    let conditions = filter.conditions();
+    format!(
         "SELECT localpart FROM account a WHERE a.id IN (
          SELECT account FROM (SELECT account FROM account_word WHERE host = $1 AND word >= $3 AND word < $4
                               ORDER BY word LIMIT {CANDIDATES_MAX}) w
@@ -175,14 +232,5 @@ pub(crate) fn search_query(
          AND NOT EXISTS (SELECT 1 FROM {each} t WHERE {find}(a.localpart, t.value) <> 1
          AND NOT EXISTS (SELECT 1 FROM account_word o WHERE o.account = a.id AND {find}(o.word, t.value) = 1))
          ORDER BY localpart LIMIT $7"
-    );
-    (
-        sql,
-        [
-            first,
-            last,
-            encode_strings(&words),
-            filter.search.clone().unwrap_or_default(),
-        ],
     )
 }

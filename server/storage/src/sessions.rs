@@ -3,6 +3,8 @@
 use async_trait::async_trait;
 use bytes::Bytes;
 
+use crate::sql::{Sql, statement};
+use crate::values::split;
 use crate::{AccountId, Error, Timestamp, Watermark};
 
 /// A saved session. Its `state` is in the server's versioned format.
@@ -29,22 +31,17 @@ pub struct SessionRecord {
     pub directed: Vec<String>,
 }
 
-impl SessionRecord {
-    /// The key after which a page starts.
-    pub(crate) fn key(after: Option<&SessionRecord>) -> (i64, String) {
-        after.map_or((i64::MIN, String::new()), |record| {
-            (record.account.0, record.resource.clone())
-        })
-    }
-}
-
 #[async_trait]
-pub trait SavedSessions {
+pub trait SavedSessions: Sql {
     /// Saves sessions in one transaction, replacing any with the same id. Sessions of removed accounts are skipped.
     async fn sessions_save(&self, sessions: &[SavedSession]) -> Result<(), Error>;
 
     /// The id of each saved session, with the bare JID of its account.
-    async fn sessions_saved(&self) -> Result<Vec<(String, String)>, Error>;
+    async fn sessions_saved(&self) -> Result<Vec<(String, String)>, Error> {
+        let sql = "SELECT s.id, a.localpart || '@' || a.host FROM saved_session s JOIN account a ON a.id = s.account";
+        let rows = self.select(statement!(sql)).await?;
+        rows.all(|row| Ok((row.get(0)?, row.get(1)?)))
+    }
 
     /// Deletes and returns these sessions in one transaction, so that each is taken only once. Each comes with its account's
     /// watermark.
@@ -62,5 +59,19 @@ pub trait SavedSessions {
         &self,
         after: Option<&SessionRecord>,
         limit: u32,
-    ) -> Result<Vec<SessionRecord>, Error>;
+    ) -> Result<Vec<SessionRecord>, Error> {
+        let account = after.map_or(i64::MIN, |record| record.account.0);
+        let resource = after.map_or("", |record| record.resource.as_str());
+        let sql = "SELECT account, resource, bare, directed FROM session_record
+                   WHERE (account, resource) > ($1, $2) ORDER BY account, resource LIMIT $3";
+        let query = statement!(sql, account, resource, limit);
+        self.select(query).await?.all(|row| {
+            Ok(SessionRecord {
+                account: row.get(0)?,
+                resource: row.get(1)?,
+                bare: row.get(2)?,
+                directed: split(&row.get::<String>(3)?),
+            })
+        })
+    }
 }

@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 
+use crate::sql::{Row, Sql, Transaction, Workload, statement};
 use crate::{Error, owners};
 
 /// The entry in `meta` with the version of the list.
@@ -19,7 +20,7 @@ pub enum StoredHostState {
 
 impl StoredHostState {
     /// An unknown number counts as `Removed`, which neither serves nor deletes anything.
-    pub(crate) fn of(number: i64) -> Self {
+    fn of(number: i64) -> Self {
         match number {
             0 => Self::Served,
             2 => Self::Erasing,
@@ -46,9 +47,18 @@ pub struct StoredHostList {
 }
 
 #[async_trait]
-pub trait StoredHosts {
+pub trait StoredHosts: Sql {
     /// The first `limit` hosts.
-    async fn host_list(&self, limit: u32) -> Result<StoredHostList, Error>;
+    async fn host_list(&self, limit: u32) -> Result<StoredHostList, Error> {
+        let version = statement!("SELECT value FROM meta WHERE key = $1", HOSTS_VERSION_KEY);
+        let version: Option<Vec<u8>> = self.select(version).await?.first(|row| row.get(0))?;
+        let sql = "SELECT name, state, options FROM stored_host ORDER BY name LIMIT $1";
+        let hosts = self.select(statement!(sql, limit)).await?.all(read_host)?;
+        Ok(StoredHostList {
+            version: version.unwrap_or_default(),
+            hosts,
+        })
+    }
 
     /// Replaces a host's state and options, or deletes its row, and changes the list's version from the first of `versions` to
     /// the second. Returns false, and changes nothing, if the list has another version.
@@ -60,45 +70,55 @@ pub trait StoredHosts {
     ) -> Result<bool, Error>;
 
     /// Domains directly below a host that have rooms or pubsub nodes, at most `limit`. This reads both tables in full.
-    async fn host_services(&self, host: &str, limit: u32) -> Result<Vec<String>, Error>;
+    async fn host_services(&self, host: &str, limit: u32) -> Result<Vec<String>, Error> {
+        let find = self.dialect().find();
+        // Services with an `@` are the PEP services of accounts.
+        let is_below =
+            format!("{find}(service, '@') = 0 AND substr(service, {find}(service, '.') + 1) = $1");
+        let sql = format!(
+            "SELECT service FROM room WHERE {is_below} AND service <> $1
+             UNION SELECT service FROM pubsub_node WHERE {is_below} AND service <> $1 LIMIT $2"
+        );
+        let query = statement!(sql, host, limit);
+        let rows = self.select_as(Workload::FullScan, query).await?;
+        rows.all(|row| row.get(0))
+    }
 
     /// Deletes a host's rows that do not go with its accounts, rooms and nodes, as the tables declare them, and its counter if that
     /// is 0. It deletes at most `limit` rows of each kind, and returns their number.
-    async fn host_erase_step(&self, host: &str, limit: u32) -> Result<u64, Error>;
+    async fn host_erase_step(&self, host: &str, limit: u32) -> Result<u64, Error> {
+        let mut texts = owners::on_host_erasure("$1", "$2", self.dialect().find());
+        // Triggers derive this table from the accounts, so it is not among the declared ones.
+        let counter = "DELETE FROM host_size WHERE host IN (SELECT host FROM host_size WHERE host = $1 AND accounts = 0 LIMIT $2)";
+        texts.push(counter.to_owned());
+        let transaction =
+            Transaction::of(texts.into_iter().map(|sql| statement!(sql, host, limit)));
+        self.transact(transaction.for_maintenance()).await
+    }
 
     /// Deletes the room and pubsub affiliations and the pubsub subscriptions of a domain and of all its addresses, except bans.
-    async fn host_revoke(&self, host: &str) -> Result<(), Error>;
+    /// This scans their tables, so it is not part of each step of an erasure.
+    async fn host_revoke(&self, host: &str) -> Result<(), Error> {
+        let find = self.dialect().find();
+        let bare = format!("substr(jid, 1, {find}(jid || '/', '/') - 1)");
+        let is_of_host = format!("substr({bare}, {find}({bare}, '@') + 1) = $1");
+        let texts = [
+            format!("DELETE FROM room_affiliation WHERE {is_of_host} AND affiliation <> 'outcast'"),
+            format!("DELETE FROM pubsub_affiliation WHERE {is_of_host} AND state <> 'outcast'"),
+            format!("DELETE FROM pubsub_subscription WHERE {is_of_host}"),
+        ];
+        for sql in texts {
+            let transaction = Transaction::of([statement!(sql, host)]);
+            self.transact(transaction.for_maintenance()).await?;
+        }
+        Ok(())
+    }
 }
 
-/// The statements of [`StoredHosts::host_revoke`]. They scan their tables, so they are not part of each step of an erasure.
-pub(crate) fn revoke_statements(host: &str, find: &str) -> [String; 3] {
-    let bare = format!("substr(jid, 1, {find}(jid || '/', '/') - 1)");
-    let is_of_host = format!("substr({bare}, {find}({bare}, '@') + 1) = {host}");
-    [
-        format!("DELETE FROM room_affiliation WHERE {is_of_host} AND affiliation <> 'outcast'"),
-        format!("DELETE FROM pubsub_affiliation WHERE {is_of_host} AND state <> 'outcast'"),
-        format!("DELETE FROM pubsub_subscription WHERE {is_of_host}"),
-    ]
-}
-
-/// The statements of [`StoredHosts::host_erase_step`]. `host` and `limit` are the engine's placeholders, and `find` names its SQL
-/// function that locates a substring.
-pub(crate) fn erase_statements(host: &str, limit: &str, find: &str) -> Vec<String> {
-    let mut statements = owners::on_host_erasure(host, limit, find);
-    // Triggers derive this table from the accounts, so it is not among the declared ones.
-    statements.push(format!(
-        "DELETE FROM host_size WHERE host IN (SELECT host FROM host_size WHERE host = {host} AND accounts = 0 LIMIT {limit})"
-    ));
-    statements
-}
-
-/// The query of [`StoredHosts::host_services`], with the arguments of [`erase_statements`]. Services with an `@` are the PEP
-/// services of accounts.
-pub(crate) fn services_query(host: &str, limit: &str, find: &str) -> String {
-    let is_below =
-        format!("{find}(service, '@') = 0 AND substr(service, {find}(service, '.') + 1) = {host}");
-    format!(
-        "SELECT service FROM room WHERE {is_below} AND service <> {host}
-         UNION SELECT service FROM pubsub_node WHERE {is_below} AND service <> {host} LIMIT {limit}"
-    )
+fn read_host(row: &Row) -> Result<StoredHost, Error> {
+    Ok(StoredHost {
+        name: row.get(0)?,
+        state: StoredHostState::of(row.get(1)?),
+        options: row.get(2)?,
+    })
 }

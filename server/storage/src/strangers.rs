@@ -4,6 +4,7 @@
 
 use async_trait::async_trait;
 
+use crate::sql::{Sql, statement};
 use crate::{AccountId, Error, Timestamp};
 
 /// How long a stranger counts towards the limits.
@@ -63,7 +64,7 @@ pub struct StrangerShare {
 }
 
 #[async_trait]
-pub trait Strangers {
+pub trait Strangers: Sql {
     /// Decides whether an attempt is allowed, and counts it. An account that exceeds `strangers_max` with text gets its
     /// `limited_at` set. Recipients who have become contacts, or have sent a pending subscription request, do not count.
     async fn stranger_approach(&self, approach: &Approach) -> Result<Approached, Error>;
@@ -74,7 +75,11 @@ pub trait Strangers {
         account: AccountId,
         after: &str,
         limit: u32,
-    ) -> Result<Vec<String>, Error>;
+    ) -> Result<Vec<String>, Error> {
+        let sql = "SELECT jid FROM stranger WHERE account = $1 AND jid > $2 ORDER BY jid LIMIT $3";
+        let rows = self.select(statement!(sql, account, after, limit)).await?;
+        rows.all(|row| row.get(0))
+    }
 
     /// The accounts that count towards a host's `shared_max`, with the largest share first.
     async fn stranger_shares(
@@ -82,7 +87,19 @@ pub trait Strangers {
         host: &str,
         now: Timestamp,
         limit: u32,
-    ) -> Result<Vec<StrangerShare>, Error>;
+    ) -> Result<Vec<StrangerShare>, Error> {
+        let sql = "SELECT a.localpart, count(*) FROM stranger s LEFT JOIN account a ON a.id = s.account
+            WHERE s.host = $1 AND s.state = 2 AND s.at >= $2
+            AND NOT EXISTS (SELECT 1 FROM roster r WHERE r.account = s.account AND r.jid = s.jid AND r.subscription <> 0)
+            GROUP BY a.localpart ORDER BY 2 DESC, 1 NULLS LAST LIMIT $3";
+        let query = statement!(sql, host, window_start(now), limit);
+        self.select(query).await?.all(|row| {
+            Ok(StrangerShare {
+                localpart: row.get(0)?,
+                strangers: row.get(1)?,
+            })
+        })
+    }
 }
 
 /// Counts the strangers that meet a condition, but only if the decision needs that.
@@ -123,18 +140,9 @@ pub(crate) const KEEP_COUNTING: &str =
      FROM stranger s JOIN account a ON a.id = s.account WHERE s.account = $1 AND s.state = 2 AND a.disabled = 0
      AND NOT EXISTS (SELECT 1 FROM roster r WHERE r.account = s.account AND r.jid = s.jid AND r.subscription <> 0)
      ON CONFLICT DO NOTHING";
-/// Parameters: account, after, limit.
-pub(crate) const LIST: &str =
-    "SELECT jid FROM stranger WHERE account = $1 AND jid > $2 ORDER BY jid LIMIT $3";
-
-/// Parameters: host, [`window_start`], limit.
-pub(crate) const SHARES: &str = "SELECT a.localpart, count(*) FROM stranger s LEFT JOIN account a ON a.id = s.account
-    WHERE s.host = $1 AND s.state = 2 AND s.at >= $2
-    AND NOT EXISTS (SELECT 1 FROM roster r WHERE r.account = s.account AND r.jid = s.jid AND r.subscription <> 0)
-    GROUP BY a.localpart ORDER BY 2 DESC, 1 NULLS LAST LIMIT $3";
 
 /// The time of the oldest stranger that still counts.
-pub(crate) fn window_start(now: Timestamp) -> i64 {
+fn window_start(now: Timestamp) -> i64 {
     now.minus_seconds(WINDOW_SECONDS).0
 }
 

@@ -5,6 +5,7 @@
 
 use async_trait::async_trait;
 
+use crate::sql::{Row, Sql, Transaction, statement};
 use crate::{Error, HookEvent, Timestamp};
 
 /// A reservation takes at most half of what is left of a quota, or this many bytes if that is more.
@@ -79,7 +80,7 @@ pub struct TransferFilter {
 }
 
 #[async_trait]
-pub trait Transfers {
+pub trait Transfers: Sql {
     /// Stores a record with `events`, and reserves bytes for it. A record with an outcome returns its unused bytes instead.
     /// The call can be repeated if its result is unknown.
     async fn transfer_store(
@@ -95,15 +96,72 @@ pub trait Transfers {
         filter: &TransferFilter,
         after: Option<(Timestamp, &str)>,
         limit: u32,
-    ) -> Result<Vec<Transfer>, Error>;
+    ) -> Result<Vec<Transfer>, Error> {
+        let (at, id) = after.unwrap_or((Timestamp(i64::MAX), ""));
+        // With `OR` for the host and the account, the query could not use their indexes.
+        let of_host = filter.host.as_ref().map_or("$1 IS NULL", |_| "host = $1");
+        let of_account = filter
+            .account
+            .as_ref()
+            .map_or("$2 IS NULL", |_| "account = $2");
+        let sql = format!(
+            "{SELECT} WHERE {of_host} AND {of_account} AND month = coalesce($3, month)
+             AND started_at <= $4 AND (started_at < $4 OR id < $5) ORDER BY started_at DESC, id DESC LIMIT $6"
+        );
+        let query = statement!(
+            sql,
+            filter.host,
+            filter.account,
+            filter.month,
+            at,
+            id,
+            limit
+        );
+        self.select(query).await?.all(read_transfer)
+    }
 
     /// At most `limit` records without an outcome that were last updated before this time.
-    async fn transfer_stale(&self, before: Timestamp, limit: u32) -> Result<Vec<Transfer>, Error>;
+    async fn transfer_stale(&self, before: Timestamp, limit: u32) -> Result<Vec<Transfer>, Error> {
+        let sql = format!("{SELECT} WHERE outcome IS NULL AND updated_at < $1 LIMIT $2");
+        let rows = self.select(statement!(sql, before, limit)).await?;
+        rows.all(read_transfer)
+    }
 
     /// Deletes the ended records that started before a time, and the quota counters of months before `month`, at most `limit`
     /// of each. Returns the number of deleted rows.
-    async fn transfer_sweep(&self, before: Timestamp, month: i64, limit: u32)
-    -> Result<u64, Error>;
+    async fn transfer_sweep(
+        &self,
+        before: Timestamp,
+        month: i64,
+        limit: u32,
+    ) -> Result<u64, Error> {
+        let records = "DELETE FROM transfer WHERE id IN
+                       (SELECT id FROM transfer WHERE started_at < $1 AND outcome IS NOT NULL LIMIT $2)";
+        let counters = "DELETE FROM transfer_usage WHERE (month, name) IN
+                        (SELECT month, name FROM transfer_usage WHERE month < $1 LIMIT $2)";
+        let transaction = Transaction::of([
+            statement!(records, before, limit),
+            statement!(counters, month, limit),
+        ]);
+        self.transact(transaction.for_maintenance()).await
+    }
+}
+
+const SELECT: &str =
+    "SELECT id, host, account, peer, month, started_at, updated_at, bytes, outcome FROM transfer";
+
+fn read_transfer(row: &Row) -> Result<Transfer, Error> {
+    Ok(Transfer {
+        id: row.get(0)?,
+        host: row.get(1)?,
+        account: row.get(2)?,
+        peer: row.get(3)?,
+        month: row.get(4)?,
+        started_at: row.get(5)?,
+        updated_at: row.get(6)?,
+        bytes: row.get::<i64>(7)? as u64,
+        outcome: row.get(8)?,
+    })
 }
 
 /// The state of a transfer and its quota counters before an update.
@@ -182,30 +240,3 @@ pub(crate) const WRITE_RECORD: &str =
 pub(crate) const ADD_USAGE: &str =
     "INSERT INTO transfer_usage (month, name, host, bytes, transfers) VALUES ($1, $2, $3, $4, $5) ON CONFLICT (month, name)
      DO UPDATE SET bytes = transfer_usage.bytes + excluded.bytes, transfers = transfer_usage.transfers + excluded.transfers";
-pub(crate) const STALE: &str =
-    "SELECT id, host, account, peer, month, started_at, updated_at, bytes, outcome FROM transfer
-     WHERE outcome IS NULL AND updated_at < $1 LIMIT $2";
-pub(crate) const SWEEP: [&str; 2] = [
-    "DELETE FROM transfer WHERE id IN (SELECT id FROM transfer WHERE started_at < $1 AND outcome IS NOT NULL LIMIT $2)",
-    "DELETE FROM transfer_usage WHERE (month, name) IN (SELECT month, name FROM transfer_usage WHERE month < $1 LIMIT $2)",
-];
-
-impl TransferFilter {
-    /// The query of [`Transfers::transfer_list`]. With `OR` for the host and the account, it could not use their indexes.
-    pub(crate) fn query(&self) -> String {
-        let matches = |is_set: bool, column: &str, number: u8| {
-            if is_set {
-                format!("{column} = ${number}")
-            } else {
-                format!("CAST(${number} AS text) IS NULL")
-            }
-        };
-        format!(
-            "SELECT id, host, account, peer, month, started_at, updated_at, bytes, outcome FROM transfer
-             WHERE {} AND {} AND month = coalesce($3, month) AND started_at <= $4 AND (started_at < $4 OR id < $5)
-             ORDER BY started_at DESC, id DESC LIMIT $6",
-            matches(self.host.is_some(), "host", 1),
-            matches(self.account.is_some(), "account", 2),
-        )
-    }
-}

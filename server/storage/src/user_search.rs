@@ -2,6 +2,8 @@
 
 use async_trait::async_trait;
 
+use crate::codec::{decode_strings, encode_strings};
+use crate::sql::{Sql, Workload, statement};
 use crate::{AccountId, Error};
 
 /// An account's entry in the search index.
@@ -14,17 +16,29 @@ pub struct SearchEntry {
 }
 
 #[async_trait]
-pub trait UserSearch {
+pub trait UserSearch: Sql {
     /// Writes an account's entry. `is_listed` is whether the user agrees to be found. `None` keeps that setting, initially false.
     async fn search_put(
         &self,
         account: AccountId,
         entry: &SearchEntry,
         is_listed: Option<bool>,
-    ) -> Result<(), Error>;
+    ) -> Result<(), Error> {
+        let sql = "INSERT INTO search_entry (account, is_listed, card, words)
+                   SELECT id, coalesce(CAST($2 AS smallint), 0), $3, $4 FROM account WHERE id = $1
+                   ON CONFLICT (account) DO UPDATE SET is_listed = coalesce(CAST($2 AS smallint), search_entry.is_listed),
+                   card = excluded.card, words = excluded.words";
+        let card = encode_strings(&entry.card);
+        let put = statement!(sql, account, is_listed.map(i16::from), card, entry.words);
+        self.execute(put).await.map(drop)
+    }
 
     /// Whether the user agrees to be found. `None` if the account has no entry.
-    async fn search_is_listed(&self, account: AccountId) -> Result<Option<bool>, Error>;
+    async fn search_is_listed(&self, account: AccountId) -> Result<Option<bool>, Error> {
+        let sql = "SELECT is_listed FROM search_entry WHERE account = $1";
+        let rows = self.select(statement!(sql, account)).await?;
+        rows.first(|row| row.get(0))
+    }
 
     /// The localparts and cards of the enabled accounts whose words contain all `terms`. Only accounts of the searcher's host
     /// are found, and only if they are listed or in a group that the searcher sees.
@@ -33,27 +47,24 @@ pub trait UserSearch {
         searcher: AccountId,
         terms: &[String],
         limit: u32,
-    ) -> Result<Vec<(String, Vec<String>)>, Error>;
+    ) -> Result<Vec<(String, Vec<String>)>, Error> {
+        let items = self.dialect().items("$2");
+        let find = self.dialect().find();
+        let sql = format!(
+            "SELECT a.localpart, e.card FROM search_entry e CROSS JOIN account a
+             WHERE a.id = e.account AND a.disabled = 0 AND a.host = (SELECT host FROM account WHERE id = $1)
+             AND NOT EXISTS (SELECT 1 FROM {items} WHERE {find}(e.words, item.value) = 0)
+             AND (e.is_listed = 1 OR e.account IN (SELECT m.account FROM group_member o
+             JOIN group_member m ON m.host = o.host AND m.name = o.name WHERE o.account = $1
+             UNION SELECT m.account FROM group_viewer v JOIN group_member m ON m.host = v.host AND m.name = v.name
+             WHERE v.host = (SELECT host FROM account WHERE id = $1)
+             AND (v.viewer = '' OR v.viewer IN (SELECT name FROM group_member WHERE account = $1))))
+             ORDER BY a.localpart LIMIT $3"
+        );
+        let query = statement!(sql, searcher, terms, limit);
+        let rows = self.select_as(Workload::Slow, query).await?;
+        rows.all(|row| Ok((row.get(0)?, decode_strings(&row.get::<String>(1)?)?)))
+    }
 }
 
-// The statements of both engines. SQLite needs `?` in place of `$`.
-
-pub(crate) const PUT: &str = "INSERT INTO search_entry (account, is_listed, card, words)
-    SELECT id, coalesce(CAST($2 AS smallint), 0), $3, $4 FROM account WHERE id = $1
-    ON CONFLICT (account) DO UPDATE SET is_listed = coalesce(CAST($2 AS smallint), search_entry.is_listed),
-    card = excluded.card, words = excluded.words";
-pub(crate) const IS_LISTED: &str = "SELECT is_listed FROM search_entry WHERE account = $1";
-
-/// The query of [`UserSearch::search_find`]. `missing` selects the terms of `$2` that are not in `e.words`.
-pub(crate) fn find_query(missing: &str) -> String {
-    format!(
-        "SELECT a.localpart, e.card FROM search_entry e CROSS JOIN account a
-         WHERE a.id = e.account AND a.disabled = 0 AND a.host = (SELECT host FROM account WHERE id = $1) AND NOT EXISTS ({missing})
-         AND (e.is_listed = 1 OR e.account IN (SELECT m.account FROM group_member o
-         JOIN group_member m ON m.host = o.host AND m.name = o.name WHERE o.account = $1
-         UNION SELECT m.account FROM group_viewer v JOIN group_member m ON m.host = v.host AND m.name = v.name
-         WHERE v.host = (SELECT host FROM account WHERE id = $1)
-         AND (v.viewer = '' OR v.viewer IN (SELECT name FROM group_member WHERE account = $1))))
-         ORDER BY a.localpart LIMIT $3"
-    )
-}
+impl<T: Sql> UserSearch for T {}

@@ -1,12 +1,13 @@
-//! The statements that change a shared group, for both engines.
+//! The transactions that change a shared group. In their statements, `$1` is the host and `$2` the name of the group.
 
 use std::collections::BTreeSet;
 
 use crate::codec::encode_strings;
+use crate::sql::{Dialect, Statement, Transaction, statement};
 use crate::{ContactPolicy, SharedGroup};
 
-/// A placeholder in the statements below. Each engine replaces it with a table that has the items of the JSON array `$3`.
-pub(crate) const NAMES: &str = "NAMES";
+/// A placeholder in the statements below. It stands for a table that has the items of the JSON array `$3`.
+const NAMES: &str = "NAMES";
 
 const MARK_ALL: &str = "INSERT INTO group_account (account)
     SELECT account FROM group_member WHERE host = $1 AND name = $2 AND account IS NOT NULL ORDER BY account
@@ -15,7 +16,7 @@ const MARK_SOME: &str = "INSERT INTO group_account (account) SELECT account FROM
     WHERE host = $1 AND name = $2 AND account IS NOT NULL AND localpart IN (SELECT value FROM NAMES) ORDER BY account
     ON CONFLICT (account) DO UPDATE SET changed = group_account.changed + 1";
 const CREATE: &str = "INSERT INTO shared_group (host, name, from_directory) VALUES ($1, $2, 0) ON CONFLICT DO NOTHING";
-const SETTINGS: &str = "UPDATE shared_group SET from_directory = CAST($3 AS smallint), room = $4, room_id = CAST($5 AS bigint),
+const SETTINGS: &str = "UPDATE shared_group SET from_directory = $3, room = $4, room_id = $5,
     entry_id = $6, contact_policy = $7 WHERE host = $1 AND name = $2";
 const CLEAR_VIEWERS: &str = "DELETE FROM group_viewer WHERE host = $1 AND name = $2";
 const ADD_VIEWERS: &str = "INSERT INTO group_viewer (host, name, viewer)
@@ -43,45 +44,74 @@ const REMOVE: [&str; 5] = [
     "DELETE FROM group_viewer WHERE host = $1 AND (name = $2 OR viewer = $2)",
 ];
 
-/// A statement, and its parameters after the host.
-pub(crate) type Write = (&'static str, Vec<Option<String>>);
-
-fn write(sql: &'static str, values: &[&String]) -> Write {
-    (
-        sql,
-        values.iter().map(|value| Some((*value).clone())).collect(),
-    )
-}
-
 /// The transaction of [`super::Groups::group_put`].
-pub(crate) fn put(name: &str, group: Option<&SharedGroup>) -> Vec<Write> {
-    let name = name.to_owned();
+pub(super) fn put(
+    dialect: Dialect,
+    host: &str,
+    name: &str,
+    group: Option<&SharedGroup>,
+) -> Transaction {
     let Some(group) = group else {
-        return REMOVE.map(|sql| write(sql, &[&name])).into();
+        let mut all = locks(dialect, host, name, &[]);
+        all.extend(REMOVE.map(|sql| statement!(sql, host, name)));
+        return Transaction::of(all);
     };
-    let mut all = vec![write(MARK_ALL, &[&name]), write(CLEAR_MEMBERS, &[&name])];
-    all.extend(edit(
-        None,
-        &SharedGroup {
-            name,
-            ..group.clone()
-        },
-    ));
-    all
+    let mut all = locks(dialect, host, name, &group.members);
+    all.extend([MARK_ALL, CLEAR_MEMBERS].map(|sql| statement!(sql, host, name)));
+    let group = SharedGroup {
+        name: name.to_owned(),
+        ..group.clone()
+    };
+    all.extend(changes(dialect, host, None, &group));
+    Transaction::of(all)
 }
 
 /// The transaction of [`super::Groups::group_edit`].
-pub(crate) fn edit(before: Option<&SharedGroup>, after: &SharedGroup) -> Vec<Write> {
-    let (name, mut all) = (&after.name, Vec::new());
+pub(super) fn edit(
+    dialect: Dialect,
+    host: &str,
+    before: Option<&SharedGroup>,
+    after: &SharedGroup,
+) -> Transaction {
+    let mut all = locks(dialect, host, &before.unwrap_or(after).name, &after.members);
+    all.extend(changes(dialect, host, before, after));
+    Transaction::of(all)
+}
+
+/// Locks a group and its old and new members. SQLite needs no locks, because it has one writer.
+fn locks(dialect: Dialect, host: &str, name: &str, members: &[String]) -> Vec<Statement> {
+    let group = "SELECT 1 FROM shared_group WHERE host = $1 AND name = $2 FOR UPDATE";
+    // The removal of an account locks its row before its memberships. The opposite order could deadlock with it.
+    let accounts = "SELECT 1 FROM account WHERE id IN (SELECT account FROM group_member WHERE host = $1 AND name = $2
+                    UNION SELECT id FROM account WHERE host = $1 AND localpart = ANY($3)) ORDER BY id FOR KEY SHARE";
+    match dialect {
+        Dialect::Sqlite => Vec::new(),
+        Dialect::Postgres => vec![
+            statement!(group, host, name),
+            statement!(accounts, host, name, members),
+        ],
+    }
+}
+
+/// Creates a group, or writes the differences between `before` and `after`.
+fn changes(
+    dialect: Dialect,
+    host: &str,
+    before: Option<&SharedGroup>,
+    after: &SharedGroup,
+) -> Vec<Statement> {
+    let name = &after.name;
+    let mut all = Vec::new();
     match before {
-        None => all.push(write(CREATE, &[name])),
+        None => all.push(statement!(CREATE, host, name)),
         Some(before) if before.name != *name => {
-            all.extend(RENAME.map(|sql| write(sql, &[&before.name, name])))
+            all.extend(RENAME.map(|sql| statement!(sql, host, before.name, name)));
         }
         Some(_) => {}
     }
-    if before.map(settings) != Some(settings(after)) {
-        all.extend(settings(after));
+    let new_settings = settings(dialect, host, after);
+    if before.is_none_or(|before| settings(dialect, host, before) != new_settings) {
+        all.extend(new_settings);
     }
     let old: BTreeSet<String> = before
         .iter()
@@ -92,48 +122,38 @@ pub(crate) fn edit(before: Option<&SharedGroup>, after: &SharedGroup) -> Vec<Wri
     let removed = encode_strings(&Vec::from_iter(old.difference(&new).cloned()));
     let changed = encode_strings(&Vec::from_iter(old.symmetric_difference(&new).cloned()));
     all.extend([
-        write(ADD_MEMBERS, &[name, &added]),
-        write(MARK_SOME, &[name, &changed]),
-        write(REMOVE_MEMBERS, &[name, &removed]),
+        statement!(with_names(dialect, ADD_MEMBERS), host, name, added),
+        statement!(with_names(dialect, MARK_SOME), host, name, changed),
+        statement!(with_names(dialect, REMOVE_MEMBERS), host, name, removed),
     ]);
     all
 }
 
-fn settings(group: &SharedGroup) -> [Write; 4] {
+fn settings(dialect: Dialect, host: &str, group: &SharedGroup) -> [Statement; 4] {
     let name = &group.name;
-    let (room, room_id) = group
-        .room
-        .clone()
-        .map(|(room, id)| (room, id.0.to_string()))
-        .unzip();
-    let from_directory = u8::from(group.from_directory).to_string();
+    let (room, room_id) = group.room.clone().unzip();
+    let from_directory = i16::from(group.from_directory);
     let policy = group.talks_to.as_ref().and_then(ContactPolicy::encode);
     let mut viewers = group.shown_to.clone();
     viewers.extend(group.everybody.then(String::new));
+    let viewers = encode_strings(&viewers);
     [
-        (
+        statement!(
             SETTINGS,
-            vec![
-                Some(name.clone()),
-                Some(from_directory),
-                room,
-                room_id,
-                group.entry_id.clone(),
-                policy,
-            ],
+            host,
+            name,
+            from_directory,
+            room,
+            room_id,
+            group.entry_id,
+            policy
         ),
-        write(CLEAR_VIEWERS, &[name]),
-        write(ADD_VIEWERS, &[name, &encode_strings(&viewers)]),
-        write(MARK_ALL, &[name]),
+        statement!(CLEAR_VIEWERS, host, name),
+        statement!(with_names(dialect, ADD_VIEWERS), host, name, viewers),
+        statement!(MARK_ALL, host, name),
     ]
 }
 
-/// The statement of [`super::Groups::host_policy_put`].
-pub(crate) fn host_policy(policy: &ContactPolicy) -> Write {
-    let put = "INSERT INTO host_policy (host, contact_policy) VALUES ($1, $2)
-               ON CONFLICT (host) DO UPDATE SET contact_policy = $2";
-    match policy.encode() {
-        Some(text) => write(put, &[&text]),
-        None => write("DELETE FROM host_policy WHERE host = $1", &[]),
-    }
+fn with_names(dialect: Dialect, sql: &str) -> String {
+    sql.replace(NAMES, &dialect.json_items("$3"))
 }

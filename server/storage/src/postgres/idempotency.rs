@@ -37,27 +37,6 @@ async fn begin(
     }))
 }
 
-async fn finish(
-    lease: &mut Lease,
-    finished: &Attempt,
-    response: &[u8],
-    keys_max: u32,
-) -> Result<(), Error> {
-    let sql = "UPDATE idempotency_key SET response = $4 WHERE caller = $1 AND id = $2 AND started_at = $3";
-    let statement = sqlx::query(sql)
-        .bind(&finished.caller)
-        .bind(&finished.id)
-        .bind(finished.started_at.0)
-        .bind(response);
-    lease.execute(statement).await?;
-    let sql = "DELETE FROM idempotency_key WHERE caller = $1 AND started_at <=
-               (SELECT started_at FROM idempotency_key WHERE caller = $1 ORDER BY started_at DESC LIMIT 1 OFFSET $2)";
-    let statement = sqlx::query(sql)
-        .bind(&finished.caller)
-        .bind(i64::from(keys_max));
-    lease.execute(statement).await.map(drop)
-}
-
 #[async_trait]
 impl Idempotency for Postgres {
     async fn idempotency_begin(
@@ -68,23 +47,5 @@ impl Idempotency for Postgres {
         let mut lease = self.begin().await?;
         let result = begin(&mut lease, attempt, expired_before).await;
         lease.end(result).await
-    }
-
-    async fn idempotency_finish(
-        &self,
-        attempt: &Attempt,
-        response: &[u8],
-        keys_max: u32,
-    ) -> Result<(), Error> {
-        let mut lease = self.begin().await?;
-        let result = finish(&mut lease, attempt, response, keys_max).await;
-        lease.end(result).await
-    }
-
-    async fn idempotency_sweep(&self, before: Timestamp, limit: u32) -> Result<u64, Error> {
-        let sql = "DELETE FROM idempotency_key WHERE started_at < $1 AND (caller, id) IN
-                   (SELECT caller, id FROM idempotency_key WHERE started_at < $1 LIMIT $2) RETURNING caller";
-        let statement = sqlx::query(sql).bind(before.0).bind(i64::from(limit));
-        Ok(self.write(statement).await?.len() as u64)
     }
 }

@@ -1,54 +1,16 @@
 //! Invitations on PostgreSQL.
 
 use async_trait::async_trait;
-use sqlx::postgres::PgRow;
 
 use super::accounts::{create, create_within, set_keys};
 use super::pool::Lease;
 use super::{Postgres, get, hooks};
-use crate::groups::{MARK_ACCOUNT, split_names};
+use crate::groups::MARK_ACCOUNT;
 use crate::invitations::{ADD_GROUP, INHERIT_POLICY, JOIN_GROUPS, inherited_trust, usable};
 use crate::{
-    AccountId, AccountOrigin, Creator, Credentials, Error, HookEvent, InvitationKind,
-    InvitationRecord, InvitationTerms, Invitations, PendingContact, Timestamp, Trust,
+    AccountId, AccountOrigin, Credentials, Error, HookEvent, InvitationRecord, Invitations,
+    Timestamp, Trust,
 };
-
-macro_rules! select {
-    ($($condition:expr),+) => {
-        concat!(
-            "SELECT id, kind, host, localpart, account, inviter, created_at, expires_at, extra_uses, note,
-             (SELECT string_agg(g.name, '@') FROM invitation_group g WHERE g.invitation = id),
-             created_by, creator_account, creator_token FROM invitation WHERE ",
-            $($condition),+
-        )
-    };
-}
-
-fn record(row: &PgRow) -> Result<InvitationRecord, Error> {
-    Ok(InvitationRecord {
-        id: get(row, 0)?,
-        kind: InvitationKind::decode(get(row, 1)?)?,
-        host: get(row, 2)?,
-        localpart: get(row, 3)?,
-        account: get::<Option<i64>>(row, 4)?.map(AccountId),
-        inviter: get(row, 5)?,
-        creator: match get::<Option<String>>(row, 11)? {
-            Some(name) => Some(Creator {
-                name,
-                account: get::<Option<i64>>(row, 12)?.map(AccountId),
-                token: get(row, 13)?,
-            }),
-            None => None,
-        },
-        created_at: Timestamp(get(row, 6)?),
-        expires_at: Timestamp(get(row, 7)?),
-        terms: InvitationTerms {
-            extra_uses: get::<i64>(row, 8)? as u32,
-            note: get(row, 9)?,
-            groups: split_names(get(row, 10)?),
-        },
-    })
-}
 
 /// Locks the account to serialise changes to its invitations. Removing an account also locks it before its invitations.
 async fn lock(lease: &mut Lease, account: AccountId) -> Result<(), Error> {
@@ -163,52 +125,6 @@ impl Invitations for Postgres {
         lease.end(result).await
     }
 
-    async fn invitation_get(&self, id: &str) -> Result<Option<InvitationRecord>, Error> {
-        let sql = select!("id = $1 AND ", usable!());
-        let row = self.optional(sqlx::query(sql).bind(id)).await?;
-        row.as_ref().map(record).transpose()
-    }
-
-    async fn invitation_list(
-        &self,
-        host: Option<&str>,
-        after: Option<(Timestamp, &str)>,
-        now: Timestamp,
-        limit: u32,
-    ) -> Result<Vec<InvitationRecord>, Error> {
-        let sql = select!(
-            "($1::text IS NULL OR host = $1) AND state = 0 AND expires_at > $2 AND (created_at, id) < ($3, $4)
-             ORDER BY created_at DESC, id DESC LIMIT $5"
-        );
-        let (at, id) = after.unwrap_or((Timestamp(i64::MAX), ""));
-        let statement = sqlx::query(sql).bind(host).bind(now.0).bind(at.0).bind(id);
-        let rows = self.all(statement.bind(i64::from(limit))).await?;
-        rows.iter().map(record).collect()
-    }
-
-    async fn invitation_reserves(
-        &self,
-        host: &str,
-        localpart: &str,
-        now: Timestamp,
-    ) -> Result<bool, Error> {
-        let sql = "SELECT 1 FROM invitation
-                   WHERE host = $1 AND localpart = $2 AND kind <> 2 AND state = 0 AND expires_at > $3 LIMIT 1";
-        let statement = sqlx::query(sql).bind(host).bind(localpart).bind(now.0);
-        Ok(self.optional(statement).await?.is_some())
-    }
-
-    async fn invitation_revoke(&self, id: &str, host: Option<&str>) -> Result<bool, Error> {
-        let sql = "DELETE FROM invitation WHERE id = $1 AND state = 0 AND ($2::text IS NULL OR host = $2) RETURNING id";
-        let statement = sqlx::query(sql).bind(id).bind(host);
-        Ok(!self.write(statement).await?.is_empty())
-    }
-
-    async fn invitation_revoke_resets(&self, account: AccountId) -> Result<(), Error> {
-        let sql = "DELETE FROM invitation WHERE account = $1 AND kind = 2";
-        self.write(sqlx::query(sql).bind(account.0)).await.map(drop)
-    }
-
     async fn invitation_register(
         &self,
         id: &str,
@@ -233,47 +149,5 @@ impl Invitations for Postgres {
         let mut lease = self.begin().await?;
         let result = reset(&mut lease, id, account, credentials).await;
         hooks::end_with(&mut lease, result, events).await
-    }
-
-    async fn invitation_subscribe(
-        &self,
-        id: &str,
-        inviter: AccountId,
-        invitee: &str,
-    ) -> Result<bool, Error> {
-        let sql = concat!(
-            "UPDATE invitation SET state = 2, contact = $3 WHERE id = $1 AND kind = 1 AND account = $2 AND ",
-            usable!(),
-            " RETURNING id"
-        );
-        let statement = sqlx::query(sql).bind(id).bind(inviter.0).bind(invitee);
-        Ok(!self.write(statement).await?.is_empty())
-    }
-
-    async fn invitation_pending(&self, limit: u32) -> Result<Vec<PendingContact>, Error> {
-        let sql = "SELECT id, inviter, contact, state = 1 FROM invitation WHERE contact IS NOT NULL ORDER BY id LIMIT $1";
-        let rows = self.all(sqlx::query(sql).bind(i64::from(limit))).await?;
-        let read = |row| {
-            Ok(PendingContact {
-                id: get(row, 0)?,
-                inviter: get(row, 1)?,
-                invitee: get(row, 2)?,
-                has_registered: get(row, 3)?,
-            })
-        };
-        rows.iter().map(read).collect()
-    }
-
-    async fn invitation_finish(&self, id: &str) -> Result<(), Error> {
-        let sql =
-            "UPDATE invitation SET state = 3, contact = NULL WHERE id = $1 AND contact IS NOT NULL";
-        self.write(sqlx::query(sql).bind(id)).await.map(drop)
-    }
-
-    async fn invitation_sweep(&self, before: Timestamp, limit: u32) -> Result<u64, Error> {
-        let sql = "DELETE FROM invitation WHERE contact IS NULL AND id IN
-                   (SELECT id FROM invitation WHERE expires_at < $1 AND contact IS NULL LIMIT $2) RETURNING 1";
-        let statement = sqlx::query(sql).bind(before.0).bind(i64::from(limit));
-        Ok(self.write(statement).await?.len() as u64)
     }
 }

@@ -3,10 +3,10 @@
 use async_trait::async_trait;
 
 use super::pool::Lease;
-use super::{Postgres, get, scalar};
-use crate::codec::{add_sorted, decode_strings, encode_archive_preferences, encode_strings};
+use super::{Postgres, get};
+use crate::codec::{add_sorted, decode_strings, encode_strings};
 use crate::tables::check_key;
-use crate::{AccountId, ArchivePreferences, BlockList, Error, Preferences, VCard};
+use crate::{AccountId, BlockList, Error, Preferences};
 
 /// Locks the account and reads its block list.
 async fn block_list(lease: &mut Lease, account: AccountId) -> Result<Option<BlockList>, Error> {
@@ -72,30 +72,6 @@ async fn unblock(
 
 #[async_trait]
 impl Preferences for Postgres {
-    async fn archive_preferences_set(
-        &self,
-        account: AccountId,
-        preferences: &ArchivePreferences,
-    ) -> Result<(), Error> {
-        let sql = "UPDATE account SET archive_preferences = $2 WHERE id = $1";
-        let statement = sqlx::query(sql)
-            .bind(account.0)
-            .bind(encode_archive_preferences(preferences));
-        self.write(statement).await.map(drop)
-    }
-
-    async fn blocking_list(&self, account: AccountId) -> Result<BlockList, Error> {
-        let sql = "SELECT blocked_version, blocked FROM account WHERE id = $1";
-        let row = self.optional(sqlx::query(sql).bind(account.0)).await?;
-        let list = row.map(|row| {
-            Ok::<_, Error>(BlockList {
-                version: get(&row, 0)?,
-                jids: decode_strings(get(&row, 1)?)?,
-            })
-        });
-        Ok(list.transpose()?.unwrap_or_default())
-    }
-
     async fn blocking_add(
         &self,
         account: AccountId,
@@ -115,42 +91,6 @@ impl Preferences for Postgres {
         let mut lease = self.begin().await?;
         let result = unblock(&mut lease, account, jids).await;
         lease.end(result).await
-    }
-
-    async fn privacy_set(
-        &self,
-        account: AccountId,
-        lists: Option<&str>,
-        blocked: &[String],
-        version: i64,
-    ) -> Result<bool, Error> {
-        let sql = "UPDATE account SET privacy_lists = $2, blocked = $3, blocked_version = blocked_version + 1
-                   WHERE id = $1 AND blocked_version = $4 RETURNING 1";
-        let statement = sqlx::query(sql)
-            .bind(account.0)
-            .bind(lists)
-            .bind(encode_strings(blocked))
-            .bind(version);
-        Ok(!self.write(statement).await?.is_empty())
-    }
-
-    async fn private_get(
-        &self,
-        account: AccountId,
-        namespace: &str,
-        name: &str,
-    ) -> Result<Option<String>, Error> {
-        let sql = "SELECT xml FROM private_xml WHERE account = $1 AND namespace = $2 AND name = $3";
-        scalar(
-            self.optional(sqlx::query(sql).bind(account.0).bind(namespace).bind(name))
-                .await?,
-        )
-    }
-
-    async fn private_list(&self, account: AccountId) -> Result<Vec<String>, Error> {
-        let sql = "SELECT xml FROM private_xml WHERE account = $1 ORDER BY namespace, name";
-        let rows = self.all(sqlx::query(sql).bind(account.0)).await?;
-        rows.iter().map(|row| get(row, 0)).collect()
     }
 
     async fn private_set(
@@ -181,31 +121,5 @@ impl Preferences for Postgres {
         } else {
             Ok(())
         }
-    }
-
-    async fn vcard_get(&self, account: AccountId) -> Result<Option<VCard>, Error> {
-        let sql = "SELECT xml, photo_hash FROM vcard WHERE account = $1";
-        let row = self.optional(sqlx::query(sql).bind(account.0)).await?;
-        row.map(|row| {
-            Ok(VCard {
-                xml: get(&row, 0)?,
-                photo_hash: get(&row, 1)?,
-            })
-        })
-        .transpose()
-    }
-
-    async fn vcard_set(&self, account: AccountId, vcard: Option<&VCard>) -> Result<(), Error> {
-        let Some(vcard) = vcard else {
-            let statement = sqlx::query("DELETE FROM vcard WHERE account = $1").bind(account.0);
-            return self.write(statement).await.map(drop);
-        };
-        let sql = "INSERT INTO vcard (account, xml, photo_hash) VALUES ($1, $2, $3)
-                   ON CONFLICT (account) DO UPDATE SET xml = excluded.xml, photo_hash = excluded.photo_hash";
-        let statement = sqlx::query(sql)
-            .bind(account.0)
-            .bind(&vcard.xml)
-            .bind(&vcard.photo_hash);
-        self.write(statement).await.map(drop)
     }
 }

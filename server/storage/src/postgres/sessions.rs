@@ -6,7 +6,7 @@ use sqlx::postgres::PgRow;
 use super::archive_scan::newest_row_watermark;
 use super::{Postgres, get};
 use crate::codec::decode_watermark;
-use crate::values::{joined, split};
+use crate::values::joined;
 use crate::{AccountId, Error, SavedSession, SavedSessions, SessionRecord, Timestamp, Watermark};
 
 fn session(row: &PgRow) -> Result<SavedSession, Error> {
@@ -38,13 +38,6 @@ impl SavedSessions for Postgres {
             .bind(states)
             .bind(expiries);
         self.write(statement).await.map(drop)
-    }
-
-    async fn sessions_saved(&self) -> Result<Vec<(String, String)>, Error> {
-        let sql = "SELECT s.id, a.localpart || '@' || a.host FROM saved_session s JOIN account a ON a.id = s.account";
-        let rows = self.all(sqlx::query(sql)).await?;
-        let read = |row| Ok((get(row, 0)?, get(row, 1)?));
-        rows.iter().map(read).collect()
     }
 
     async fn sessions_take(&self, ids: &[String]) -> Result<Vec<(SavedSession, Watermark)>, Error> {
@@ -91,26 +84,5 @@ impl SavedSessions for Postgres {
             .bind(accounts(removed))
             .bind(texts(removed, |record| record.resource.clone()));
         self.write(statement).await.map(drop)
-    }
-
-    async fn session_records(
-        &self,
-        after: Option<&SessionRecord>,
-        limit: u32,
-    ) -> Result<Vec<SessionRecord>, Error> {
-        let (account, resource) = SessionRecord::key(after);
-        let sql = "SELECT account, resource, bare, directed FROM session_record
-                   WHERE (account, resource) > ($1, $2) ORDER BY account, resource LIMIT $3";
-        let statement = sqlx::query(sql).bind(account).bind(resource);
-        let rows = self.all(statement.bind(i64::from(limit))).await?;
-        let read = |row| {
-            Ok(SessionRecord {
-                account: AccountId(get(row, 0)?),
-                resource: get(row, 1)?,
-                bare: get(row, 2)?,
-                directed: split(&get::<String>(row, 3)?),
-            })
-        };
-        rows.iter().map(read).collect()
     }
 }

@@ -5,9 +5,9 @@ use sqlx::postgres::PgRow;
 
 use super::pool::{Lease, Statement};
 use super::{Postgres, get};
-use crate::strangers::{COUNTS, Counts, LIST, PUT, SET_LIMITED_AT, SHARES, Write, window_start};
+use crate::strangers::{COUNTS, Counts, PUT, SET_LIMITED_AT, Write};
 use crate::tables::check_key;
-use crate::{AccountId, Approach, Approached, Error, StrangerShare, Strangers, Timestamp};
+use crate::{Approach, Approached, Error, Strangers};
 
 /// Deletes some expired rows. `ORDER BY` makes the planner use the index, and `SKIP LOCKED` avoids deadlocks between hosts.
 const SWEEP: &str = "DELETE FROM stranger WHERE ctid = ANY (ARRAY
@@ -96,33 +96,5 @@ impl Strangers for Postgres {
         let mut lease = self.begin().await?;
         let result = count(&mut lease, approach).await;
         lease.end(result).await
-    }
-
-    async fn stranger_shares(
-        &self,
-        host: &str,
-        now: Timestamp,
-        limit: u32,
-    ) -> Result<Vec<StrangerShare>, Error> {
-        let statement = sqlx::query(SHARES).bind(host).bind(window_start(now));
-        let rows = self.all(statement.bind(i64::from(limit))).await?;
-        let share = |row: &PgRow| {
-            Ok(StrangerShare {
-                localpart: get(row, 0)?,
-                strangers: get(row, 1)?,
-            })
-        };
-        rows.iter().map(share).collect()
-    }
-
-    async fn stranger_list(
-        &self,
-        account: AccountId,
-        after: &str,
-        limit: u32,
-    ) -> Result<Vec<String>, Error> {
-        let statement = sqlx::query(LIST).bind(account.0).bind(after);
-        let rows = self.all(statement.bind(i64::from(limit))).await?;
-        rows.iter().map(|row| get(row, 0)).collect()
     }
 }

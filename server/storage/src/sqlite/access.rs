@@ -1,26 +1,14 @@
 //! API tokens and console logouts on SQLite.
 
 use async_trait::async_trait;
-use rusqlite::{Row, params};
+use rusqlite::params;
 
 use super::{Sqlite, all, execute, optional};
 use crate::access::{
     NAME_TAKEN, REVOKE_INVITATIONS, REVOKE_ROOM_NAMES, REVOKE_TOKENS, TOO_MANY_TOKENS,
 };
-use crate::values::{joined, split};
+use crate::values::joined;
 use crate::{AdminAccess, ApiToken, Error, Timestamp};
-
-fn token(row: &Row<'_>) -> rusqlite::Result<ApiToken> {
-    Ok(ApiToken {
-        id: row.get(0)?,
-        name: row.get(1)?,
-        scopes: split(&row.get::<_, String>(2)?),
-        hosts: split(&row.get::<_, String>(3)?),
-        created_by: row.get(4)?,
-        created_at: Timestamp(row.get(5)?),
-        expires_at: Timestamp(row.get(6)?),
-    })
-}
 
 #[async_trait]
 impl AdminAccess for Sqlite {
@@ -43,37 +31,6 @@ impl AdminAccess for Sqlite {
             }
         })
         .await
-    }
-
-    async fn token_get(&self, id: &str) -> Result<Option<ApiToken>, Error> {
-        let id = id.to_owned();
-        let sql = "SELECT id, name, scopes, hosts, created_by, created_at, expires_at FROM api_token WHERE id = ?1";
-        self.read(move |connection| optional(connection, sql, [id], token))
-            .await
-    }
-
-    async fn token_list(
-        &self,
-        host: Option<&str>,
-        after: &str,
-        limit: u32,
-    ) -> Result<Vec<ApiToken>, Error> {
-        let (host, after) = (host.map(str::to_owned), after.to_owned());
-        let sql =
-            "SELECT id, name, scopes, hosts, created_by, created_at, expires_at FROM api_token
-                   WHERE (?1 IS NULL OR hosts = ?1) AND name > ?2 ORDER BY name LIMIT ?3";
-        self.read(move |connection| all(connection, sql, params![host, after, limit], token))
-            .await
-    }
-
-    async fn token_remove(&self, host: Option<&str>, name: &str) -> Result<bool, Error> {
-        let (host, name) = (host.map(str::to_owned), name.to_owned());
-        let sql = "WITH RECURSIVE family (name) AS (
-                       SELECT name FROM api_token WHERE (?1 IS NULL OR hosts = ?1) AND name = ?2
-                       UNION SELECT t.name FROM api_token t JOIN family f ON t.created_by = 'token ' || f.name)
-                   DELETE FROM api_token WHERE name IN (SELECT name FROM family)";
-        self.write(move |connection| Ok(execute(connection, sql, params![host, name])? > 0))
-            .await
     }
 
     async fn access_revoke(&self, host: &str, localpart: &str) -> Result<Vec<String>, Error> {
@@ -104,12 +61,5 @@ impl AdminAccess for Sqlite {
             execute(connection, sql, params![session, expires_at.0]).map(drop)
         })
         .await
-    }
-
-    async fn logout_exists(&self, session: &str) -> Result<bool, Error> {
-        let session = session.to_owned();
-        let sql = "SELECT 1 FROM console_logout WHERE session = ?1";
-        self.read(move |connection| Ok(optional(connection, sql, [session], |_| Ok(()))?.is_some()))
-            .await
     }
 }

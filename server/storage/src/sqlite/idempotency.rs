@@ -33,28 +33,4 @@ impl Idempotency for Sqlite {
         })
         .await
     }
-
-    async fn idempotency_finish(
-        &self,
-        attempt: &Attempt,
-        response: &[u8],
-        keys_max: u32,
-    ) -> Result<(), Error> {
-        let (finished, response) = (attempt.clone(), response.to_vec());
-        self.write(move |connection| {
-            let sql = "UPDATE idempotency_key SET response = ?4 WHERE caller = ?1 AND id = ?2 AND started_at = ?3";
-            execute(connection, sql, params![finished.caller, finished.id, finished.started_at.0, response])?;
-            let sql = "DELETE FROM idempotency_key WHERE caller = ?1 AND started_at <=
-                       (SELECT started_at FROM idempotency_key WHERE caller = ?1 ORDER BY started_at DESC LIMIT 1 OFFSET ?2)";
-            execute(connection, sql, params![finished.caller, keys_max]).map(drop)
-        })
-        .await
-    }
-
-    async fn idempotency_sweep(&self, before: Timestamp, limit: u32) -> Result<u64, Error> {
-        let sql = "DELETE FROM idempotency_key WHERE rowid IN
-                   (SELECT rowid FROM idempotency_key WHERE started_at < ?1 LIMIT ?2)";
-        self.write(move |connection| Ok(execute(connection, sql, params![before.0, limit])? as u64))
-            .await
-    }
 }

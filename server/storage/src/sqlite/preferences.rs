@@ -3,10 +3,10 @@
 use async_trait::async_trait;
 use rusqlite::{Connection, params};
 
-use super::{Sqlite, all, execute, optional};
-use crate::codec::{add_sorted, decode_strings, encode_archive_preferences, encode_strings};
+use super::{Sqlite, execute, optional};
+use crate::codec::{add_sorted, decode_strings, encode_strings};
 use crate::tables::check_key;
-use crate::{AccountId, ArchivePreferences, BlockList, Error, Preferences, VCard};
+use crate::{AccountId, BlockList, Error, Preferences};
 
 fn block_list(connection: &Connection, account: AccountId) -> Result<Option<BlockList>, Error> {
     let sql = "SELECT blocked_version, blocked FROM account WHERE id = ?1";
@@ -40,22 +40,6 @@ fn set_block_list(
 
 #[async_trait]
 impl Preferences for Sqlite {
-    async fn archive_preferences_set(
-        &self,
-        account: AccountId,
-        preferences: &ArchivePreferences,
-    ) -> Result<(), Error> {
-        let json = encode_archive_preferences(preferences);
-        let sql = "UPDATE account SET archive_preferences = ?2 WHERE id = ?1";
-        self.write(move |c| execute(c, sql, params![account.0, json]).map(drop))
-            .await
-    }
-
-    async fn blocking_list(&self, account: AccountId) -> Result<BlockList, Error> {
-        self.read(move |connection| Ok(block_list(connection, account)?.unwrap_or_default()))
-            .await
-    }
-
     async fn blocking_add(
         &self,
         account: AccountId,
@@ -100,42 +84,6 @@ impl Preferences for Sqlite {
         .await
     }
 
-    async fn privacy_set(
-        &self,
-        account: AccountId,
-        lists: Option<&str>,
-        blocked: &[String],
-        version: i64,
-    ) -> Result<bool, Error> {
-        let sql = "UPDATE account SET privacy_lists = ?2, blocked = ?3, blocked_version = blocked_version + 1
-                   WHERE id = ?1 AND blocked_version = ?4";
-        let (lists, blocked) = (lists.map(str::to_owned), encode_strings(blocked));
-        self.write(move |c| Ok(execute(c, sql, params![account.0, lists, blocked, version])? > 0))
-            .await
-    }
-
-    async fn private_get(
-        &self,
-        account: AccountId,
-        namespace: &str,
-        name: &str,
-    ) -> Result<Option<String>, Error> {
-        let (namespace, name) = (namespace.to_owned(), name.to_owned());
-        let sql = "SELECT xml FROM private_xml WHERE account = ?1 AND namespace = ?2 AND name = ?3";
-        self.read(move |c| {
-            optional(c, sql, params![account.0, namespace, name], |row| {
-                row.get(0)
-            })
-        })
-        .await
-    }
-
-    async fn private_list(&self, account: AccountId) -> Result<Vec<String>, Error> {
-        let sql = "SELECT xml FROM private_xml WHERE account = ?1 ORDER BY namespace, name";
-        self.read(move |c| all(c, sql, [account.0], |row| row.get(0)))
-            .await
-    }
-
     async fn private_set(
         &self,
         account: AccountId,
@@ -166,36 +114,6 @@ impl Preferences for Sqlite {
                 "INSERT INTO private_xml (account, namespace, name, xml) VALUES (?1, ?2, ?3, ?4)
                  ON CONFLICT (account, namespace, name) DO UPDATE SET xml = excluded.xml",
                 params![account.0, namespace, name, xml],
-            )
-            .map(drop)
-        })
-        .await
-    }
-
-    async fn vcard_get(&self, account: AccountId) -> Result<Option<VCard>, Error> {
-        let sql = "SELECT xml, photo_hash FROM vcard WHERE account = ?1";
-        self.read(move |c| {
-            optional(c, sql, [account.0], |row| {
-                Ok(VCard {
-                    xml: row.get(0)?,
-                    photo_hash: row.get(1)?,
-                })
-            })
-        })
-        .await
-    }
-
-    async fn vcard_set(&self, account: AccountId, vcard: Option<&VCard>) -> Result<(), Error> {
-        let vcard = vcard.cloned();
-        self.write(move |connection| {
-            let Some(vcard) = vcard else {
-                return execute(connection, "DELETE FROM vcard WHERE account = ?1", [account.0]).map(drop);
-            };
-            execute(
-                connection,
-                "INSERT INTO vcard (account, xml, photo_hash) VALUES (?1, ?2, ?3)
-                 ON CONFLICT (account) DO UPDATE SET xml = excluded.xml, photo_hash = excluded.photo_hash",
-                params![account.0, vcard.xml, vcard.photo_hash],
             )
             .map(drop)
         })

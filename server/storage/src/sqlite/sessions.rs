@@ -5,7 +5,7 @@ use rusqlite::{Row, params};
 
 use super::{Sqlite, all, blob, execute};
 use crate::codec::{decode_watermark, newest_row_watermark};
-use crate::values::{joined, split};
+use crate::values::joined;
 use crate::{AccountId, Error, SavedSession, SavedSessions, SessionRecord, Timestamp, Watermark};
 
 fn session(row: &Row<'_>) -> rusqlite::Result<SavedSession> {
@@ -35,12 +35,6 @@ impl SavedSessions for Sqlite {
             Ok(())
         })
         .await
-    }
-
-    async fn sessions_saved(&self) -> Result<Vec<(String, String)>, Error> {
-        let sql = "SELECT s.id, a.localpart || '@' || a.host FROM saved_session s JOIN account a ON a.id = s.account";
-        self.read(move |connection| all(connection, sql, [], |row| Ok((row.get(0)?, row.get(1)?))))
-            .await
     }
 
     async fn sessions_take(&self, ids: &[String]) -> Result<Vec<(SavedSession, Watermark)>, Error> {
@@ -90,27 +84,6 @@ impl SavedSessions for Sqlite {
                 execute(connection, sql, params![record.account.0, record.resource])?;
             }
             Ok(())
-        })
-        .await
-    }
-
-    async fn session_records(
-        &self,
-        after: Option<&SessionRecord>,
-        limit: u32,
-    ) -> Result<Vec<SessionRecord>, Error> {
-        let (account, resource) = SessionRecord::key(after);
-        let sql = "SELECT account, resource, bare, directed FROM session_record
-                   WHERE (account, resource) > (?1, ?2) ORDER BY account, resource LIMIT ?3";
-        self.read(move |connection| {
-            all(connection, sql, params![account, resource, limit], |row| {
-                Ok(SessionRecord {
-                    account: AccountId(row.get(0)?),
-                    resource: row.get(1)?,
-                    bare: row.get(2)?,
-                    directed: split(&row.get::<_, String>(3)?),
-                })
-            })
         })
         .await
     }

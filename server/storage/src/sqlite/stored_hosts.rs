@@ -3,31 +3,11 @@
 use async_trait::async_trait;
 use rusqlite::params;
 
-use super::{Sqlite, all, blob, execute, optional};
-use crate::stored_hosts::{erase_statements, revoke_statements, services_query};
-use crate::{Error, HOSTS_VERSION_KEY, StoredHost, StoredHostList, StoredHostState, StoredHosts};
+use super::{Sqlite, execute};
+use crate::{Error, HOSTS_VERSION_KEY, StoredHostState, StoredHosts};
 
 #[async_trait]
 impl StoredHosts for Sqlite {
-    async fn host_list(&self, limit: u32) -> Result<StoredHostList, Error> {
-        self.read(move |connection| {
-            let sql = "SELECT value FROM meta WHERE key = ?1";
-            let version = optional(connection, sql, [HOSTS_VERSION_KEY], |row| blob(row, 0))?;
-            // One row with invalid UTF-8 must not make the others unreadable.
- let sql = "SELECT CAST(name AS BLOB), state, CAST(options AS BLOB) FROM stored_host ORDER BY name LIMIT ?1";
-            let hosts = all(connection, sql, [limit], |row| {
-                Ok(StoredHost {
-                    name: String::from_utf8_lossy(&blob(row, 0)?).into_owned(),
-                    state: StoredHostState::of(row.get(1)?),
-                    options: String::from_utf8_lossy(&blob(row, 2)?).into_owned(),
-                })
-            })?;
-            let version = version.unwrap_or_default();
-            Ok(StoredHostList { version, hosts })
-        })
-        .await
-    }
-
     async fn host_put(
         &self,
         name: &str,
@@ -50,31 +30,5 @@ impl StoredHosts for Sqlite {
             Ok(true)
         })
         .await
-    }
-
-    async fn host_services(&self, host: &str, limit: u32) -> Result<Vec<String>, Error> {
-        let (host, sql) = (host.to_owned(), services_query("?1", "?2", "instr"));
-        self.read_page(move |c| all(c, &sql, params![host, limit], |row| row.get(0)))
-            .await
-    }
-
-    async fn host_erase_step(&self, host: &str, limit: u32) -> Result<u64, Error> {
-        let host = host.to_owned();
-        self.write(move |connection| {
-            let mut rows = 0;
-            for sql in erase_statements("?1", "?2", "instr") {
-                rows += execute(connection, &sql, params![host, limit])? as u64;
-            }
-            Ok(rows)
-        })
-        .await
-    }
-
-    async fn host_revoke(&self, host: &str) -> Result<(), Error> {
-        for sql in revoke_statements("?1", "instr") {
-            let host = host.to_owned();
-            self.write(move |c| execute(c, &sql, [host])).await?;
-        }
-        Ok(())
     }
 }

@@ -4,10 +4,10 @@ use async_trait::async_trait;
 use rusqlite::{Connection, params};
 
 use super::sql::numbered;
-use super::{Sqlite, all, execute, optional};
-use crate::strangers::{COUNTS, Counts, LIST, PUT, SET_LIMITED_AT, SHARES, Write, window_start};
+use super::{Sqlite, execute, optional};
+use crate::strangers::{COUNTS, Counts, PUT, SET_LIMITED_AT, Write};
 use crate::tables::check_key;
-use crate::{AccountId, Approach, Approached, Error, StrangerShare, Strangers, Timestamp};
+use crate::{Approach, Approached, Error, Strangers};
 
 const ADD_MESSAGE: &str =
     "UPDATE stranger SET messages = messages + 1 WHERE account = ?1 AND jid = ?2";
@@ -67,34 +67,5 @@ impl Strangers for Sqlite {
         }
         let owned = approach.clone();
         self.write(move |c| count(c, &owned)).await
-    }
-
-    async fn stranger_shares(
-        &self,
-        host: &str,
-        now: Timestamp,
-        limit: u32,
-    ) -> Result<Vec<StrangerShare>, Error> {
-        let (sql, host) = (numbered(SHARES), host.to_owned());
-        self.read(move |c| {
-            all(c, &sql, params![host, window_start(now), limit], |row| {
-                Ok(StrangerShare {
-                    localpart: row.get(0)?,
-                    strangers: row.get(1)?,
-                })
-            })
-        })
-        .await
-    }
-
-    async fn stranger_list(
-        &self,
-        account: AccountId,
-        after: &str,
-        limit: u32,
-    ) -> Result<Vec<String>, Error> {
-        let (sql, after) = (numbered(LIST), after.to_owned());
-        self.read(move |c| all(c, &sql, params![account.0, after, limit], |row| row.get(0)))
-            .await
     }
 }

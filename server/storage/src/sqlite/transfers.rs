@@ -1,27 +1,11 @@
 //! Usage records and quotas of the SOCKS5 proxy on SQLite.
 
 use async_trait::async_trait;
-use rusqlite::{Row, params};
+use rusqlite::params;
 
 use super::{Sqlite, all, execute, hooks, optional};
-use crate::transfers::{ADD_USAGE, READ_RECORD, READ_USAGE, STALE, SWEEP, Stored, WRITE_RECORD};
-use crate::{
-    Allowance, Error, HookEvent, Reservation, Timestamp, Transfer, TransferFilter, Transfers,
-};
-
-fn read(row: &Row<'_>) -> rusqlite::Result<Transfer> {
-    Ok(Transfer {
-        id: row.get(0)?,
-        host: row.get(1)?,
-        account: row.get(2)?,
-        peer: row.get(3)?,
-        month: row.get(4)?,
-        started_at: Timestamp(row.get(5)?),
-        updated_at: Timestamp(row.get(6)?),
-        bytes: row.get::<_, i64>(7)? as u64,
-        outcome: row.get(8)?,
-    })
-}
+use crate::transfers::{ADD_USAGE, READ_RECORD, READ_USAGE, Stored, WRITE_RECORD};
+use crate::{Allowance, Error, HookEvent, Reservation, Transfer, Transfers};
 
 #[async_trait]
 impl Transfers for Sqlite {
@@ -65,40 +49,6 @@ impl Transfers for Sqlite {
             }
             hooks::insert(connection, &events)?;
             Ok(Allowance::UpTo(charge.total as u64))
-        })
-        .await
-    }
-
-    async fn transfer_list(
-        &self,
-        filter: &TransferFilter,
-        after: Option<(Timestamp, &str)>,
-        limit: u32,
-    ) -> Result<Vec<Transfer>, Error> {
-        let (at, id) = after.unwrap_or((Timestamp(i64::MAX), ""));
-        let (filter, id) = (filter.clone(), id.to_owned());
-        self.read(move |connection| {
-            let values = params![filter.host, filter.account, filter.month, at.0, id, limit];
-            all(connection, &filter.query(), values, read)
-        })
-        .await
-    }
-
-    async fn transfer_stale(&self, before: Timestamp, limit: u32) -> Result<Vec<Transfer>, Error> {
-        self.read(move |connection| all(connection, STALE, params![before.0, limit], read))
-            .await
-    }
-
-    async fn transfer_sweep(
-        &self,
-        before: Timestamp,
-        month: i64,
-        limit: u32,
-    ) -> Result<u64, Error> {
-        self.write(move |connection| {
-            let records = execute(connection, SWEEP[0], params![before.0, limit])?;
-            let counters = execute(connection, SWEEP[1], params![month, limit])?;
-            Ok((records + counters) as u64)
         })
         .await
     }
