@@ -6,52 +6,8 @@ use super::pool::Lease;
 use super::{get, scalar};
 use crate::{Error, schema_version};
 
-const MIGRATIONS: &[&str] = &[
-    include_str!("../../migrations/postgres/0001_initial.sql"),
-    include_str!("../../migrations/postgres/0002_text_of_messages.sql"),
-    include_str!("../../migrations/postgres/0003_debts_without_archive.sql"),
-    include_str!("../../migrations/postgres/0004_bytes_of_pubsub.sql"),
-    include_str!("../../migrations/postgres/0005_resend_keys_by_time.sql"),
-    include_str!("../../migrations/postgres/0006_members.sql"),
-    include_str!("../../migrations/postgres/0007_uploads.sql"),
-    include_str!("../../migrations/postgres/0008_cluster_of_members.sql"),
-    include_str!("../../migrations/postgres/0009_rooms.sql"),
-    include_str!("../../migrations/postgres/0010_pubsub_service.sql"),
-    include_str!("../../migrations/postgres/0011_pubsub_subscribers.sql"),
-    include_str!("../../migrations/postgres/0012_outbox.sql"),
-    include_str!("../../migrations/postgres/0013_collections_and_reports.sql"),
-    include_str!("../../migrations/postgres/0014_session_records.sql"),
-    include_str!("../../migrations/postgres/0015_clients.sql"),
-    include_str!("../../migrations/postgres/0016_invitations.sql"),
-    include_str!("../../migrations/postgres/0017_push.sql"),
-    include_str!("../../migrations/postgres/0018_hook_events.sql"),
-    include_str!("../../migrations/postgres/0019_idempotency_keys.sql"),
-    include_str!("../../migrations/postgres/0020_metric_history.sql"),
-    include_str!("../../migrations/postgres/0021_access.sql"),
-    include_str!("../../migrations/postgres/0022_hosts.sql"),
-    include_str!("../../migrations/postgres/0023_account_status.sql"),
-    include_str!("../../migrations/postgres/0024_device_passwords.sql"),
-    include_str!("../../migrations/postgres/0025_privacy_lists.sql"),
-    include_str!("../../migrations/postgres/0026_transfers.sql"),
-    include_str!("../../migrations/postgres/0027_groups.sql"),
-    include_str!("../../migrations/postgres/0028_moderation.sql"),
-    include_str!("../../migrations/postgres/0029_missing_keys_and_erasures.sql"),
-    include_str!("../../migrations/postgres/0030_imports.sql"),
-    include_str!("../../migrations/postgres/0031_resend_key_log.sql"),
-    include_str!("../../migrations/postgres/0032_compact_archive.sql"),
-    include_str!("../../migrations/postgres/0033_group_entries.sql"),
-    concat!(
-        include_str!("../../migrations/postgres/0034_archive_spans.sql"),
-        include_str!("../../migrations/postgres/0034_archive_databases.sql")
-    ),
-    include_str!("../../migrations/postgres/0035_source_admins.sql"),
-    include_str!("../../migrations/postgres/0036_push_tokens.sql"),
-    include_str!("../../migrations/postgres/0037_room_subscriptions.sql"),
-    include_str!("../../migrations/postgres/0038_conversation_cache.sql"),
-    include_str!("../../migrations/postgres/0039_people.sql"),
-    include_str!("../../migrations/postgres/0040_assigned_names.sql"),
-    include_str!("../../migrations/postgres/0041_creators.sql"),
-];
+/// The files in `migrations/postgres/`, which `build.rs` lists.
+const MIGRATIONS: &[&str] = include!(concat!(env!("OUT_DIR"), "/postgres_migrations.rs"));
 
 /// The locks that migrations need on tables in use by older members, in the order in which those members take them.
 const LOCKS: &[(i64, &str)] = &[
