@@ -165,6 +165,15 @@ pub fn positions(list: &[i64]) -> Vec<Position> {
     list.iter().map(|pos| Position(*pos)).collect()
 }
 
+/// The checks that topics add to [`strangers::every_call`]: each call, and whether it hid the data of others from `eve`.
+async fn topics_as_stranger(s: &Arc<dyn Storage>, eve: AccountId) -> Vec<(&'static str, bool)> {
+    let mut calls = Vec::new();
+    calls.extend(push::as_stranger(s, eve).await);
+    calls.extend(uploads::as_stranger(s, eve).await);
+    calls.extend(imports::as_stranger(s, eve).await);
+    calls
+}
+
 /// The same cases for an engine; `$start` gives a [`Bench`] and what must live as long.
 #[macro_export]
 macro_rules! conformance {

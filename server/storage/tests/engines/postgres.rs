@@ -9,34 +9,25 @@ use crate::server::Postgres;
 use crate::waiting::Other;
 use eider_storage::{Config, PostgresConfig, PubsubKeep, PubsubRelation, PubsubTerms, Storage};
 
-/// Takes the tables back to what version 5 has left.
-pub const VERSION_5: &str = "DROP TABLE upload, outbox, abuse_report, session_record; DROP FUNCTION upload_of_removed CASCADE;
-    DROP TABLE hook_event;
-    DROP TABLE profile, host_policy, group_viewer, invitation_group, account_word;
-    DROP FUNCTION account_words, profile_words, profile_name_changed CASCADE;
-    DROP TABLE shared_group, group_member, group_account, search_entry; ALTER TABLE roster DROP COLUMN shared;
-    DROP TABLE stranger; DROP INDEX account_awaiting_approval;
-    ALTER TABLE account DROP COLUMN source, DROP COLUMN subject, DROP COLUMN new_since, DROP COLUMN contact_policy, DROP COLUMN last_login, DROP COLUMN limited_at;
-    ALTER TABLE account DROP COLUMN device_passwords, DROP COLUMN oidc_grant, DROP COLUMN privacy_lists;
-    ALTER TABLE account DROP COLUMN source_admin, DROP COLUMN policy_exempt;
-    DROP TABLE key_gap, erasure; DROP FUNCTION count_key_gap CASCADE; ALTER TABLE account DROP COLUMN missing_keys;
-    DROP TABLE imported_owner, imported_id, imported_mark;
-    DROP TABLE archive_span, archive_months, archive_database, archive_placement, archive_amendment, archive_discard;
-    DROP FUNCTION archive_widen_span, archive_of_removed, archive_refuse_older_version CASCADE;
-    DROP TABLE archive_words; ALTER TABLE archive DROP COLUMN unpacked_size, DROP COLUMN words;
-    DROP FUNCTION refuse_older_version CASCADE;
-    DROP TABLE client, invitation;
-    DROP TABLE api_token, console_logout, audit_entry;
-    DROP TABLE stored_host, host_size; DROP FUNCTION host_size_more, host_size_less CASCADE;
-    DROP TABLE push_registration, push_due;
-    DROP TABLE transfer, transfer_usage, captcha_attempt;
-    DROP TABLE conversation_cache, metric_history, idempotency_key;
-    DROP TABLE pubsub_child, pubsub_event, pubsub_expiry, pubsub_gone, pubsub_maker, pubsub_size;
-    DROP FUNCTION pubsub_subscription_more CASCADE; DROP FUNCTION pubsub_subscription_less CASCADE; DROP FUNCTION pubsub_of_removed CASCADE; DROP FUNCTION pubsub_forget;
-    DROP INDEX pubsub_subscription_jid, pubsub_affiliation_jid;
+/// Takes the schema back to version 5. The loop drops every newer table, but newer columns and functions must be listed.
+pub const VERSION_5: &str = "DO $$ DECLARE newer text; BEGIN
+        FOR newer IN SELECT relname FROM pg_class
+            WHERE relnamespace = 'public'::regnamespace AND relkind IN ('r', 'p') AND NOT relispartition AND relname NOT IN
+            ('schema_migration', 'meta', 'account', 'removed_account', 'roster', 'roster_removed', 'pending_request', 'private_xml',
+             'vcard', 'archive_owner', 'message', 'archive', 'message_text', 'resend_key', 'saved_session', 'pubsub_node',
+             'pubsub_item', 'pubsub_subscription', 'pubsub_affiliation')
+        LOOP EXECUTE format('DROP TABLE IF EXISTS %I CASCADE', newer); END LOOP; END $$;
+    DROP FUNCTION upload_of_removed, account_words, profile_words, profile_name_changed, count_key_gap, archive_widen_span,
+        archive_of_removed, archive_refuse_older_version, refuse_older_version, host_size_more, host_size_less,
+        pubsub_subscription_more, pubsub_subscription_less, pubsub_of_removed, pubsub_forget, room_affiliation_of_removed CASCADE;
+    DROP INDEX account_awaiting_approval, pubsub_subscription_jid, pubsub_affiliation_jid;
+    ALTER TABLE account DROP COLUMN source, DROP COLUMN subject, DROP COLUMN new_since, DROP COLUMN contact_policy,
+        DROP COLUMN last_login, DROP COLUMN limited_at, DROP COLUMN device_passwords, DROP COLUMN oidc_grant,
+        DROP COLUMN privacy_lists, DROP COLUMN source_admin, DROP COLUMN policy_exempt, DROP COLUMN missing_keys;
+    ALTER TABLE roster DROP COLUMN shared;
+    ALTER TABLE archive DROP COLUMN unpacked_size, DROP COLUMN words;
     ALTER TABLE pubsub_subscription DROP COLUMN since, DROP COLUMN ends_at;
-    DROP TABLE room, room_affiliation, room_occupant, room_gone; DROP FUNCTION room_affiliation_of_removed CASCADE;
-    DROP TABLE member_fence, member_address, cluster_founding; CREATE TABLE member_fence (token bigint);
+    CREATE TABLE member_fence (token bigint);
     DELETE FROM schema_migration WHERE version > 5; SELECT 1";
 
 /// One server for all cases of a process, each in a database of its own.

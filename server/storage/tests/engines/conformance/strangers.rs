@@ -17,41 +17,6 @@ use eider_storage::{
 use super::nobodys::NOBODYS;
 use super::*;
 
-/// The traits' sources: where the list of calls comes from.
-const TRAITS: &[&str] = &[
-    include_str!("../../../src/access.rs"),
-    include_str!("../../../src/accounts.rs"),
-    include_str!("../../../src/audit.rs"),
-    include_str!("../../../src/archive.rs"),
-    include_str!("../../../src/captchas.rs"),
-    include_str!("../../../src/clients.rs"),
-    include_str!("../../../src/conversations.rs"),
-    include_str!("../../../src/erasures.rs"),
-    include_str!("../../../src/groups.rs"),
-    include_str!("../../../src/profiles.rs"),
-    include_str!("../../../src/user_search.rs"),
-    include_str!("../../../src/hooks.rs"),
-    include_str!("../../../src/idempotency.rs"),
-    include_str!("../../../src/imports.rs"),
-    include_str!("../../../src/invitations.rs"),
-    include_str!("../../../src/maintenance.rs"),
-    include_str!("../../../src/metric_history.rs"),
-    include_str!("../../../src/outbox.rs"),
-    include_str!("../../../src/preferences.rs"),
-    include_str!("../../../src/pubsub.rs"),
-    include_str!("../../../src/pubsub_collections.rs"),
-    include_str!("../../../src/pubsub_events.rs"),
-    include_str!("../../../src/push.rs"),
-    include_str!("../../../src/reports.rs"),
-    include_str!("../../../src/rooms.rs"),
-    include_str!("../../../src/roster.rs"),
-    include_str!("../../../src/sessions.rs"),
-    include_str!("../../../src/stored_hosts.rs"),
-    include_str!("../../../src/transfers.rs"),
-    include_str!("../../../src/strangers.rs"),
-    include_str!("../../../src/uploads.rs"),
-];
-
 /// Not a request at all.
 const CLOSE: &str = "close";
 
@@ -268,14 +233,22 @@ impl Table {
     }
 }
 
-/// Names of the functions in the traits.
-fn calls() -> BTreeSet<&'static str> {
+/// Names of the functions in the topics' traits.
+fn calls() -> BTreeSet<String> {
     let mut calls = BTreeSet::new();
-    for source in TRAITS {
-        let (_, traits) = source.split_once("pub trait ").expect("a trait");
-        let traits = traits.split("\n}").next().expect("its end");
-        let after = traits.split("async fn ").skip(1);
-        calls.extend(after.filter_map(|rest| rest.split('(').next()));
+    for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src")).unwrap() {
+        let path = entry.unwrap().path();
+        // Other crates cannot call the functions of `Sql`.
+        if path.is_dir() || path.ends_with("sql.rs") {
+            continue;
+        }
+        let source = std::fs::read_to_string(path).unwrap();
+        for rest in source.split("pub trait ").skip(1) {
+            let body = rest.split("\n}").next().expect("its end");
+            let after = body.split("async fn ").skip(1);
+            let names = after.filter_map(|rest| rest.split('(').next());
+            calls.extend(names.map(str::to_owned));
+        }
     }
     calls
 }
@@ -549,13 +522,7 @@ pub async fn every_call(bench: &mut Bench) {
     let node = before.nodes[0].id;
     nodes::reads(s, node, &mut table).await;
     nodes::writes(s, node, &mut table).await;
-    for (call, holds) in push::as_stranger(s, eve).await {
-        table.cell(call, holds);
-    }
-    for (call, holds) in uploads::as_stranger(s, eve).await {
-        table.cell(call, holds);
-    }
-    for (call, holds) in super::imports::as_stranger(s, eve).await {
+    for (call, holds) in topics_as_stranger(s, eve).await {
         table.cell(call, holds);
     }
     // What alice has uploaded takes none of eve's room.
@@ -580,5 +547,6 @@ pub async fn every_call(bench: &mut Bench) {
     let mut listed = table.0;
     listed.extend(NOBODYS.iter().map(|(call, _)| *call));
     listed.insert(CLOSE);
+    let listed: BTreeSet<String> = listed.into_iter().map(str::to_owned).collect();
     assert_eq!(listed, calls(), "the table and the traits differ");
 }
