@@ -9,6 +9,7 @@ pub mod clients;
 pub mod compact;
 mod conversations;
 pub mod debts;
+pub mod erasures;
 pub mod groups;
 pub mod hooks;
 pub mod idempotency;
@@ -235,6 +236,7 @@ macro_rules! conformance {
             profiles::assigned_names_are_found_by_their_key,
             accounts::enabled_accounts_that_lack_keys_are_counted,
             captchas::a_captcha_has_one_attempt_until_it_expires,
+            erasures::erasures_are_listed_once_and_due_until_finished, erasures::an_erasure_forgets_only_its_own_address,
             reports::the_newest_reports_stay,
             transfers::reservations_never_exceed_a_quota,
             transfers::records_are_listed_and_swept,

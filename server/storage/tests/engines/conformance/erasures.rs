@@ -1,0 +1,26 @@
+//! The list of erased accounts on either engine.
+
+use super::*;
+
+pub async fn erasures_are_listed_once_and_due_until_finished(bench: &mut Bench) {
+    let s = &bench.storage;
+    let entries = ["a", "b \"ø\" $1", "a", "c"].map(str::to_owned);
+    assert_eq!(s.erasure_add(&[], true).await, Ok(0));
+    assert_eq!(s.erasure_add(&entries[..3], true).await, Ok(2));
+    assert_eq!(s.erasure_add(&entries, false).await, Ok(1));
+    let list = async |only_due, after| s.erasure_list(only_due, after, 2).await.unwrap();
+    assert_eq!(list(false, "").await, entries[..2]);
+    assert_eq!(list(false, entries[1].as_str()).await, ["c"]);
+    s.erasure_finish("a").await.unwrap();
+    assert_eq!(list(true, "").await, entries[1..2]);
+}
+
+pub async fn an_erasure_forgets_only_its_own_address(bench: &mut Bench) {
+    let s = &bench.storage;
+    let key = "room_destroyed_by/coven@rooms.example.org";
+    s.meta_set(key, b"9 alice@example.org").await.unwrap();
+    s.erasure_forget("ice@example.org").await.unwrap();
+    assert!(s.meta_get(key).await.unwrap().is_some());
+    s.erasure_forget("alice@example.org").await.unwrap();
+    assert_eq!(s.meta_get(key).await, Ok(None));
+}
