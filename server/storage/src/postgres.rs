@@ -35,6 +35,7 @@ mod pubsub;
 mod pubsub_changes;
 mod pubsub_collections;
 mod pubsub_events;
+mod pubsub_floors;
 mod push;
 mod replica;
 mod rooms;
@@ -71,6 +72,7 @@ use writer::Writer;
 pub(crate) struct Postgres {
     config: PostgresConfig,
     hook_bounds: tokio::sync::Mutex<hook_bounds::BoundsTracker>,
+    pubsub_floors: pubsub_floors::FloorCache,
     /// Logins, rosters, and every small read and write.
     login: Arc<Pool>,
     /// Pages of the archive, which may be slow.
@@ -138,6 +140,7 @@ impl Postgres {
             writer,
             config: config.clone(),
             hook_bounds: tokio::sync::Mutex::default(),
+            pubsub_floors: pubsub_floors::FloorCache::default(),
         })
     }
 

@@ -171,14 +171,16 @@ impl Pubsub for Postgres {
     ) -> Result<Option<PublishOutcome>, Error> {
         check_key("the id of a pubsub item", &[&item.id])?;
         let mut lease = self.begin().await?;
-        let result = publish_within(&mut lease, (service, node), item, terms, news).await;
+        let floor = self.pubsub_floors.current().of(node);
+        let result = publish_within(&mut lease, (service, node), item, terms, news, floor).await;
         lease.end(result).await
     }
 
     async fn pubsub_notify(&self, service: &str, node: i64, news: &[u8]) -> Result<bool, Error> {
         let mut lease = self.begin().await?;
+        let floor = self.pubsub_floors.current().of(node);
         let result = match lock_node(&mut lease, service, node).await {
-            Ok(true) => enqueue(&mut lease, node, news).await.map(|()| true),
+            Ok(true) => enqueue(&mut lease, node, floor, news).await.map(|()| true),
             other => other,
         };
         lease.end(result).await

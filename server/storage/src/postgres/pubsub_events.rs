@@ -1,4 +1,7 @@
 //! Pending pubsub notifications on PostgreSQL.
+//!
+//! The node of an event or a subscription always exists, and is read with `id <= … ORDER BY id DESC LIMIT 1`. That starts at the
+//! newest version of its row, whereas `id = …` would pass all the versions that a backup still sees.
 
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
@@ -10,17 +13,43 @@ use super::{Postgres, get};
 use crate::pubsub_events::check_pending_limits;
 use crate::{Error, PubsubEvent, PubsubEvents, PubsubPendingNode, PubsubRelation};
 
-/// The number and total size of a node's queued notifications.
-async fn pending(lease: &mut Lease, node: i64) -> Result<(i64, i64), Error> {
-    let sql = "SELECT count(*), coalesce(sum(octet_length(message)), 0)::bigint FROM pubsub_event WHERE node = $1";
-    let row = lease.one(sqlx::query(sql).bind(node)).await?;
+/// The number and total size of a node's queued notifications, which are all above `floor` (see `pubsub_floors`).
+async fn pending(lease: &mut Lease, node: i64, floor: i64) -> Result<(i64, i64), Error> {
+    let sql = "SELECT count(*), coalesce(sum(octet_length(message)), 0)::bigint FROM pubsub_event WHERE node = $1 AND seq > $2";
+    let row = lease.one(sqlx::query(sql).bind(node).bind(floor)).await?;
     Ok((get(&row, 0)?, get(&row, 1)?))
 }
 
 /// Queues a notification for the node's subscribers. Returns `Full` if the queue is full.
-pub(super) async fn enqueue(lease: &mut Lease, node: i64, message: &[u8]) -> Result<(), Error> {
-    check_pending_limits(pending(lease, node).await?)?;
+pub(super) async fn enqueue(
+    lease: &mut Lease,
+    node: i64,
+    floor: i64,
+    message: &[u8],
+) -> Result<(), Error> {
+    check_pending_limits(pending(lease, node, floor).await?)?;
     add_events(lease, node, &[message]).await
+}
+
+/// Like [`enqueue`], for notifications whose numbers after `previous` the caller has reserved.
+pub(super) async fn enqueue_reserved(
+    lease: &mut Lease,
+    node: i64,
+    floor: i64,
+    previous: i64,
+    messages: &[&[u8]],
+) -> Result<(), Error> {
+    let (mut count, mut bytes) = pending(lease, node, floor).await?;
+    for message in messages {
+        check_pending_limits((count, bytes))?;
+        count += 1;
+        bytes += message.len() as i64;
+    }
+    let sql = "INSERT INTO pubsub_event (node, seq, message, told)
+               SELECT $1, $3 + u.number, u.message, '' FROM unnest($2::bytea[]) WITH ORDINALITY u (message, number)
+               WHERE EXISTS (SELECT 1 FROM pubsub_size WHERE node = $1) OR EXISTS (SELECT 1 FROM pubsub_child WHERE node = $1)";
+    let statement = sqlx::query(sql).bind(node).bind(messages.to_vec());
+    lease.execute(statement.bind(previous)).await.map(drop)
 }
 
 /// Like [`enqueue`], but drops the notifications that do not fit: a change matters more than its notification.
@@ -29,7 +58,7 @@ pub(super) async fn enqueue_or_drop(
     node: i64,
     messages: &[&[u8]],
 ) -> Result<(), Error> {
-    let (count, mut bytes) = pending(lease, node).await?;
+    let (count, mut bytes) = pending(lease, node, 0).await?;
     let mut fitting = 0_usize;
     while fitting < messages.len() && check_pending_limits((count + fitting as i64, bytes)).is_ok()
     {
@@ -68,18 +97,34 @@ impl PubsubEvents for Postgres {
         limit: u32,
     ) -> Result<Vec<PubsubPendingNode>, Error> {
         // Skips from node to node in the index. The range on `service` matches the prefix `SERVICE/`, as '0' follows '/'.
-        let sql = "WITH RECURSIVE untold (node) AS (
-                       SELECT min(node) FROM pubsub_event WHERE node > $1 UNION ALL
-                       SELECT (SELECT min(e.node) FROM pubsub_event e WHERE e.node > u.node)
-                       FROM untold u WHERE u.node IS NOT NULL)
-                   SELECT n.id, split_part(n.service, '/', 1), n.node FROM untold u JOIN pubsub_node n ON n.id = u.node
+        // `LATERAL` and `OFFSET 0` force lookups by key. A join may scan a table, with all deleted rows that a backup still sees.
+        // The subqueries hide the parameters from the planner, which would otherwise plan each execution again.
+        let sql = "WITH RECURSIVE untold (node, seq, high) AS (
+                       SELECT e.node, e.seq, r.high FROM
+                       unnest((SELECT $1::bigint[]), (SELECT $2::bigint[]), (SELECT $3::bigint[])) r (node, seq, high),
+                       LATERAL (SELECT node, seq FROM pubsub_event WHERE (node, seq) > (r.node, r.seq) AND node < r.high
+                                ORDER BY node, seq LIMIT 1) e
+                       UNION ALL SELECT e.node, e.seq, u.high FROM untold u,
+                       LATERAL (SELECT node, seq FROM pubsub_event WHERE node > u.node AND node < u.high
+                                ORDER BY node, seq LIMIT 1) e)
+                   SELECT n.id, split_part(n.service, '/', 1), n.node, u.seq FROM untold u,
+                   LATERAL (SELECT id, service, node FROM pubsub_node WHERE id <= u.node ORDER BY id DESC LIMIT 1) n
                    WHERE NOT EXISTS (SELECT 1 FROM pubsub_node old WHERE old.node = n.node AND old.id < n.id
                        AND old.service > split_part(n.service, '/', 1) || '/'
                        AND old.service < split_part(n.service, '/', 1) || '0'
-                       AND EXISTS (SELECT 1 FROM pubsub_event e WHERE e.node = old.id))
-                   ORDER BY n.id LIMIT $2";
-        let statement = sqlx::query(sql).bind(after).bind(i64::from(limit));
+                       AND EXISTS (SELECT 1 FROM pubsub_event e WHERE e.node = old.id OFFSET 0) OFFSET 0)
+                   ORDER BY n.id LIMIT (SELECT $4::bigint)";
+        let floors = self.pubsub_floors.current();
+        let ranges = floors.ranges(after);
+        let statement = sqlx::query(sql)
+            .bind(ranges.after_nodes)
+            .bind(ranges.after_events)
+            .bind(ranges.before_nodes)
+            .bind(i64::from(limit));
         let rows = self.all(statement).await?;
+        for row in &rows {
+            floors.note_oldest(get(row, 0)?, get(row, 3)?);
+        }
         let untold = |row| {
             Ok(PubsubPendingNode {
                 id: get(row, 0)?,
@@ -95,9 +140,11 @@ impl PubsubEvents for Postgres {
             "SELECT e.seq, e.message, e.told, n.service,
              ARRAY (SELECT jid FROM pubsub_affiliation WHERE node = n.id ORDER BY jid),
              ARRAY (SELECT state FROM pubsub_affiliation WHERE node = n.id ORDER BY jid), {NODE}
-             FROM pubsub_event e JOIN pubsub_node n ON n.id = e.node WHERE e.node = $1 ORDER BY e.seq LIMIT 1"
+             FROM (SELECT * FROM pubsub_event WHERE node = $1 AND seq > $2 ORDER BY seq LIMIT 1) e,
+             LATERAL (SELECT * FROM pubsub_node WHERE id <= e.node ORDER BY id DESC LIMIT 1) n"
         );
-        let statement = sqlx::query(AssertSqlSafe(sql)).bind(key);
+        let floor = self.pubsub_floors.current().of(key);
+        let statement = sqlx::query(AssertSqlSafe(sql)).bind(key).bind(floor);
         let Some(row) = self.optional(statement).await? else {
             return Ok(None);
         };
@@ -122,7 +169,8 @@ impl PubsubEvents for Postgres {
     ) -> Result<Vec<PubsubRelation>, Error> {
         // The subquery hides the limit from the planner. With statistics from when the node was small, it would otherwise expect
         // fewer rows than the limit, and sort all remaining subscriptions for each page.
-        let sql = "SELECT (SELECT node FROM pubsub_node WHERE id = $1), jid, subid, state, options, ends_at
+        let sql = "SELECT (SELECT node FROM pubsub_node WHERE id <= $1 ORDER BY id DESC LIMIT 1),
+                   jid, subid, state, options, ends_at
                    FROM pubsub_subscription WHERE node = $1 AND since < $2 AND jid > $3
                    ORDER BY jid, subid LIMIT (SELECT $4::bigint)";
         let statement = sqlx::query(sql).bind(node).bind(seq).bind(after);

@@ -12,6 +12,7 @@ mod hook_queue;
 mod members;
 mod outbox;
 mod postgres;
+mod pubsub_queue;
 mod replica;
 #[path = "../../../../tests/src/harness/postgres.rs"]
 #[allow(

@@ -1,0 +1,120 @@
+//! The queue of pubsub events on PostgreSQL, which keeps deleted rows while a backup runs.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use eider_storage::{PubsubNews, Storage};
+use sqlx::{Connection as _, PgConnection};
+
+use crate::conformance::NOW;
+use crate::conformance::pubsub::{SERVICE, item, most, number};
+use crate::failures::open;
+use crate::server::Postgres;
+use crate::waiting::TIMEOUT;
+
+const PUBLICATIONS: i64 = 300;
+
+/// Creates a node that has a subscriber.
+async fn create(server: &Postgres, s: &Arc<dyn Storage>, name: &str) -> i64 {
+    let created = s.pubsub_create_for(SERVICE, name, b"{}", "alice@x", 9, NOW);
+    created.await.expect("creates");
+    let node = number(s, SERVICE, name).await;
+    let subscribe = format!(
+        "INSERT INTO pubsub_subscription (node, jid, subid, state, options) VALUES ({node}, 'bob@x', '', 'subscribed', '')"
+    );
+    server.sql("eider", &subscribe).expect("subscribes");
+    node
+}
+
+async fn publish(s: &Arc<dyn Storage>, node: i64, n: i64) {
+    let news = PubsubNews {
+        message: Bytes::from(n.to_string()),
+        retraction: None,
+    };
+    let item = item(&n.to_string(), n);
+    let published = s.pubsub_publish(SERVICE, node, &item, most(2), Some(&news));
+    published.await.expect("publishes");
+}
+
+/// Completes all events as the notifier does, and returns their messages.
+async fn notify(s: &Arc<dyn Storage>) -> Vec<Bytes> {
+    let mut messages = Vec::new();
+    for node in s.pubsub_pending_nodes(0, 9).await.expect("searches") {
+        while let Some(event) = s.pubsub_event(node.id).await.expect("reads") {
+            let completed = s.pubsub_event_progress(node.id, event.seq, None);
+            completed.await.expect("completes");
+            messages.push(event.message);
+        }
+    }
+    messages
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn publications_during_a_backup_skip_the_deleted_events() {
+    let server = Postgres::start(&["fsync=off", "autovacuum=off"]).expect("PostgreSQL starts");
+    let s = open(&server).await;
+    let node = create(&server, &s, "news").await;
+    let url = server.url("eider");
+    let mut backup = PgConnection::connect(&url).await.expect("connects");
+    for sql in ["BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT 1"] {
+        sqlx::query(sql).execute(&mut backup).await.expect("runs");
+    }
+    for n in 0..PUBLICATIONS {
+        publish(&s, node, n).await;
+        assert_eq!(notify(&s).await, [n.to_string()]);
+    }
+    let bytes = s.pubsub_bytes(SERVICE).await.expect("reads");
+    assert_eq!(bytes, 2 * "<tune>299</tune>".len() as u64);
+    // A connection reports its statistics when it ends, at the latest.
+    s.close().await;
+    let number_of = |sql: &str| -> i64 {
+        let text = server.sql("eider", sql).expect("runs");
+        text.parse().expect("a number")
+    };
+    let changes =
+        "SELECT n_tup_ins + n_tup_del FROM pg_stat_user_tables WHERE relname = 'pubsub_event'";
+    let began = Instant::now();
+    while number_of(changes) < 2 * PUBLICATIONS {
+        assert!(began.elapsed() < TIMEOUT, "the statistics are incomplete");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    let versions =
+        number_of("SELECT n_tup_upd FROM pg_stat_user_tables WHERE relname = 'pubsub_node'");
+    assert_eq!(
+        versions,
+        PUBLICATIONS + 2,
+        "only the first two items need new rows"
+    );
+    let read =
+        number_of("SELECT idx_tup_read FROM pg_stat_user_indexes WHERE relname = 'pubsub_event'");
+    let one_scan_each = PUBLICATIONS * PUBLICATIONS / 2;
+    assert!((PUBLICATIONS..one_scan_each).contains(&read), "{read}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn floors_hide_neither_other_nodes_nor_reused_numbers() {
+    let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
+    let s = open(&server).await;
+    let mut nodes = Vec::new();
+    for name in ["a", "b", "c"] {
+        nodes.push(create(&server, &s, name).await);
+    }
+    nodes.sort_unstable();
+    publish(&s, nodes[1], 0).await;
+    assert_eq!(notify(&s).await, ["0"]);
+    for (node, n) in nodes.iter().zip(1..) {
+        publish(&s, *node, n).await;
+    }
+    assert_eq!(notify(&s).await, ["1", "2", "3"]);
+
+    let set_back = "TRUNCATE pubsub_item; UPDATE pubsub_node SET item_seq = 0";
+    server.sql("eider", set_back).expect("runs");
+    publish(&s, nodes[1], 4).await;
+    let began = Instant::now();
+    while notify(&s).await != ["4"] {
+        assert!(began.elapsed() < TIMEOUT, "the event stays hidden");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    s.close().await;
+}
