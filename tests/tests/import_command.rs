@@ -210,6 +210,60 @@ async fn a_second_pass_brings_only_what_changed() -> Result<()> {
     Ok(())
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn equal_and_undated_offline_messages_are_all_delivered_once() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    let invalid = "<delay xmlns='urn:xmpp:delay' stamp='Tue Mar 05 10:00:00 CET 2024'/>";
+    let dated = "<delay xmlns='urn:xmpp:delay' stamp='2024-03-07T10:00:00Z'/>";
+    let messages = [
+        ("door", ""),
+        ("door", ""),
+        ("disk", invalid),
+        ("disk", invalid),
+        ("fan", dated),
+        ("fan", dated),
+    ];
+    let message = |(text, delay): &(&str, &str)| {
+        format!("<message from='bot@localhost' type='chat'><body>{text}</body>{delay}</message>")
+    };
+    let list: String = messages.iter().map(message).collect();
+    let data = |list: &str| {
+        document(&[format!(
+            "<user name='anna' password='{PASSWORD}'><offline-messages>{list}</offline-messages></user>"
+        )])
+    };
+    for expected in [[6, 0, 0], [0, 6, 0]] {
+        let report = import(&server, &data(&list), &[])?;
+        ensure!(report.counts("offline") == expected, "{report:?}");
+    }
+    // Version 0.2.0 has stored only the first of equal messages. Those must keep their identities.
+    let other = Server::start(Kind::Eider, "")?;
+    let firsts: String = messages.iter().step_by(2).map(message).collect();
+    import(&other, &data(&firsts), &[])?;
+    let report = import(&other, &data(&list), &[])?;
+    ensure!(report.counts("offline") == [3, 3, 0], "{report:?}");
+    let mut anna = Client::log_in(Way::Direct, &server, ("anna", PASSWORD), "desk").await?;
+    anna.send(b"<presence/>").await?;
+    let (began, mut delivered) = (Instant::now(), Vec::new());
+    while delivered.len() < messages.len() {
+        ensure!(began.elapsed() < PATIENCE, "{delivered:?}");
+        anna.barrier().await?;
+        let stanzas = anna.queue.drain(..).map(|node| node.to_string());
+        delivered.extend(stanzas.filter(|stanza| stanza.contains("bot@localhost")));
+    }
+    for (stanza, (text, delay)) in delivered.iter().zip(messages) {
+        ensure!(
+            stanza.contains(text) && stanza.contains("stamp=") && !stanza.contains("1970-"),
+            "{stanza}"
+        );
+        ensure!(
+            stanza.contains("2024-03-07T") == (delay == dated),
+            "{stanza}"
+        );
+    }
+    Ok(())
+}
+
 #[test]
 fn accounts_that_cannot_log_in_are_announced() -> Result<()> {
     let login = "login = { plain = false, mechanisms = ['SCRAM-SHA-256'] }";

@@ -246,6 +246,13 @@ pub struct Message {
     pub xml: String,
 }
 
+impl Message {
+    /// Whether the old server has recorded the time.
+    pub fn is_dated(&self) -> bool {
+        self.at != 0
+    }
+}
+
 /// An uploaded file (XEP-0363).
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Upload {

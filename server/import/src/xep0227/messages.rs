@@ -1,5 +1,11 @@
 //! XEP-0227 §4.5 and §4.11: offline messages and archives.
 
+use std::cell::RefCell;
+use std::collections::HashMap;
+
+use aws_lc_rs::digest::{SHA256, digest};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use eider_xmpp::{Element, Jid, Node, ns};
 
 use super::document::Document;
@@ -12,6 +18,37 @@ impl Reader<'_> {
         self.each(document, owner, Kind::Archived, &|result| {
             archived(&result, owner)
         })
+    }
+
+    pub(super) fn offline_messages(
+        &mut self,
+        document: &mut Document,
+        owner: &Owner,
+    ) -> Result<(), Error> {
+        let repeats = RefCell::new(Repeats::default());
+        self.each(document, owner, Kind::Offline, &|element| {
+            let mut message = offline(element, owner)?;
+            repeats.borrow_mut().separate(&mut message);
+            Ok(Record::Offline(message))
+        })
+    }
+}
+
+/// Keeps equal messages of one list apart. A message without an id is identified by its time and content, so each repeat gets an id
+/// that is the same in the next import. Other messages stay as they are, because earlier imports have recorded their identities.
+#[derive(Default)]
+struct Repeats(HashMap<String, u32>);
+
+impl Repeats {
+    fn separate(&mut self, message: &mut Message) {
+        if message.id.is_some() {
+            return;
+        }
+        let content = format!("{} {}", message.at, message.xml);
+        let hash = URL_SAFE_NO_PAD.encode(digest(&SHA256, content.as_bytes()));
+        let earlier = self.0.entry(hash.clone()).or_default();
+        message.id = (*earlier > 0).then(|| format!("{hash}-{earlier}"));
+        *earlier += 1;
     }
 }
 
@@ -38,7 +75,7 @@ fn archived(result: &Element, owner: &Owner) -> Result<Record, String> {
 
 /// Converts an offline message. Its time is in the `delay` that the server has appended, and its id in the account's `stanza-id`.
 /// Both elements are removed, because they are added again on delivery.
-pub fn offline(message: Element, owner: &Owner) -> Result<Record, String> {
+fn offline(message: Element, owner: &Owner) -> Result<Message, String> {
     if message.name() != "message" {
         return Err("it is not a message".into());
     }
@@ -52,13 +89,13 @@ pub fn offline(message: Element, owner: &Owner) -> Result<Record, String> {
     let id = message.children().rfind(|child| is_id(child));
     let id = id.and_then(|id| optional(id, "id"));
     message.retain_children(|child| !is_id(child) && Some(child) != delay.as_ref());
-    Ok(Record::Offline(Message {
+    Ok(Message {
         id,
-        // The specification does not require a time.
+        // The specification does not require a time (see `Message::is_dated`).
         at: time(delay.as_ref().and_then(|delay| delay.attr("stamp"))).unwrap_or_default(),
         peer: optional(&message, "from"),
         xml: xml(&message),
-    }))
+    })
 }
 
 fn is_owner(address: &str, owner: &Owner) -> bool {

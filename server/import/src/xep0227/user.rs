@@ -73,11 +73,7 @@ impl Reader<'_> {
             (ns::BLOCKING, "blocklist") => {
                 return self.each(document, owner, Kind::Blocked, &blocked);
             }
-            (ns::PIE, "offline-messages") => {
-                return self.each(document, owner, Kind::Offline, &|message| {
-                    messages::offline(message, owner)
-                });
-            }
+            (ns::PIE, "offline-messages") => return self.offline_messages(document, owner),
             (ns::PIE_MAM, "archive") => return self.archive(document, owner),
             (ns::PRIVACY, "query") => return self.privacy_lists(document, tag, owner),
             (ns::PUBSUB_OWNER, "pubsub") => return self.nodes(document, owner),

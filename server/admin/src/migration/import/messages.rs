@@ -126,7 +126,8 @@ fn add(
     let id = old_id(message).map(str::to_owned);
     let id = id.or_else(|| stanza_id::id_by(&stanza, by).filter(|_| old.is_offline));
     let id = id.map(|id| stanza_id::fragment(by, &id));
-    let sent = convert::time(Some(message.at));
+    // An offline message without a time is delivered with that of the import.
+    let sent = convert::time((message.is_dated() || !old.is_offline).then_some(message.at));
     let is_delayed = speakers.is_some() && stanza.has("delay", ns::DELAY);
     let delay = (sent != at && !is_delayed).then(|| delay::fragment(by, sent.0));
     let is_replaced = |child: &Child<'_>| {
