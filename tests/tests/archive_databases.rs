@@ -143,6 +143,61 @@ async fn clients_notice_only_an_outage() -> Result<()> {
     Ok(())
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn recent_messages_need_no_archive_database() -> Result<()> {
+    const INBOX: &str = "<inbox xmlns='urn:xmpp:inbox:1'/>";
+    const NEWEST: &str = "<query xmlns='urn:xmpp:mam:2'><set xmlns='http://jabber.org/protocol/rsm'><before/></set></query>";
+    let mut service = Service::start(&["fsync=off"], 0, 30).await?;
+    service
+        .server
+        .change_config("hosts = [{ name = 'localhost', erase_retracted = true }]")?;
+    // An archive's newest row stays in the main database.
+    say(&mut service.log_in().await?).await?;
+    service.add(1).await?;
+    service.settled().await?;
+    service.archives.server.kill();
+    service.until_up(0).await?;
+    let mut anna = service.log_in().await?;
+    say(&mut anna).await?;
+    anna.send(
+        b"<message to='bert@localhost' type='chat' id='oops'><body>wrong chat</body></message>\
+          <message to='bert@localhost' type='chat'><retract xmlns='urn:xmpp:message-retract:1' id='oops'/>\
+          <store xmlns='urn:xmpp:hints'/></message>",
+    )
+    .await?;
+    anna.barrier().await?;
+    ensure!(anna.queue.is_empty(), "the retraction was refused");
+    let page = ask(&mut anna, "set", NEWEST).await?.replace('"', "'");
+    ensure!(
+        page.contains(">new<") && !page.contains("wrong chat"),
+        "{page}"
+    );
+    ensure!(
+        page.contains("<fin") && !page.contains("complete='true'"),
+        "{page}"
+    );
+
+    // The first list is computed without a cache, and the last with one.
+    for is_up in [false, true, false] {
+        if is_up {
+            service.archives.server.run()?;
+        } else {
+            service.archives.server.kill();
+        }
+        service.until_up(is_up.into()).await?;
+        let inbox = ask(&mut anna, "get", INBOX).await?.replace('"', "'");
+        ensure!(
+            inbox.contains(">new<") && inbox.contains(">old 30<") == is_up,
+            "{inbox}"
+        );
+        ensure!(
+            inbox.contains("total='2'") == is_up && inbox.contains("complete='false'") != is_up,
+            "{inbox}"
+        );
+    }
+    Ok(())
+}
+
 /// Sends 20 messages a second until `work` ends. Returns their 99th percentile, and the server's greatest heap in KiB.
 async fn chat_during(
     service: &Service,

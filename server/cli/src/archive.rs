@@ -116,6 +116,11 @@ async fn inbox(
             "no conversations",
         );
     }
+    if page.incomplete {
+        output::warn(format_args!(
+            "the list is incomplete, because an archive database is unavailable"
+        ));
+    }
     if let Some(next) = page.next {
         output::warn(format_args!("there are more; continue with --after {next}"));
     }

@@ -46,6 +46,13 @@ pub struct Conversation {
     pub unread: u32,
 }
 
+/// Conversations, or their latest messages.
+pub struct Listed<T> {
+    pub items: Vec<T>,
+    /// Whether an archive database was needed but unavailable. Items may then be missing, and unread counts wrong.
+    pub is_incomplete: bool,
+}
+
 /// Computes conversation lists. It works on any member of a cluster.
 #[derive(Clone)]
 pub struct Conversations {
@@ -72,7 +79,7 @@ impl Conversations {
         config: &'a Config,
         account: AccountId,
         jid: &'a str,
-    ) -> BoxFuture<'a, Result<Vec<Conversation>, Error>> {
+    ) -> BoxFuture<'a, Result<Listed<Conversation>, Error>> {
         Box::pin(async move {
             let stored = self.storage.conversation_cache(account).await?;
             let cache = stored.as_deref().and_then(Cache::decode);
@@ -90,7 +97,10 @@ impl Conversations {
                 .cache
                 .chats
                 .retain(|with, _| !is_local_room(config, with, jid));
-            Ok(sorted(update.cache, account, rooms))
+            Ok(Listed {
+                items: sorted(update.cache, account, rooms),
+                is_incomplete: update.is_incomplete,
+            })
         })
     }
 
@@ -119,12 +129,12 @@ impl Conversations {
             .collect())
     }
 
-    /// Reads the latest message of each conversation, or `None` if it has just been deleted. The result is shorter than `page`
-    /// if the messages are too large for one response.
+    /// Reads the latest message of each conversation, or `None` if it has just been deleted or is unavailable. The result is
+    /// shorter than `page` if the messages are too large for one response.
     pub fn latest_messages<'a>(
         &'a self,
         page: &'a [Conversation],
-    ) -> BoxFuture<'a, Result<Vec<Option<ArchivedRow>>, Error>> {
+    ) -> BoxFuture<'a, Result<Listed<Option<ArchivedRow>>, Error>> {
         let window = |conversation: &Conversation| Window {
             owner: conversation.owner,
             peer: None,
@@ -134,12 +144,17 @@ impl Conversations {
         };
         let windows: Vec<Window> = page.iter().map(window).collect();
         Box::pin(async move {
-            let (mut messages, mut bytes) = (Vec::new(), 0);
+            let mut messages = Listed {
+                items: Vec::new(),
+                is_incomplete: false,
+            };
+            let mut bytes = 0;
             for batch in windows.chunks(WINDOWS_MAX) {
                 for mut found in self.storage.conversation_rows(batch).await? {
+                    messages.is_incomplete |= found.is_unavailable();
                     let row = found.rows.pop();
                     bytes += row.as_ref().map_or(0, |row| row.bytes.len());
-                    messages.push(row);
+                    messages.items.push(row);
                     if bytes > PAGE_BYTES {
                         return Ok(messages);
                     }

@@ -421,7 +421,7 @@ pub trait Archive: Sync {
     /// The newest position that retention has deleted, or 0. Every row committed above it still exists.
     async fn archive_floor(&self, owner: AccountId) -> Result<Position, Error>;
 
-    /// One page of archived rows.
+    /// One page of archived rows. If an archive database is unavailable, a backward page ends early, with the last row before it.
     async fn archive_query(
         &self,
         owner: AccountId,
@@ -429,8 +429,9 @@ pub trait Archive: Sync {
         page: &PageRequest,
     ) -> Result<ArchivePage, Error>;
 
-    /// Like [`Archive::archive_query`], but leaves out the rows of an archive database that is unavailable. This is for the
-    /// server's own lookups, which must not stop logins and messages. Never use it to answer a client's archive query.
+    /// Like [`Archive::archive_query`], but leaves out the rows of an archive database that is unavailable; the page is then
+    /// not `complete`. This is for the server's own lookups, which must not stop logins and messages. Never use it to answer a
+    /// client's archive query.
     async fn archive_query_available(
         &self,
         owner: AccountId,
@@ -454,6 +455,16 @@ pub trait Archive: Sync {
         after: &str,
         limit: u32,
     ) -> Result<Vec<(String, Timestamp)>, Error>;
+
+    /// Like [`Archive::archive_peers`], but leaves out the rows of an archive database that is unavailable.
+    async fn archive_peers_available(
+        &self,
+        owner: AccountId,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<(String, Timestamp)>, Error> {
+        self.archive_peers(owner, after, limit).await
+    }
 
     /// First and last archived row.
     async fn archive_metadata(&self, owner: AccountId) -> Result<ArchiveMetadata, Error>;

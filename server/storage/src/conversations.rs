@@ -49,12 +49,19 @@ impl Window {
     }
 }
 
+impl ArchivePage {
+    /// Whether this page of a window is empty only because its archive database is unavailable.
+    pub fn is_unavailable(&self) -> bool {
+        self.rows.is_empty() && !self.complete
+    }
+}
+
 #[async_trait]
 pub trait Conversations {
     /// The heads of those owners that exist, in any order.
     async fn conversation_heads(&self, owners: &[AccountId]) -> Result<Vec<ArchiveHead>, Error>;
 
-    /// One page for each window. The caller limits the number of windows and rows.
+    /// One page for each window. The caller limits the number of windows and rows, and checks [`ArchivePage::is_unavailable`].
     async fn conversation_rows(&self, windows: &[Window]) -> Result<Vec<ArchivePage>, Error>;
 
     /// The account's cached list. Backups omit it, because it can be computed from the archives.

@@ -8,7 +8,7 @@ use eider_core::conversations::{Conversation, Conversations};
 use eider_core::messages::stanza_ids::imported_time;
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::mailbox::Delivery;
-use eider_storage::ArchivedRow;
+use eider_storage::{ArchivedRow, Error};
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::ns;
@@ -62,6 +62,15 @@ fn totals(list: &[Conversation]) -> Element {
         .with_attr("all-unread", unread.sum::<u32>().to_string())
 }
 
+/// The error for an address that is not in the list. An incomplete list may have it later.
+fn unknown_anchor(is_incomplete: bool) -> StanzaError {
+    if is_incomplete {
+        storage_error(&Error::Unavailable("the list is incomplete".into()))
+    } else {
+        StanzaError::new(StanzaCondition::ItemNotFound)
+    }
+}
+
 impl Inbox {
     /// The route for `<inbox/>`.
     pub fn route(self) -> Route {
@@ -104,11 +113,12 @@ impl Inbox {
         let list = self
             .conversations
             .list(&request.config, account, session.bare.as_str());
-        let mut list = list.await.map_err(|error| storage_error(&error))?;
-        let fin = totals(&list);
+        let listed = list.await.map_err(|error| storage_error(&error))?;
+        let mut list = listed.items;
+        let mut fin = totals(&list);
         list.retain(|one| one.unread > 0 || !is_unread_only);
         let cut = paging.page_of(&list, PAGE_MAX, |one| &one.with);
-        let (range, _) = cut.ok_or_else(|| StanzaError::new(StanzaCondition::ItemNotFound))?;
+        let (range, _) = cut.ok_or_else(|| unknown_anchor(listed.is_incomplete))?;
 
         // A page that is too large must keep the entries next to its anchor.
         let mut page = list[range].to_vec();
@@ -116,10 +126,8 @@ impl Inbox {
             page.reverse();
         }
         let rows = self.conversations.latest_messages(&page).await;
-        let mut page: Vec<_> = page
-            .iter()
-            .zip(rows.map_err(|error| storage_error(&error))?)
-            .collect();
+        let rows = rows.map_err(|error| storage_error(&error))?;
+        let mut page: Vec<_> = page.iter().zip(rows.items).collect();
         if paging.is_backwards() {
             page.reverse();
         }
@@ -132,11 +140,17 @@ impl Inbox {
             }
         }
         let ends = page.first().zip(page.last());
-        let set = rsm::Page {
+        let mut set = rsm::Page {
             ends: ends.map(|(first, last)| (first.0.with.as_str(), last.0.with.as_str())),
             index: ends.and_then(|(first, _)| list.iter().position(|one| one == first.0)),
             count: Some(list.len()),
         };
+        if listed.is_incomplete || rows.is_incomplete {
+            // The specification has no way to say this. The totals are left out, and the attribute is that of XEP-0313.
+            fin = Element::new("fin", ns::INBOX).with_attr("complete", "false");
+            set.index = None;
+            set.count = None;
+        }
         Ok(Some(fin.with_child(set.to_element())))
     }
 

@@ -44,9 +44,10 @@ impl Operation for ConversationList {
             ids: context.live()?.stanza_ids.clone(),
             readable_after: eider_muc::readable_after,
         };
-        let mut list = service
+        let listed = service
             .list(&context.config, account, &self.account)
             .await?;
+        let mut list = listed.items;
         // A room's messages are in its own archive, which belongs to the room's host.
         let may_read = |room: &str| {
             host_of(room, &context.config).is_some_and(|host| context.caller.hosts.allows(host))
@@ -65,7 +66,8 @@ impl Operation for ConversationList {
         }
         list.retain(|one| one.unread > 0 || self.unread_only != Some(true));
         let page = &list[..list.len().min(self.limit.max(1) as usize)];
-        let rows = service.latest_messages(page).await?;
+        let latest = service.latest_messages(page).await?;
+        let rows = latest.items;
         let next = (rows.len() < list.len()).then(|| list[rows.len() - 1].with.clone());
         let entry = |(one, row): (&Conversation, Option<ArchivedRow>)| {
             let stanza = Stanza::parse_stored(row?.bytes).ok()?;
@@ -87,6 +89,7 @@ impl Operation for ConversationList {
             conversations,
             unread,
             next,
+            incomplete: listed.is_incomplete || latest.is_incomplete,
         })
     }
 }
@@ -100,6 +103,9 @@ pub struct ConversationPage {
     pub unread: u32,
     /// The value of `after` for the next page, or null at the end of the list.
     pub next: Option<String>,
+    /// Whether an archive database is unavailable, so that older conversations may be missing and unread counts wrong.
+    #[serde(default)]
+    pub incomplete: bool,
 }
 
 /// A chat or a room, with its latest message.

@@ -32,6 +32,8 @@ pub(super) struct Update<'a> {
     account: AccountId,
     jid: &'a str,
     pub cache: Cache,
+    /// Whether rows were left out because their archive database is unavailable.
+    pub is_incomplete: bool,
     /// The unfinished scans. Their conversations are missing from `cache` meanwhile.
     scans: Vec<Scan>,
     /// The work that the next update repeats unless this result is stored, in rows.
@@ -45,13 +47,15 @@ impl<'a> Update<'a> {
             account,
             jid,
             cache,
+            is_incomplete: false,
             scans: Vec::new(),
             cost: 0,
         }
     }
 
     pub fn is_worth_storing(&self) -> bool {
-        self.cost * CONVERSATIONS_PER_ROW > self.cache.chats.len() + self.cache.rooms.len()
+        !self.is_incomplete
+            && self.cost * CONVERSATIONS_PER_ROW > self.cache.chats.len() + self.cache.rooms.len()
     }
 
     /// Brings the cache up to date: plans a scan for each chat and room that has changed, and runs the scans.
@@ -115,7 +119,8 @@ impl<'a> Update<'a> {
         Ok(())
     }
 
-    /// The addresses in the account's rows above `after`, up to `last`. Returns `None` if there are too many rows.
+    /// The addresses in the account's rows above `after`, up to `last`. Returns `None` if there are too many rows, or
+    /// some are unavailable.
     async fn peers_between(&self, after: i64, last: i64) -> Result<Option<HashSet<String>>, Error> {
         let mut peers = HashSet::new();
         let mut before = Position(last + 1);
@@ -132,6 +137,9 @@ impl<'a> Update<'a> {
             };
             let mut pages = self.service.storage.conversation_rows(&[window]).await?;
             let page = pages.pop().unwrap_or_default();
+            if page.is_unavailable() {
+                break;
+            }
             let oldest = page.rows.first().filter(|_| !page.complete);
             before = oldest.map_or(Position(after), |row| row.pos);
             peers.extend(page.rows.into_iter().map(|row| row.peer));
@@ -140,14 +148,19 @@ impl<'a> Update<'a> {
     }
 
     /// The addresses in the account's archive that have the newest rows.
-    async fn all_peers(&self) -> Result<HashSet<String>, Error> {
+    async fn all_peers(&mut self) -> Result<HashSet<String>, Error> {
+        let storage = &*self.service.storage;
         let (mut peers, mut after) = (Vec::new(), Some(String::new()));
         while let Some(last) = after {
-            let page = self
-                .service
-                .storage
-                .archive_peers(self.account, &last, BATCH_ROWS)
-                .await?;
+            let page = match storage.archive_peers(self.account, &last, BATCH_ROWS).await {
+                Err(Error::Unavailable(_)) => {
+                    self.is_incomplete = true;
+                    let available =
+                        storage.archive_peers_available(self.account, &last, BATCH_ROWS);
+                    available.await?
+                }
+                page => page?,
+            };
             after = page
                 .get(BATCH_ROWS as usize - 1)
                 .map(|(with, _)| with.clone());
@@ -217,6 +230,7 @@ impl<'a> Update<'a> {
         let pages = self.service.storage.conversation_rows(&windows).await?;
         for (mut scan, page) in batch.into_iter().zip(pages) {
             self.cost += 1 + page.rows.len();
+            self.is_incomplete |= page.is_unavailable();
             scan.advance(&page, self.jid, &self.service.ids);
             if !scan.is_done {
                 self.scans.push(scan);

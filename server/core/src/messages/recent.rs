@@ -92,7 +92,13 @@ impl<'a> RecentMessages<'a> {
                 .storage
                 .archive_query(self.owner, &filter, &request)
                 .await?;
-            self.pages_left = if page.complete { &[] } else { rest };
+            // An unavailable archive database cuts a page short. One more row is then requested, so that the search fails.
+            let is_cut_short = rest.is_empty() && (1..limit as usize).contains(&page.rows.len());
+            self.pages_left = match page.complete {
+                true => &[],
+                false if is_cut_short => &[1],
+                false => rest,
+            };
             self.anchor = page.rows.first().map(|row| row.pos);
             self.rows = page.rows;
         }

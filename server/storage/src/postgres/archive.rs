@@ -152,6 +152,16 @@ impl Archive for Postgres {
             .await
     }
 
+    async fn archive_peers_available(
+        &self,
+        owner: AccountId,
+        after: &str,
+        limit: u32,
+    ) -> Result<Vec<(String, Timestamp)>, Error> {
+        self.read_archive(owner, &Peers { after, limit }, Reach::Available)
+            .await
+    }
+
     async fn archive_metadata(&self, owner: AccountId) -> Result<ArchiveMetadata, Error> {
         let all = ArchiveFilter::default();
         let mut end = Keys {

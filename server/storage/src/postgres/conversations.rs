@@ -91,7 +91,10 @@ impl Conversations for Postgres {
                 pages.push(page);
             } else {
                 let (filter, request) = window.query();
-                pages.push(self.archive_query(window.owner, &filter, &request).await?);
+                pages.push(
+                    self.archive_query_available(window.owner, &filter, &request)
+                        .await?,
+                );
             }
         }
         Ok(pages)

@@ -235,13 +235,14 @@ async fn a_wrong_empty_or_old_database_is_recognised() {
         (&[("a", "outdated")][..], "old backup"),
     ] {
         twins.configure(archives);
-        assert!(
-            matches!(
-                s.archive_query(owner, &all, &whole).await,
-                Err(Error::Unavailable(_))
-            ),
-            "{expected}"
-        );
+        let recent = s.archive_query(owner, &all, &whole).await.unwrap();
+        assert!(recent.rows.len() == 400 && !recent.complete, "{expected}");
+        let mut older = whole;
+        older.anchor = Some(recent.rows[0].pos);
+        for request in [older, page(Direction::Forward, 1_000)] {
+            let found = s.archive_query(owner, &all, &request).await;
+            assert!(matches!(found, Err(Error::Unavailable(_))), "{expected}");
+        }
         let mut mover = ArchiveMover::new(twins.databases());
         while mover.step(days_ago(10), Duration::ZERO).await.unwrap().more {}
         let found = problem(&twins).await;

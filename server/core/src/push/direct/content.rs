@@ -238,7 +238,8 @@ impl Push {
             .list(&config, id, account.as_str())
             .await
             .ok()?;
-        Some(list.iter().map(|one| u64::from(one.unread)).sum())
+        let unread = list.items.iter().map(|one| u64::from(one.unread));
+        (!list.is_incomplete).then(|| unread.sum())
     }
 
     /// The name of a local room, or that of a sender in the recipient's roster or on the recipient's host.

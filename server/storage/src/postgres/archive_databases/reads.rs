@@ -30,6 +30,12 @@ pub(in crate::postgres) trait Read: Sync {
     fn needs_moved(&self, recent: &Self::Output, placement: &Placement) -> bool;
 
     fn join(&self, moved: Self::Output, recent: Self::Output) -> Self::Output;
+
+    /// Marks the result from the main database as incomplete, because the archive database has failed. Returns whether it is
+    /// still a correct answer.
+    fn mark_incomplete(&self, _recent: &mut Self::Output) -> bool {
+        false
+    }
 }
 
 /// Which databases a read uses.
@@ -52,7 +58,7 @@ impl Postgres {
         let mut failed: Option<(String, Error)> = None;
         loop {
             let may_use_replica = reach != Reach::Primaries && failed.is_none();
-            let (recent, placement) = self.read_recent(owner, read, may_use_replica).await?;
+            let (mut recent, placement) = self.read_recent(owner, read, may_use_replica).await?;
             let Some(placement) =
                 placement.filter(|one| one.has_moved_rows() && read.needs_moved(&recent, one))
             else {
@@ -63,7 +69,7 @@ impl Postgres {
                 .take()
                 .filter(|(name, _)| *name == placement.current.name)
             {
-                return if reach == Reach::Available {
+                return if read.mark_incomplete(&mut recent) || reach == Reach::Available {
                     Ok(recent)
                 } else {
                     Err(error)
@@ -238,6 +244,15 @@ impl Read for Page<'_> {
         }
         page.rows.sort_by_key(|row| row.pos);
         page
+    }
+
+    /// A backward page may end with the oldest recent row. Only the query for the next page then fails.
+    fn mark_incomplete(&self, recent: &mut ArchivePage) -> bool {
+        recent.complete = false;
+        recent.count = None;
+        self.request.direction == Direction::Backward
+            && self.request.count_max == 0
+            && !recent.rows.is_empty()
     }
 }
 

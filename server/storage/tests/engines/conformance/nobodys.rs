@@ -164,6 +164,7 @@ pub const NOBODYS: &[(&str, &str)] = &[
     ("reclaim_space", "the server's own"),
     ("archive_due", "the server's own"),
     ("archive_query_available", "the statements of archive_query"),
+    ("archive_peers_available", "the statements of archive_peers"),
     ("sweep", "the server's own"),
     ("claim", "the server's own"),
     ("archive_forget_paid", "the server's own"),
