@@ -18,7 +18,7 @@ const OLD_KEYS: &str = "<scram-credentials xmlns='urn:xmpp:pie:0#scram' mechanis
     <stored-key>6dlGYMOdZcOPutkcNY8U2g7vK9Y=</stored-key></scram-credentials>";
 
 /// An account on one line, with contacts and so many archived messages.
-fn user(name: &str, contacts: &[&str], messages: usize) -> String {
+pub fn user(name: &str, contacts: &[&str], messages: usize) -> String {
     let item = |name: &&str| format!("<item jid='{name}@localhost' subscription='both'/>");
     let result = |number| {
         format!(
@@ -36,7 +36,7 @@ fn user(name: &str, contacts: &[&str], messages: usize) -> String {
 }
 
 /// An XEP-0227 document with the first account on line 2.
-fn document(users: &[String]) -> String {
+pub fn document(users: &[String]) -> String {
     let users = users.join("\n");
     format!(
         "<server-data xmlns='urn:xmpp:pie:0'><host jid='localhost'>\n{users}\n</host></server-data>"

@@ -160,6 +160,10 @@ impl Offline {
             return Err(not_running());
         }
         let config = global.load()?;
+        if changes {
+            // On a full disk, the database cannot even be opened.
+            eider_storage::release_disk_reserve(&config.storage_config());
+        }
         match needs {
             Needs::NewOrExistingDatabase => announce_if_new(&config).await?,
             _ => require_database(&config).await?,

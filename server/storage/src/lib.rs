@@ -134,6 +134,7 @@ pub use roster::{
     Subscription,
 };
 pub use sessions::{SavedSession, SavedSessions, SessionRecord};
+pub use sqlite::reserve::release_disk_reserve;
 pub use stored_hosts::{
     HOSTS_VERSION_KEY, StoredHost, StoredHostList, StoredHostState, StoredHosts,
 };

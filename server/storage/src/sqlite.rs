@@ -24,6 +24,7 @@ mod pubsub_collections;
 mod pubsub_events;
 mod push;
 mod resend_keys;
+pub(crate) mod reserve;
 mod rooms;
 mod roster;
 mod search_steps;

@@ -52,6 +52,7 @@ impl Operation for UserClearHistory {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let owner = context.account_id(&context.account(&self.account)?).await?;
+        eider_storage::release_disk_reserve(&context.config.storage_config());
         let messages = retain(context.storage(), owner, KEEP_NOTHING).await?;
         // Clear the cached conversation list too, because it shows whom the account has talked to.
         context.storage().conversation_cache_put(owner, &[]).await?;
@@ -80,6 +81,7 @@ impl Operation for RoomClearHistory {
             let failure = Failure::new(FailureKind::NotFound, format!("there is no room {room}"));
             return Err(failure.hint("eider room list"));
         };
+        eider_storage::release_disk_reserve(&context.config.storage_config());
         let messages = retain(storage, record.id, KEEP_NOTHING).await?;
         // A loaded room keeps its latest messages in memory for clients that join, so it must be reloaded.
         if let Ok(live) = context.live() {

@@ -296,6 +296,7 @@ impl Operation for RoomDestroy {
             acting::address(to)?;
         }
         let info = show(context.storage(), &room).await?;
+        eider_storage::release_disk_reserve(&context.config.storage_config());
         context
             .accounts()
             .end_room(&room, self.to, self.reason)

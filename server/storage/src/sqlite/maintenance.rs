@@ -8,7 +8,7 @@ use rusqlite::{Connection, OpenFlags, params};
 
 use super::accounts::remove_step;
 use super::pubsub_changes::remove_node_step;
-use super::{Sqlite, all, error, execute, free_space, migrate, optional, tables};
+use super::{Sqlite, all, error, execute, free_space, migrate, optional, reserve, tables};
 use crate::backup_file::BackupFile;
 use crate::maintenance::{SWEEP_EXPIRED, SWEEP_REMOVAL_STEPS};
 use crate::progress::Meter;
@@ -132,6 +132,10 @@ impl Maintenance for Sqlite {
     async fn reclaim_space(&self) -> Result<(), Error> {
         while self.write(free_space::step).await? {
             tokio::time::sleep(RECLAIM_PAUSE).await;
+        }
+        let path = self.config.path.clone();
+        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || reserve::create(&path)).await {
+            tracing::info!(%error, "cannot reserve disk space for deletions on a full disk");
         }
         Ok(())
     }
