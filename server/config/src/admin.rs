@@ -14,10 +14,13 @@ section! {
         /// `public_name` and the names of the hosts are always accepted. Requests with any other `Host` header are refused.
         pub host_names: Vec<String> = Vec::new(),
         /// Hours after which a console session expires.
+        #[option(range(1..=30 * 24))]
         pub session_hours: u32 = 12,
         /// Days for which entries of the audit log are kept.
+        #[option(range(1..=36_500))]
         pub audit_days: u32 = 365,
         /// Maximum entries in the audit log. Maintenance deletes the oldest beyond this number.
+        #[option(counted_per_cluster, range(1_000..=100_000_000))]
         pub audit_entries: u32 = 1_000_000,
         /// Whether the audit log records `message-send`. Disable this if a backend's messages would displace the other entries.
         pub audit_messages: bool = true,
@@ -34,11 +37,4 @@ pub(crate) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
             found.add("admin.host_names", name, what);
         }
     }
-    found.range("admin.session_hours", section.session_hours, 1..=30 * 24);
-    found.range("admin.audit_days", section.audit_days, 1..=36_500);
-    found.range(
-        "admin.audit_entries",
-        section.audit_entries,
-        1_000..=100_000_000,
-    );
 }

@@ -26,10 +26,12 @@ section! {
         /// `{ member-missing = 120 }`. Alerts that are not named keep their defaults.
         pub for_seconds: BTreeMap<String, u32> = BTreeMap::new(),
         /// An alert ends when its condition has not held for this many seconds.
+        #[option(range(0..=86_400))]
         pub clear_seconds: u32 = 120,
         /// Seconds over which events are counted and durations are averaged.
         pub window_seconds: u32 = 300,
         /// Seconds between two evaluations of the conditions.
+        #[option(range(1..=300))]
         pub interval_seconds: u32 = 10,
     }
 }
@@ -61,10 +63,8 @@ pub(crate) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
         let what = format!("must not have more than {RECIPIENTS_MAX} entries");
         found.add("alerts.recipients", alerts.recipients.len(), what);
     }
-    found.range("alerts.clear_seconds", alerts.clear_seconds, 0..=86_400);
-    found.range("alerts.interval_seconds", alerts.interval_seconds, 1..=300);
-    let shortest = alerts.interval_seconds.min(300) * 2;
-    found.range(
+    let shortest = u64::from(alerts.interval_seconds.min(300)) * 2;
+    found.dependent_range(
         "alerts.window_seconds",
         alerts.window_seconds,
         shortest..=3_600,

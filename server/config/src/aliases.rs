@@ -71,9 +71,7 @@ pub fn key_list(keys: &[String]) -> String {
 
 /// The schema of the whole configuration, with both names of each renamed option.
 pub(crate) fn fields() -> Vec<Field> {
-    let Shape::Table(mut fields) = Config::shape() else {
-        return Vec::new();
-    };
+    let mut fields = Config::fields();
     rename("", &mut fields);
     fields
 }

@@ -13,28 +13,37 @@ section! {
     /// STUN and TURN servers, which calls need to cross NAT routers and firewalls. Clients find them by XEP-0215.
     pub struct Calls {
         /// Whether the built-in STUN and TURN server runs. Open its ports in the firewall.
+        #[option(restart)]
         pub enabled: bool = false,
         /// The name or IP address of a separate TURN server, such as coturn, to use instead of the built-in one. It needs
         /// `secret`.
+        #[option(restart)]
         pub external_server: Option<String> = None,
         /// The secret from which TURN passwords are derived (coturn's `static-auth-secret`). If unset, the built-in server
         /// generates one and stores it in the database. Changing it ends relayed calls within minutes.
         pub secret: Option<Secret> = None,
         /// The port for STUN and TURN, by UDP and TCP.
+        #[option(restart, range(1..=65_535))]
         pub port: u16 = 3478,
         /// The TCP port for TURN over TLS. 0 disables it.
+        #[option(restart)]
         pub tls_port: u16 = 5349,
         /// How long the credentials that a client gets are valid. A call in progress can last 12 hours longer.
+        #[option(range(60..=30 * 86_400))]
         pub credential_seconds: u32 = 86_400,
         /// The IP address to listen on, or `*` for all addresses.
+        #[option(restart, member_specific)]
         pub address: String = "*".to_owned(),
         /// The DNS name by which clients reach this machine. If unset, a single server uses `public_name` or the host's name,
         /// and a cluster member uses its public address.
+        #[option(member_specific)]
         pub name: Option<String> = None,
         /// The public IP addresses of this machine, at most one for IPv4 and one for IPv6. If empty, they are detected. Behind
         /// NAT, the IPv4 address of `name` is used.
+        #[option(member_specific)]
         pub public_addresses: Vec<String> = Vec::new(),
         /// The first of the UDP ports that relay calls.
+        #[option(range(1_024..=65_535))]
         pub first_relay_port: u16 = 49_152,
         /// The last of the UDP ports that relay calls.
         pub last_relay_port: u16 = 65_535,
@@ -43,12 +52,16 @@ section! {
         pub allowed_networks: Vec<IpNet> = Vec::new(),
         /// The maximum number of relay ports (allocations) in use, and of TCP and TLS connections. A client allocates about
         /// ten while it sets up a call.
+        #[option(counted_per_member, range(1..=65_535))]
         pub allocations: u32 = 4_000,
         /// The maximum number of relay ports that one account uses.
+        #[option(counted_per_member, range(1..=65_535))]
         pub allocations_per_account: u32 = 64,
         /// The maximum rate of relayed traffic, in both directions together. Additional packets are dropped.
+        #[option(counted_per_member, at_least(10_000))]
         pub bytes_per_second: u64 = 100 << 20,
         /// The maximum rate of relayed traffic for one account. A video call needs up to 1 MiB.
+        #[option(counted_per_member, at_least(10_000))]
         pub bytes_per_second_per_account: u64 = 4 << 20,
     }
 }
@@ -164,29 +177,10 @@ pub(crate) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
             );
         }
     }
-    let (first, last) = (calls.first_relay_port.into(), calls.last_relay_port.into());
-    found.range("calls.port", calls.port.into(), 1..=65_535);
-    found.range("calls.allocations", calls.allocations, 1..=65_535);
-    found.range(
-        "calls.allocations_per_account",
-        calls.allocations_per_account,
-        1..=65_535,
-    );
-    for (key, bytes) in [
-        ("calls.bytes_per_second", calls.bytes_per_second),
-        (
-            "calls.bytes_per_second_per_account",
-            calls.bytes_per_second_per_account,
-        ),
-    ] {
-        found.range(key, bytes.try_into().unwrap_or(u32::MAX), 10_000..=u32::MAX);
-    }
-    found.range("calls.first_relay_port", first, 1_024..=65_535);
-    found.range("calls.last_relay_port", last, first..=65_535);
-    found.range(
-        "calls.credential_seconds",
-        calls.credential_seconds,
-        60..=30 * 86_400,
+    found.dependent_range(
+        "calls.last_relay_port",
+        calls.last_relay_port.into(),
+        calls.first_relay_port.into()..=65_535,
     );
 }
 

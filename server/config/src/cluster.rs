@@ -41,9 +41,11 @@ section! {
         /// Seconds (2 to 6) for which this member may be frozen or unreachable before the others take over its accounts and
         /// rooms. Messages to them wait that long, and up to a second more if this member leads. With a lower value, a shorter
         /// pause of the machine or the network restarts the member and disconnects its clients. Use 6 on a slow network.
+        #[option(range(2..=6))]
         pub failure_timeout_seconds: u32 = 3,
         /// Seconds after which a member that was stopped gracefully is removed from the cluster, if three others are running.
         /// One that returns later joins as a new member. Any member that is down for a day is removed.
+        #[option(range(1..=86_400))]
         pub remove_stopped_seconds: u32 = 300,
         /// Whether each resumable session is copied to the member that would take it over, so that the client can resume
         /// after its home fails. This costs memory, and a round trip between members before each write to a client.

@@ -6,50 +6,16 @@ use aws_lc_rs::digest::{SHA256, digest};
 use serde_json::Value;
 
 use crate::Config;
-
-/// Keys that are not compared: each machine's sizing, files, sockets and discovery; secrets, which all serialise alike; and
-/// components, because those added by command reach members at different times.
-const PER_MEMBER_KEYS: &[&str] = &[
-    "data_directory",
-    "worker_threads",
-    "listeners.http",
-    "listeners.plain",
-    "tls.certificate_directory",
-    "storage.dsn",
-    "storage.reader_dsn",
-    "uploads.directory",
-    "federation.authorities",
-    "calls.address",
-    "calls.name",
-    "calls.public_addresses",
-    "file_proxy.address",
-    "file_proxy.port",
-    "file_proxy.name",
-    "components",
-    "cluster",
-    "logging",
-];
-/// The keys of each listener that are not compared.
-const PER_MEMBER_LISTENER_KEYS: &[&str] = &["address", "port"];
+use crate::schema::{Describe, Field};
 
 impl Config {
-    /// A digest of each section, the same on all members that are configured alike.
+    /// A digest of each section, the same on all members that are configured alike. It leaves out the options that are
+    /// declared `member_specific`.
     pub fn digests(&self) -> BTreeMap<String, String> {
         // Leave out the hosts that are stored in the database, because members load them at different times.
         let (file_config, _) = self.clone().with_stored_hosts(&[]);
         let mut tree = serde_json::to_value(file_config).unwrap_or_default();
-        for key in PER_MEMBER_KEYS {
-            remove_key(&mut tree, key);
-        }
-        for kind in ["c2s", "web", "s2s", "component"] {
-            let listeners = tree.pointer_mut(&format!("/listeners/{kind}"));
-            let listeners = listeners.and_then(Value::as_array_mut);
-            for listener in listeners.into_iter().flatten() {
-                PER_MEMBER_LISTENER_KEYS
-                    .iter()
-                    .for_each(|key| remove_key(listener, key));
-            }
-        }
+        remove_member_specific(&mut tree, &Config::fields());
         let Value::Object(sections) = tree else {
             return BTreeMap::new();
         };
@@ -66,14 +32,24 @@ impl Config {
     }
 }
 
-/// Removes a key from the tree. `a.b` means the key `b` of the section `a`.
-fn remove_key(tree: &mut Value, key: &str) {
-    let (section, name) = match key.split_once('.') {
-        Some((section, name)) => (tree.get_mut(section), name),
-        None => (Some(tree), key),
-    };
-    if let Some(Value::Object(section)) = section {
-        section.remove(name);
+/// Removes the options that may differ between members from a section, or from each entry in a list of sections.
+fn remove_member_specific(tree: &mut Value, fields: &[Field]) {
+    match tree {
+        Value::Array(entries) => {
+            for entry in entries {
+                remove_member_specific(entry, fields);
+            }
+        }
+        Value::Object(section) => {
+            for field in fields {
+                if field.rules.is_member_specific {
+                    section.remove(field.serde_name());
+                } else if let Some(value) = section.get_mut(field.serde_name()) {
+                    remove_member_specific(value, field.shape.fields());
+                }
+            }
+        }
+        _ => {}
     }
 }
 
@@ -102,21 +78,5 @@ mod tests {
         let differs = one.keys().filter(|name| one[*name] != other[*name]);
         assert_eq!(differs.collect::<Vec<_>>(), ["hosts", "listeners"]);
         assert!(one.len() > 10 && !one.contains_key("cluster"));
-    }
-
-    #[test]
-    fn per_member_keys_exist() {
-        let config = serde_json::to_value(Config::default()).unwrap();
-        let listener = &config["listeners"]["c2s"][0];
-        let has = |tree: &Value, key: &str| {
-            tree.pointer(&format!("/{}", key.replace('.', "/")))
-                .is_some()
-        };
-        assert!(PER_MEMBER_KEYS.iter().all(|key| has(&config, key)));
-        assert!(
-            PER_MEMBER_LISTENER_KEYS
-                .iter()
-                .all(|key| has(listener, key))
-        );
     }
 }

@@ -20,6 +20,7 @@ section! {
         /// variable `COMMAND_HOST`. Administrators of the whole server may always run it.
         pub hosts: Vec<String> = Vec::new(),
         /// After this time, the program is killed.
+        #[option(range(1..=3_600))]
         pub timeout_seconds: u32 = 30,
         /// The values that the caller can give.
         pub arguments: Vec<CommandArgument> = Vec::new(),
@@ -56,7 +57,6 @@ pub(crate) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
             let what = "is missing: name a program, for example [\"/usr/local/bin/report\"]";
             found.add(&key("command"), &command.command, what);
         }
-        found.range(&key("timeout_seconds"), command.timeout_seconds, 1..=3_600);
         found.known_hosts(&key("hosts"), &command.hosts, config);
         let mut arguments = BTreeSet::new();
         for (at, CommandArgument { name, .. }) in command.arguments.iter().enumerate() {

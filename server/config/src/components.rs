@@ -32,6 +32,7 @@ section! {
         /// silent longest, which is often dead. Stanzas for a missing connection wait until it returns. 0 allows any number,
         /// and the remaining connections then take over from one that closes. If unset, it is 1, or 0 with `balancing` or
         /// with several `connect` addresses.
+        #[option(counted_per_cluster)]
         pub instances: Option<u32> = None,
         /// How stanzas are distributed if the component has several connections. If unset, it is "local".
         pub balancing: Option<Balancing> = None,

@@ -24,49 +24,65 @@ section! {
         pub enabled: bool = true,
         /// Timeout for connecting to a remote server, in seconds, from the DNS lookup until both sides are authenticated. It
         /// also applies to incoming connections.
+        #[option(range(1..=600))]
         pub attempt_seconds: u32 = 60,
         /// Seconds for which delivery of a message is retried before it is returned to its sender with an error. IQ requests
         /// and presence wait for only one connection attempt.
+        #[option(range(1..=7 * 86_400))]
         pub message_seconds: u32 = 3_600,
         /// Seconds before the first retry after a failed connection attempt. The delay roughly doubles with each failure.
+        #[option(range(1..=3_600))]
         pub pause_seconds: u32 = 5,
         /// Maximum seconds between connection attempts.
+        #[option(range(1..=86_400))]
         pub pause_max_seconds: u32 = 300,
         /// Seconds without data from a remote server or a component before it is pinged.
+        #[option(range(1..=3_600))]
         pub ping_seconds: u32 = 120,
         /// Seconds to wait for the response to a ping. After that, the stream is treated as broken, and unconfirmed stanzas
         /// are sent again.
+        #[option(range(1..=600))]
         pub answer_seconds: u32 = 60,
         /// Seconds after which an unused stream is closed.
+        #[option(range(1..=86_400))]
         pub idle_seconds: u32 = 600,
         /// Seconds that clients have to reconnect after this server or a cluster member crashes. After that, their contacts
         /// and rooms on remote servers are told that they are offline.
+        #[option(range(1..=3_600))]
         pub return_seconds: u32 = 20,
         /// Maximum bytes queued in memory for one remote domain. Above the limit, messages wait in the database, and other
         /// stanzas are returned to their senders.
+        #[option(counted_per_cluster)]
         pub domain_queue_bytes: u64 = 4 * 1024 * 1024,
         /// Maximum stanzas queued in memory for one remote domain.
+        #[option(counted_per_cluster, range(1..=1_000_000))]
         pub domain_queue_stanzas: u32 = 10_000,
         /// Maximum bytes queued in memory for all remote domains together.
+        #[option(counted_per_member)]
         pub queue_bytes: u64 = 256 * 1024 * 1024,
         /// Maximum messages and subscription requests per minute from one remote domain to accounts that do not have the
         /// sender in their roster. Stanzas to rooms do not count.
+        #[option(counted_per_member)]
         pub strangers_per_domain: u32 = 300,
         /// Maximum messages and subscription requests per minute to one account from remote users who are not in its roster.
+        #[option(counted_per_member)]
         pub strangers_per_account: u32 = 60,
         /// Private networks in which remote servers may be. Other non-public addresses from DNS are refused, so that a remote
         /// domain cannot direct this server to internal services.
         pub networks: Vec<IpNet> = Vec::new(),
         /// The DNS resolver for looking up remote servers, for example `192.0.2.53:53`. If unset, the system's resolvers are
         /// used.
+        #[option(restart)]
         pub name_server: Option<String> = None,
         /// A PEM file of CA certificates to trust for remote servers, in addition to the system's. It may also contain a
         /// remote server's self-signed certificate. Each entry is trusted to certify any domain.
+        #[option(member_specific)]
         pub authorities: Option<PathBuf> = None,
         /// Fixed addresses for remote domains whose DNS records are missing or wrong. An entry also applies to subdomains
         /// that have no entry of their own.
         pub domains: Vec<FederationDomain> = Vec::new(),
         /// Maximum entries per ban list in `rules`. Additional entries are ignored.
+        #[option(counted_per_item)]
         pub ban_list_entries: u32 = 100_000,
         /// Rules that allow or deny federation, and set requirements for remote servers. The first matching rule decides; if
         /// none matches, federation is allowed. A rule matches if each selector that it sets has a matching entry.
@@ -186,25 +202,6 @@ pub(crate) fn faults(config: &Config) -> Vec<Fault> {
     let mut fault = |key: &str, value: u64, what: String| {
         faults.push((format!("federation.{key}"), value.into(), what));
     };
-    for (key, value, max) in [
-        ("attempt_seconds", federation.attempt_seconds, 600),
-        ("message_seconds", federation.message_seconds, 7 * 86_400),
-        ("pause_seconds", federation.pause_seconds, 3_600),
-        ("pause_max_seconds", federation.pause_max_seconds, 86_400),
-        ("ping_seconds", federation.ping_seconds, 3_600),
-        ("answer_seconds", federation.answer_seconds, 600),
-        ("return_seconds", federation.return_seconds, 3_600),
-        ("idle_seconds", federation.idle_seconds, 86_400),
-        (
-            "domain_queue_stanzas",
-            federation.domain_queue_stanzas,
-            1_000_000,
-        ),
-    ] {
-        if !(1..=max).contains(&value) {
-            fault(key, value.into(), format!("must be between 1 and {max}"));
-        }
-    }
     if federation.pause_seconds > federation.pause_max_seconds {
         let what = "must not exceed federation.retry_max_seconds";
         fault(

@@ -12,50 +12,54 @@ section! {
     /// The SOCKS5 proxy for file transfers (XEP-0065, "proxy65"). Each host offers it as the service `proxy.HOST`.
     pub struct FileProxy {
         /// Whether the proxy runs. Open its port in the firewall.
+        #[option(restart)]
         pub enabled: bool = false,
         /// The IP address to listen on, or `*` for all addresses.
+        #[option(restart, member_specific)]
         pub address: String = "*".to_owned(),
         /// The TCP port.
+        #[option(restart, member_specific, range(1..=65_535))]
         pub port: u16 = 7777,
         /// The DNS name or IP address at which clients reach this machine. If unset, a single server uses `public_name` or the
         /// host's name, and a cluster member uses its public IP address.
+        #[option(member_specific)]
         pub name: Option<String> = None,
         /// Load balancers in these networks must send a PROXY protocol header with the client's address.
         pub proxy_networks: Vec<IpNet> = Vec::new(),
         /// Maximum connections that wait for their transfer to be activated.
+        #[option(counted_per_member, range(2..=1_000_000))]
         pub pending_connections: u32 = 2_000,
         /// Maximum waiting connections from one IP address. 0 means no limit.
+        #[option(counted_per_member)]
         pub pending_connections_per_address: u32 = 64,
         /// How long a connection may wait. Some clients connect before the recipient has accepted the file.
+        #[option(range(1..=86_400))]
         pub pending_seconds: u32 = 1_800,
         /// Maximum transfers at the same time.
+        #[option(counted_per_member, range(1..=100_000))]
         pub transfers: u32 = 500,
         /// Maximum transfers of one account at the same time.
+        #[option(counted_per_member, range(1..=100_000))]
         pub transfers_per_account: u32 = 16,
         /// A transfer is closed if it relays nothing for this long.
+        #[option(range(1..=86_400))]
         pub idle_seconds: u32 = 300,
         /// Maximum transfers of one account per calendar month (UTC). This also limits the number of usage records.
+        #[option(counted_per_cluster, range(1..=100_000_000))]
         pub monthly_transfers_per_account: u32 = 10_000,
         /// Maximum bytes relayed for one account per calendar month. 0 means no limit.
+        #[option(counted_per_cluster)]
         pub monthly_bytes_per_account: u64 = 50 << 30,
         /// Maximum bytes relayed for all hosts together per calendar month. 0 means no limit.
+        #[option(counted_per_cluster)]
         pub monthly_bytes: u64 = 0,
         /// Days after which the usage record of a transfer is deleted. This does not affect the quotas.
+        #[option(range(1..=3_660))]
         pub record_days: u32 = 90,
     }
 }
 
 impl FileProxy {
-    /// Returns these settings, with the options that need a restart taken from `running`.
-    pub(crate) fn with_startup_options(self, running: &FileProxy) -> FileProxy {
-        FileProxy {
-            enabled: running.enabled,
-            address: running.address.clone(),
-            port: running.port,
-            ..self
-        }
-    }
-
     /// The settings of its listener. Only connections that wait for their activation count against these limits.
     pub fn accepting(&self) -> Accepting {
         Accepting {
@@ -97,27 +101,6 @@ pub(crate) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
         && eider_xmpp::jid::prepare_domain(name).is_err()
     {
         found.add("file_proxy.name", name, address_syntax::domain_fault(name));
-    }
-    let monthly = proxy.monthly_transfers_per_account;
-    for (key, value, range) in [
-        ("port", proxy.port.into(), 1..=65_535),
-        (
-            "pending_connections",
-            proxy.pending_connections,
-            2..=1_000_000,
-        ),
-        ("pending_seconds", proxy.pending_seconds, 1..=86_400),
-        ("transfers", proxy.transfers, 1..=100_000),
-        (
-            "transfers_per_account",
-            proxy.transfers_per_account,
-            1..=100_000,
-        ),
-        ("idle_seconds", proxy.idle_seconds, 1..=86_400),
-        ("monthly_transfers_per_account", monthly, 1..=100_000_000),
-        ("record_days", proxy.record_days, 1..=3_660),
-    ] {
-        found.range(&format!("file_proxy.{key}"), value, range);
     }
 }
 

@@ -8,9 +8,9 @@ use base64::engine::general_purpose::STANDARD;
 use eider_xmpp::jid::BareJid;
 use ipnet::IpNet;
 
-use crate::schema::{choice, section};
+use crate::schema::{Describe, choice, section};
 use crate::validate::Findings;
-use crate::{Config, Secret};
+use crate::{Config, Secret, ranges};
 
 /// The prefix of a signing secret in the Standard Webhooks specification.
 pub const SECRET_PREFIX: &str = "whsec_";
@@ -37,10 +37,13 @@ section! {
         /// A bare JID that gets each event as a message. It cannot have `filters`.
         pub jid: Option<String> = None,
         /// How long to wait for an answer.
+        #[option(range(1..=60_000))]
         pub timeout_ms: u32 = 5_000,
         /// The number of stored events that may wait for the hook. Beyond it, the oldest are dropped.
+        #[option(counted_per_cluster, at_least(1))]
         pub backlog_events: u32 = 100_000,
         /// The size of the stored events that may wait for the hook. Beyond it, the oldest are dropped.
+        #[option(counted_per_cluster, at_least(1))]
         pub backlog_bytes: u64 = 256 * 1024 * 1024,
     }
 }
@@ -152,7 +155,7 @@ impl Hook {
     }
 
     /// Each invalid option with the reason. The hosts are not checked.
-    pub fn faults(&self) -> Vec<(&'static str, &'static str)> {
+    pub fn faults(&self) -> Vec<(String, String)> {
         let targets = [
             self.url.is_some(),
             !self.command.is_empty(),
@@ -194,31 +197,20 @@ impl Hook {
                     .is_some_and(|jid| BareJid::parse(jid).is_err()),
                 "must be a bare JID, for example bot@example.org",
             ),
-            (
-                "timeout_ms",
-                !(1..=60_000).contains(&self.timeout_ms),
-                "must be between 1 and 60000",
-            ),
-            (
-                "backlog_events",
-                self.backlog_events == 0,
-                "must be 1 or more",
-            ),
-            (
-                "backlog_bytes",
-                self.backlog_bytes == 0,
-                "must be 1 or more",
-            ),
         ];
-        let failed = checks.into_iter().filter(|(_, is_wrong, _)| *is_wrong);
-        let mut faults: Vec<_> = failed.map(|(key, _, what)| (key, what)).collect();
-        faults.extend(name_fault(&self.name).map(|what| ("name", what)));
-        faults.extend(
-            self.url
-                .as_deref()
-                .and_then(url_fault)
-                .map(|what| ("url", what)),
-        );
+        let mut faults = Vec::new();
+        for (key, _, what) in checks.into_iter().filter(|(_, is_wrong, _)| *is_wrong) {
+            faults.push((key.to_owned(), what.to_owned()));
+        }
+        for (key, _, what) in ranges::faults("", self, &Self::fields()) {
+            faults.push((key, what));
+        }
+        if let Some(what) = name_fault(&self.name) {
+            faults.push(("name".to_owned(), what.to_owned()));
+        }
+        if let Some(what) = self.url.as_deref().and_then(url_fault) {
+            faults.push(("url".to_owned(), what.to_owned()));
+        }
         faults
     }
 }
@@ -228,7 +220,7 @@ pub(crate) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
     for (at, hook) in config.hooks.iter().enumerate() {
         let values = serde_json::to_value(hook).unwrap_or_default();
         for (key, what) in hook.faults() {
-            found.add(&format!("hooks.{at}.{key}"), &values[key], what);
+            found.add(&format!("hooks.{at}.{key}"), &values[&key], what);
         }
         if !names.insert(&hook.name) {
             found.add(
@@ -245,7 +237,7 @@ pub(crate) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
 mod tests {
     use super::*;
 
-    fn faulty_keys(options: &str) -> Vec<&'static str> {
+    fn faulty_keys(options: &str) -> Vec<String> {
         let values: figment::value::Dict =
             toml::from_str(&format!("name = 'a'\n{options}")).unwrap();
         let hook: Hook = figment::value::Value::from(values).deserialize().unwrap();

@@ -30,10 +30,13 @@ section! {
         /// `archive.retention_days` applies.
         pub archive_retention_days: Option<u32> = None,
         /// Maximum accounts, however they are created. Existing accounts stay if there are more. If unset, there is no limit.
+        #[option(counted_per_cluster)]
         pub max_accounts: Option<u32> = None,
         /// Maximum total size of the files that the host's accounts have uploaded. If unset, only each account has a quota.
+        #[option(counted_per_cluster)]
         pub upload_quota_bytes: Option<u64> = None,
         /// Maximum bytes that the file transfer proxy relays for the host's accounts per calendar month. 0 means no limit.
+        #[option(counted_per_cluster)]
         pub file_proxy_monthly_bytes: u64 = 0,
         /// The traffic class of the host's sessions, including its administrators. A rule in `traffic.assign` takes precedence.
         pub traffic_class: Option<String> = None,
@@ -81,6 +84,7 @@ section! {
         pub upload_address: Option<String> = None,
         /// The directory, database or service that has the host's users and their passwords. Only the configuration file can
         /// set this, not `eider host`.
+        #[option(checked_separately)]
         pub source: SourceSettings = SourceSettings::default(),
         /// The host's group chat service (MUC, XEP-0045). Room owners cannot exceed these limits.
         pub rooms: RoomService = RoomService::default(),
@@ -148,25 +152,31 @@ section! {
         /// The initial settings of new rooms. Owners can change them, and existing rooms are not affected.
         pub defaults: RoomDefaults = RoomDefaults::default(),
         /// Maximum occupants per room. Up to 50 admins and owners can join a full room.
+        #[option(counted_per_cluster)]
         pub occupants: u32 = 5_000,
         /// Maximum earlier messages sent to a user who joins a room.
+        #[option(counted_per_item)]
         pub history: u32 = 50,
         /// Whether accounts can subscribe to rooms (MUC/Sub), to send and receive messages without joining. It must be on for
         /// the hosts of both the room and the account.
         pub subscriptions: bool = false,
         /// Maximum missed messages per room that a subscriber gets at login. A session that has missed more cannot be resumed.
+        #[option(counted_per_item)]
         pub replay_messages: u32 = 100,
         /// Maximum rooms per account. An account that owns this many cannot create another.
+        #[option(counted_per_cluster)]
         pub per_account: u32 = 100,
         /// Pubsub nodes whose items ban users from all rooms of the host, for example `pubsub.example.org/muc_bans_sha256`.
         /// Each item's ID is the hexadecimal SHA-256 of a bare JID or a domain. While a list is unreachable, its last known
         /// content applies.
         pub ban_lists: Vec<String> = Vec::new(),
         /// Maximum entries per ban list. Additional entries are ignored.
+        #[option(counted_per_item)]
         pub ban_list_entries: u32 = 100_000,
         /// How often per minute an account may join one room, register, change its nickname or the subject, or invite
         /// someone. A join does not count if the account sent a message during its previous visit. It also limits the rooms
         /// that an account may create per minute, which each cluster member counts separately.
+        #[option(counted_per_cluster)]
         pub changes_per_minute: u32 = 60,
     }
 }
@@ -225,12 +235,16 @@ section! {
         /// Who may create nodes. Administrators of the host always may.
         pub makers: NodeMakers = NodeMakers::Accounts,
         /// Maximum nodes that one account may create. Blogging clients create one for the comments on each post.
+        #[option(counted_per_cluster)]
         pub per_account: u32 = 10_000,
         /// Maximum items per node.
+        #[option(counted_per_cluster)]
         pub items: u32 = 10_000,
         /// Maximum total size of all items in the service. Additional items are refused with `resource-constraint`.
+        #[option(counted_per_cluster)]
         pub bytes: u64 = 4 * 1024 * 1024 * 1024,
         /// Maximum subscriptions per node.
+        #[option(counted_per_cluster)]
         pub subscriptions: u32 = 1_000_000,
     }
 }

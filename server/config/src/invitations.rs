@@ -1,8 +1,6 @@
 //! The `[invitations]` section: how long invitation links last, and how many a user may create.
 
-use crate::Config;
 use crate::schema::{choice, section};
-use crate::validate::Findings;
 
 /// The longest time for which a link can be valid: one year.
 pub const VALID_HOURS_MAX: u32 = 365 * 24;
@@ -11,11 +9,14 @@ section! {
     /// Invitation links and password reset links.
     pub struct Invitations {
         /// Hours for which an invitation is valid.
+        #[option(range(1..=VALID_HOURS_MAX.into()))]
         pub valid_hours: u32 = 7 * 24,
         /// Hours for which a password reset link is valid.
+        #[option(range(1..=VALID_HOURS_MAX.into()))]
         pub reset_valid_hours: u32 = 24,
         /// Maximum invitations that one account may create within `valid_hours`, whether they are used or not. It does not
         /// apply to administrators.
+        #[option(counted_per_cluster, range(1..=100_000))]
         pub per_account: u32 = 20,
     }
 }
@@ -30,15 +31,4 @@ choice! {
         /// Nobody. Existing invitations do not work.
         Off = "off",
     }
-}
-
-pub(crate) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
-    let section = &config.invitations;
-    for (key, hours) in [
-        ("invitations.valid_hours", section.valid_hours),
-        ("invitations.reset_valid_hours", section.reset_valid_hours),
-    ] {
-        found.range(key, hours, 1..=VALID_HOURS_MAX);
-    }
-    found.range("invitations.per_account", section.per_account, 1..=100_000);
 }

@@ -7,24 +7,23 @@
 use serde_json::{Map, Value, json};
 
 use crate::aliases::fields;
-use crate::layers::join;
-use crate::reference::restart;
 use crate::schema::{Field, Shape};
 
 /// The schema, as indented JSON with a final newline.
 pub fn json_schema() -> String {
-    let mut schema = table("", &fields());
+    let mut schema = table(&fields());
     schema["$schema"] = "http://json-schema.org/draft-07/schema#".into();
     schema["title"] = "Eider's configuration file".into();
     format!("{schema:#}\n")
 }
 
-fn table(path: &str, fields: &[Field]) -> Value {
+fn table(fields: &[Field]) -> Value {
     let mut properties = Map::new();
     for field in fields {
-        let (name, mut property) = (field.name, of_shape(&join(path, field.name), &field.shape));
+        let name = field.name;
+        let mut property = of_shape(&field.shape);
         let is_section = matches!(field.shape, Shape::Table(_) | Shape::Tables(_));
-        if !is_section && restart(path, field.serde_name()) == "yes" {
+        if !is_section && field.rules.needs_restart {
             property["x-restart"] = true.into();
         }
         if let Some(old) = field.old_name {
@@ -52,7 +51,7 @@ fn table(path: &str, fields: &[Field]) -> Value {
     json!({ "type": "object", "additionalProperties": false, "properties": properties })
 }
 
-fn of_shape(path: &str, shape: &Shape) -> Value {
+fn of_shape(shape: &Shape) -> Value {
     match shape {
         Shape::Switch => json!({ "type": "boolean" }),
         // A string is a number with a unit, such as "10 minutes".
@@ -66,10 +65,10 @@ fn of_shape(path: &str, shape: &Shape) -> Value {
             json!({ "type": "string", "enum": words })
         }
         // A string is a list separated by commas.
-        Shape::List(of) => json!({ "type": ["array", "string"], "items": of_shape(path, of) }),
-        Shape::Table(fields) => table(path, fields),
-        Shape::Tables(fields) => json!({ "type": "array", "items": table(path, fields) }),
-        Shape::Map(of) => json!({ "type": "object", "additionalProperties": of_shape(path, of) }),
+        Shape::List(of) => json!({ "type": ["array", "string"], "items": of_shape(of) }),
+        Shape::Table(fields) => table(fields),
+        Shape::Tables(fields) => json!({ "type": "array", "items": table(fields) }),
+        Shape::Map(of) => json!({ "type": "object", "additionalProperties": of_shape(of) }),
     }
 }
 

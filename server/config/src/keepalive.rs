@@ -10,6 +10,7 @@ section! {
         /// The kind of probe.
         pub kind: ProbeKind = ProbeKind::Ping,
         /// Seconds to wait for any data after a ping. After that, the connection is treated as lost.
+        #[option(range(1..=3_600))]
         pub timeout_seconds: u32 = 60,
     }
 }

@@ -35,10 +35,12 @@ mod logging;
 mod login;
 mod push;
 pub mod push_services;
+mod ranges;
 mod reference;
 mod registration;
 mod reload;
 pub mod render;
+mod rules;
 mod schema;
 pub mod secret;
 mod shutdown;
@@ -120,8 +122,10 @@ section! {
     /// The whole configuration.
     pub struct Config {
         /// The directory for the server's files: the SQLite database, keys, certificates and the control socket.
+        #[option(restart, member_specific)]
         pub data_directory: PathBuf = PathBuf::from("eider-data"),
         /// The number of threads that serve clients. 0 means one per CPU core.
+        #[option(restart, member_specific, counted_per_member)]
         pub worker_threads: u32 = 0,
         /// The DNS name of this server, if the hosts' own names point to another machine: for example `xmpp.example.org` if
         /// `example.org` is a website. It is used in WebSocket, BOSH and upload URLs and as the target of suggested SRV
@@ -157,8 +161,11 @@ section! {
         pub federation: Federation = Federation::default(),
         /// Gateways and other external components (XEP-0114), each with its own domain. `eider component add` adds one
         /// without editing the configuration.
+        // Components that are added by command reach the members at different times.
+        #[option(member_specific)]
         pub components: Vec<ExternalComponent> = Vec::new(),
         /// Webhooks, programs and JIDs that are notified of events, or asked to allow messages, registrations and room joins.
+        #[option(checked_separately)]
         pub hooks: Vec<Hook> = Vec::new(),
         /// The targets that hooks from `eider hook add`, the HTTP API and the console may have. By default, none are allowed.
         pub hook_api: HookApi = HookApi::default(),
@@ -185,6 +192,7 @@ section! {
         pub storage: Storage = Storage::default(),
         /// Several servers (members) that share one PostgreSQL database and act as one service. Failed logins are counted
         /// across the cluster. Connections, sessions per address and successful logins are counted per member.
+        #[option(restart, member_specific, checked_separately)]
         pub cluster: Cluster = Cluster::default(),
         /// In-band registration (XEP-0077), with which users create accounts from a client. Each host enables it with its
         /// `registration` option.
@@ -198,6 +206,7 @@ section! {
         /// and to `recipients`.
         pub alerts: Alerts = Alerts::default(),
         /// The log, which goes to standard error. It never contains message bodies or secrets.
+        #[option(member_specific)]
         pub logging: Logging = Logging::default(),
         /// Switches for old clients and for strict readings of the specifications.
         pub compatibility: Compatibility = Compatibility::default(),

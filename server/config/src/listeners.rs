@@ -29,13 +29,16 @@ section! {
         /// gateways usually run on the same machine and few support TLS. `component = []` disables them.
         pub component: Vec<ComponentListener> = vec![ComponentListener::default()],
         /// The plain HTTP listener. It answers ACME `http-01` challenges and redirects all other requests to HTTPS.
+        #[option(member_specific)]
         pub plain: PlainListener = PlainListener::default(),
         /// The internal HTTP listener for `/metrics`, `/healthz`, `/readyz`, the HTTP API and the web console. From other
         /// machines, the API and the console need TLS on the same port. Do not expose it to the internet.
+        #[option(member_specific)]
         pub http: HttpListener = HttpListener::default(),
         /// The listener for load balancer health checks and Kubernetes probes: `/healthz` (liveness) and `/readyz`
         /// (readiness). It stays ready during a database outage, because all members would otherwise be taken out of service.
         /// It accepts an optional PROXY protocol header.
+        #[option(restart)]
         pub health: HealthListener = HealthListener::default(),
     }
 }
@@ -53,8 +56,10 @@ macro_rules! listener {
             pub struct $name {
                 /// The IP address to listen on. "*" means all IPv6 and IPv4 addresses. So does "::", unless another listener
                 /// uses the same port on an IPv4 address.
+                #[option(restart, member_specific)]
                 pub address: String = $address.to_owned(),
                 /// The TCP port. 0 picks a free port, which is printed at startup.
+                #[option(restart, member_specific)]
                 pub port: u16 = $port,
                 $($own)*
                 /// Networks of trusted proxies, which must send a PROXY protocol header (version 1 or 2). Connections from
@@ -62,13 +67,17 @@ macro_rules! listener {
                 /// Unix socket, the proxy's address is used.
                 pub proxy_networks: Vec<IpNet> = Vec::new(),
                 /// Maximum open connections on this listener. Additional connections are closed immediately.
+                #[option(counted_per_member, at_least(1))]
                 pub max_connections: u32 = 100_000,
                 /// Maximum new connections per second. Additional connections wait in the kernel's backlog.
+                #[option(counted_per_member, at_least(1))]
                 pub connections_per_second: u32 = $per_second,
                 /// Maximum new connections per second from one IP address (IPv6: one /64). Additional connections are closed
                 /// immediately. 0 means no limit.
+                #[option(counted_per_member)]
                 pub connections_per_second_per_address: u32 = 200,
                 /// Maximum open connections from one IP address (IPv6: one /64), logged in or not. 0 means no limit.
+                #[option(counted_per_member)]
                 pub max_connections_per_address: u32 = 20_000,
             }
         }
@@ -87,17 +96,6 @@ macro_rules! listener {
                     max_connections_per_address: self.max_connections_per_address,
                 }
             }
-
-            /// The settings of this open listener after a reload. The address, port and TLS mode stay, and the rest come from
-            /// `new`.
-            pub(crate) fn reloaded(&self, new: &Self) -> Self {
-                Self {
-                    address: self.address.clone(),
-                    port: self.port,
-                    tls: self.tls,
-                    ..new.clone()
-                }
-            }
         }
     };
 }
@@ -106,6 +104,7 @@ listener! {
     /// One listener for clients.
     pub struct C2sListener on "*" 5222, 2_000 a second {
         /// Whether the listener uses STARTTLS or direct TLS.
+        #[option(restart)]
         pub tls: TlsMode = TlsMode::Starttls,
     }
 }
@@ -115,6 +114,7 @@ listener! {
     /// one port is enough.
     pub struct WebListener on "*" 5443, 2_000 a second {
         /// Whether the listener uses TLS.
+        #[option(restart)]
         pub tls: WebTls = WebTls::Direct,
         /// Networks of HTTP reverse proxies that are trusted to report the client's address (see `http_proxy_header`). A
         /// listener without TLS serves only these proxies.
@@ -130,6 +130,7 @@ listener! {
     /// One listener for other XMPP servers.
     pub struct S2sListener on "*" 5269, 100 a second {
         /// Whether the listener uses STARTTLS or direct TLS.
+        #[option(restart)]
         pub tls: TlsMode = TlsMode::Starttls,
     }
 }
@@ -139,6 +140,7 @@ listener! {
     pub struct ComponentListener on "127.0.0.1" 5347, 100 a second {
         /// Whether the listener uses TLS. Without it, all component traffic except the secret crosses the network in clear
         /// text.
+        #[option(restart)]
         pub tls: WebTls = WebTls::None,
     }
 }
@@ -291,10 +293,13 @@ section! {
     /// The internal HTTP listener: /metrics, /healthz, /readyz, the API and the console. Not for the internet.
     pub struct HttpListener {
         /// Whether the listener is started.
+        #[option(restart)]
         pub enabled: bool = true,
         /// The IP address to listen on.
+        #[option(restart)]
         pub address: String = "127.0.0.1".to_owned(),
         /// The TCP port. 0 picks a free port, which is printed at startup.
+        #[option(restart)]
         pub port: u16 = 5280,
         /// Networks of reverse proxies that are trusted to report the client's address in `X-Forwarded-For`. Requests that they
         /// forward cannot read `/metrics`.

@@ -12,6 +12,7 @@ section! {
         /// Log levels for individual modules, for example `"eider::stream" = "debug"`.
         pub modules: BTreeMap<String, Level> = BTreeMap::new(),
         /// The log format.
+        #[option(restart)]
         pub format: LogFormat = LogFormat::Human,
     }
 }

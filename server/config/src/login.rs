@@ -20,25 +20,34 @@ section! {
         /// Whether SASL2 clients get FAST tokens, with which they reconnect in one round trip and without their password.
         pub tokens: bool = true,
         /// Days without a login after which a client's token expires, and its record in `eider client list` is deleted.
+        #[option(range(2..=3_650))]
         pub client_days: u32 = 30,
         /// The SCRAM iteration count. It applies when a password is set.
+        // RFC 7677 §4 asks for at least 4096. The maximum keeps one login from occupying a core for seconds.
+        #[option(not_a_limit, range(4_096..=1_000_000))]
         pub iterations: u32 = 10_000,
         /// Login timeout: seconds from connecting until the client must have logged in and bound a resource.
+        #[option(range(1..=600))]
         pub deadline_seconds: u32 = 30,
         /// Failed attempts with one mechanism after which the stream is closed. Mechanisms are counted separately, because
         /// clients try all of them with the same password.
+        #[option(counted_per_connection, range(1..=100))]
         pub attempts_per_stream: u32 = 3,
         /// Maximum wrong passwords for one account within `attempts_window_seconds`. Additional attempts are refused, with
         /// the time to wait. Repeated failures are slowed down before the limit is reached. 0 means no limit.
+        #[option(counted_per_cluster)]
         pub attempts_per_account: u32 = 20,
         /// Maximum wrong passwords from one IP address (IPv6: one /64) within `attempts_window_seconds`. Additional attempts
         /// are refused, with the time to wait. Accounts that have logged in from that address before are counted separately,
         /// and are refused only for their own failures. 0 means no limit.
+        #[option(counted_per_cluster)]
         pub attempts_per_address: u32 = 60,
         /// The period over which failed attempts are counted, in seconds.
+        #[option(range(1..=86_400))]
         pub attempts_window_seconds: u32 = 300,
         /// Maximum successful logins per account per minute. Additional logins are refused, with the time to wait. 0 means no
         /// limit.
+        #[option(counted_per_member)]
         pub logins_per_account_per_minute: u32 = 600,
         /// What happens when a client binds a resource that is already in use.
         pub resource_conflict: ResourceConflict = ResourceConflict::ReplaceOld,

@@ -8,18 +8,25 @@ section! {
         /// Whether registration without an invitation is possible at all. `false` disables it on every host.
         pub enabled: bool = true,
         /// Maximum accounts registered per hour from one IP address (IPv6: one /64). 0 means no limit.
+        #[option(counted_per_member)]
         pub accounts_per_address_per_hour: u32 = 5,
         /// Maximum accounts registered per hour on each host, from all addresses together. 0 means no limit.
+        #[option(counted_per_member)]
         pub accounts_per_hour: u32 = 1_000,
         /// Deprecated form of `accounts_per_address_per_hour`, in which 0 allows no registrations.
+        #[option(counted_per_member)]
         pub per_address_per_hour: Option<u32> = None,
         /// Deprecated form of `accounts_per_hour`, in which 0 allows no registrations.
+        #[option(counted_per_member)]
         pub per_hour: Option<u32> = None,
         /// Maximum accounts per host that await approval (`hosts.registration_approval`). Further registrations are refused.
+        #[option(counted_per_cluster, range(1..=10_000))]
         pub pending_accounts: u32 = 100,
         /// Days after which an account that still awaits approval is removed.
+        #[option(range(1..=365))]
         pub pending_days: u32 = 7,
         /// Minimum password length, in characters.
+        #[option(counted_per_item, range(1..=128))]
         pub password_min_characters: u32 = 8,
         /// User names that cannot be registered.
         pub reserved: Vec<String> = ["abuse", "admin", "administrator", "hostmaster", "info", "operator",

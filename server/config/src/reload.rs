@@ -4,136 +4,39 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
-use crate::{
-    Accepting, C2sListener, ComponentListener, Config, Limits, Listeners, Logging, S2sListener,
-    Secret, Tls, Uploads, WebListener,
-};
-
-/// Serialised keys that are read only at startup, when files, sockets and connections are opened.
-const RESTART_KEYS: &[&str] = &[
-    "data_directory",
-    "worker_threads",
-    "listeners",
-    "storage",
-    "cluster",
-    "tls.certificate_directory",
-    "tls.local_authority",
-    "tls.min_version",
-    "tls.session_cache_entries",
-    "tls.client_authorities",
-    "limits.archive_queue_bytes",
-    "limits.archive_queue_stanzas",
-    "limits.caps_cache_entries",
-    "limits.facts_cache_entries",
-    "federation.name_server",
-    "logging.format",
-    "uploads.directory",
-    "uploads.bucket",
-    "calls.enabled",
-    "calls.external_server",
-    "calls.address",
-    "calls.port",
-    "calls.tls_port",
-    "file_proxy.enabled",
-    "file_proxy.address",
-    "file_proxy.port",
-];
-
-/// The options of an open listener that a reload applies.
-const RELOADABLE_LISTENER_KEYS: &[&str] = &[
-    "proxy_networks",
-    "http_proxy_networks",
-    "http_proxy_header",
-    "max_connections",
-    "max_connections_per_address",
-    "connections_per_second",
-    "connections_per_second_per_address",
-];
+use crate::schema::{Describe, Field, Shape};
+use crate::{Accepting, C2sListener, ComponentListener, Config, S2sListener, Secret, WebListener};
 
 impl Config {
     /// This configuration, with the options that need a restart taken from `running`.
-    pub fn with_startup_options(self, running: &Config) -> Config {
-        Config {
-            data_directory: running.data_directory.clone(),
-            worker_threads: running.worker_threads,
-            listeners: Listeners {
-                c2s: open_listeners(
-                    (&running.listeners.c2s, &self.listeners.c2s),
-                    C2sListener::accepting,
-                    C2sListener::reloaded,
-                ),
-                web: open_listeners(
-                    (&running.listeners.web, &self.listeners.web),
-                    WebListener::accepting,
-                    WebListener::reloaded,
-                ),
-                s2s: open_listeners(
-                    (&running.listeners.s2s, &self.listeners.s2s),
-                    S2sListener::accepting,
-                    S2sListener::reloaded,
-                ),
-                component: open_listeners(
-                    (&running.listeners.component, &self.listeners.component),
-                    ComponentListener::accepting,
-                    ComponentListener::reloaded,
-                ),
-                plain: self.listeners.plain.clone(),
-                http: crate::listeners::HttpListener {
-                    http_proxy_networks: self.listeners.http.http_proxy_networks.clone(),
-                    ..running.listeners.http.clone()
-                },
-                health: running.listeners.health.clone(),
-            },
-            storage: self.storage.with_startup_options(&running.storage),
-            cluster: running.cluster.clone(),
-            tls: Tls {
-                default_host: self.tls.default_host.clone(),
-                ..running.tls.clone()
-            },
-            limits: Limits {
-                archive_queue_bytes: running.limits.archive_queue_bytes,
-                archive_queue_stanzas: running.limits.archive_queue_stanzas,
-                caps_cache_entries: running.limits.caps_cache_entries,
-                facts_cache_entries: running.limits.facts_cache_entries,
-                ..self.limits
-            },
-            federation: crate::Federation {
-                name_server: running.federation.name_server.clone(),
-                ..self.federation
-            },
-            logging: Logging {
-                format: running.logging.format,
-                ..self.logging
-            },
-            uploads: Uploads {
-                directory: running.uploads.directory.clone(),
-                bucket: running.uploads.bucket.clone(),
-                ..self.uploads
-            },
-            calls: crate::Calls {
-                enabled: running.calls.enabled,
-                external_server: running.calls.external_server.clone(),
-                address: running.calls.address.clone(),
-                port: running.calls.port,
-                tls_port: running.calls.tls_port,
-                ..self.calls
-            },
-            file_proxy: self.file_proxy.with_startup_options(&running.file_proxy),
-            ..self
-        }
+    pub fn with_startup_options(mut self, running: &Config) -> Config {
+        self.keep_startup_options(running);
+        let open = &running.listeners;
+        let new = &mut self.listeners;
+        new.c2s = open_listeners(&open.c2s, &new.c2s, C2sListener::accepting);
+        new.web = open_listeners(&open.web, &new.web, WebListener::accepting);
+        new.s2s = open_listeners(&open.s2s, &new.s2s, S2sListener::accepting);
+        new.component = open_listeners(
+            &open.component,
+            &new.component,
+            ComponentListener::accepting,
+        );
+        self
     }
 }
 
 /// Applies the reloaded limits in `new` to the listeners that are `open`. No listener is added, removed or reordered.
-fn open_listeners<L>(
-    (open, new): (&[L], &[L]),
+fn open_listeners<L: Describe + Clone>(
+    open: &[L],
+    new: &[L],
     accepting: fn(&L) -> Accepting,
-    reloaded: fn(&L, &L) -> L,
 ) -> Vec<L> {
     let names = listener_names(new.iter().map(accepting));
     let follow = |(name, open): (String, &L)| {
         let same = names.iter().position(|other| *other == name);
-        reloaded(open, same.map_or(open, |at| &new[at]))
+        let mut reloaded = same.map_or(open, |at| &new[at]).clone();
+        reloaded.keep_startup_options(open);
+        reloaded
     };
     listener_names(open.iter().map(accepting))
         .into_iter()
@@ -195,7 +98,10 @@ impl Changes {
         if old.hooks != new.hooks {
             keys.insert("hooks".to_owned());
         }
-        let (restart, applied) = keys.into_iter().partition(|key| needs_restart(key));
+        let fields = Config::fields();
+        let (restart, applied) = keys
+            .into_iter()
+            .partition(|key| needs_restart(key, &fields));
         Self { applied, restart }
     }
 
@@ -243,35 +149,23 @@ fn tree(config: &Config) -> Value {
     tree
 }
 
-/// Whether a change of this serialised key takes effect only after a restart.
-pub(crate) fn needs_restart(key: &str) -> bool {
-    let is_reloadable = |key: &str| RELOADABLE_LISTENER_KEYS.contains(&key);
-    // The plain HTTP listener is opened and closed while the server runs.
-    if key.starts_with("listeners.plain.") || key == "listeners.http.http_proxy_networks" {
+/// Whether a change of this serialised key takes effect only after a restart. The key starts with one of `fields`.
+fn needs_restart(key: &str, fields: &[Field]) -> bool {
+    let (name, rest) = key.split_once('.').unwrap_or((key, ""));
+    let Some(field) = fields.iter().find(|field| field.serde_name() == name) else {
         return false;
+    };
+    match &field.shape {
+        _ if field.rules.needs_restart => true,
+        Shape::Table(below) => needs_restart(rest, below),
+        // Only listeners have keys within a list. `ADDRESS:PORT` without an option is a listener that was added or removed.
+        Shape::Tables(below) if !rest.is_empty() => {
+            let last = rest.rsplit('.').next().unwrap_or(rest);
+            let option = below.iter().find(|field| field.serde_name() == last);
+            option.is_none_or(|option| option.rules.needs_restart)
+        }
+        _ => false,
     }
-    if key.starts_with("storage.archives") || key.starts_with("storage.move_") {
-        return false;
-    }
-    let listener_prefixes = [
-        "listeners.c2s.",
-        "listeners.web.",
-        "listeners.s2s.",
-        "listeners.component.",
-    ];
-    if let Some(key) = listener_prefixes
-        .iter()
-        .find_map(|kind| key.strip_prefix(kind))
-        && key
-            .rsplit_once('.')
-            .is_some_and(|(_, last)| is_reloadable(last))
-    {
-        return false;
-    }
-    RESTART_KEYS.iter().any(|restart_key| {
-        key.strip_prefix(restart_key)
-            .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
-    })
 }
 
 fn compare(key: &str, old: &Value, new: &Value, keys: &mut BTreeSet<String>) {
@@ -392,18 +286,5 @@ mod tests {
         compared.sort();
         all.sort();
         assert_eq!(compared, all);
-    }
-
-    #[test]
-    fn keys_read_at_the_start_exist() {
-        let tree = serde_json::to_value(Config::default()).unwrap();
-        for key in RESTART_KEYS {
-            let found = key.split('.').try_fold(&tree, |tree, name| tree.get(name));
-            assert!(found.is_some(), "{key} is no key");
-        }
-        let listener = serde_json::to_value(WebListener::default()).unwrap();
-        for key in RELOADABLE_LISTENER_KEYS {
-            assert!(listener.get(key).is_some(), "{key} is no key");
-        }
     }
 }

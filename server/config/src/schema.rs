@@ -1,8 +1,11 @@
 //! The schema of the configuration. Each section is declared once with `section!`, and each enumeration with `choice!`.
-//! Types, defaults, the example file, the option reference and the type checks all come from these declarations.
+//! Types, defaults, the example file, the option reference, the checks of types and ranges, and the options that a reload
+//! applies all come from these declarations.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+
+use crate::rules::Rules;
 
 /// The type of an option.
 #[derive(Debug, Clone, PartialEq)]
@@ -53,6 +56,14 @@ impl Shape {
             Self::Map(of) => format!("table of {}", of.words()),
         }
     }
+
+    /// The keys of a section, or of each entry in a list of sections. Other types have none.
+    pub fn fields(&self) -> &[Field] {
+        match self {
+            Self::Table(fields) | Self::Tables(fields) => fields,
+            _ => &[],
+        }
+    }
 }
 
 /// One key of a section.
@@ -68,9 +79,40 @@ pub struct Field {
     pub shape: Shape,
     /// The default, or `None` if the key is unset by default.
     pub default: Option<toml::Value>,
+    /// The rules from its `#[option(…)]` line.
+    pub rules: Rules,
 }
 
 impl Field {
+    /// Describes an option or a section. `doc` has the lines of its doc comment.
+    pub fn new<T: Describe + serde::Serialize>(
+        name: &'static str,
+        doc: &[&str],
+        default: &T,
+        rules: Rules,
+    ) -> Self {
+        let mut field = Self {
+            name,
+            old_name: None,
+            doc: join_doc(doc),
+            shape: T::shape(),
+            default: toml::Value::try_from(default).ok(),
+            rules,
+        };
+        if field.rules.needs_restart {
+            field.require_restart();
+        }
+        field
+    }
+
+    /// Marks this field and everything in it as needing a restart.
+    fn require_restart(&mut self) {
+        self.rules.needs_restart = true;
+        if let Shape::Table(below) | Shape::Tables(below) = &mut self.shape {
+            below.iter_mut().for_each(Self::require_restart);
+        }
+    }
+
     /// Whether `name` is this option's key or its old key.
     pub fn is_named(&self, name: &str) -> bool {
         self.name == name || self.old_name == Some(name)
@@ -94,6 +136,17 @@ pub trait Describe {
             other => Shape::List(Box::new(other)),
         }
     }
+
+    /// The keys of this type, if it is a section.
+    fn fields() -> Vec<Field> {
+        match Self::shape() {
+            Shape::Table(fields) => fields,
+            _ => Vec::new(),
+        }
+    }
+
+    /// If this is a section, takes its options that need a restart from `running`.
+    fn keep_startup_options(&mut self, _running: &Self) {}
 }
 
 macro_rules! single {
@@ -150,11 +203,18 @@ pub fn join_doc(lines: &[&str]) -> String {
 
 /// Declares a section of the configuration: a struct with documentation and a default for each field. It rejects unknown keys and
 /// implements [`Describe`]. Fields under `derived` are not options: the loader fills them in.
+///
+/// An optional line such as `#[option(restart, range(1..=60))]` follows a field's doc comment. It becomes
+/// `Rules::default().restart().range(1..=60)`; see [`Rules`].
 macro_rules! section {
     (
         $(#[doc = $doc:expr])*
         pub struct $name:ident {
-            $( $(#[doc = $field_doc:expr])+ pub $field:ident : $ty:ty = $default:expr ),* $(,)?
+            $(
+                $(#[doc = $field_doc:expr])+
+                $(#[option( $( $rule:ident $(($argument:expr))? ),+ )])?
+                pub $field:ident : $ty:ty = $default:expr
+            ),* $(,)?
         }
         $( derived { $( $(#[doc = $derived_doc:expr])+ pub $derived:ident : $derived_ty:ty, )+ } )?
     ) => {
@@ -176,14 +236,20 @@ macro_rules! section {
             fn shape() -> $crate::schema::Shape {
                 let defaults = Self::default();
                 $crate::schema::Shape::Table(vec![
-                    $( $crate::schema::Field {
-                        name: stringify!($field),
-                        old_name: None,
-                        doc: $crate::schema::join_doc(&[$($field_doc),+]),
-                        shape: <$ty as $crate::schema::Describe>::shape(),
-                        default: toml::Value::try_from(&defaults.$field).ok(),
-                    }, )*
+                    $( $crate::schema::Field::new(
+                        stringify!($field),
+                        &[$($field_doc),+],
+                        &defaults.$field,
+                        $crate::rules::Rules::default() $($( .$rule($($argument)?) )+)?,
+                    ), )*
                 ])
+            }
+
+            fn keep_startup_options(&mut self, running: &Self) {
+                $(
+                    let rules = $crate::rules::Rules::default() $($( .$rule($($argument)?) )+)?;
+                    $crate::rules::keep_startup_value(&rules, &mut self.$field, &running.$field);
+                )*
             }
         }
     };

@@ -6,6 +6,7 @@ section! {
     /// What happens on SIGTERM.
     pub struct Shutdown {
         /// Seconds allowed for closing all streams and finishing all writes. After that, the process exits anyway.
+        #[option(range(1..=3_600))]
         pub grace_seconds: u32 = 20,
     }
 }

@@ -17,7 +17,7 @@ pub use self::jwt::{JWT_SECRET_BYTES_MIN, JwtSettings};
 pub use self::ldap::LdapSettings;
 pub use self::oidc::OidcSettings;
 pub use self::sql::{SqlSettings, StoredScram};
-use crate::schema::{choice, section};
+use crate::schema::{Describe, Shape, choice, section};
 use crate::validate::Findings;
 use crate::{Config, Host};
 
@@ -35,15 +35,19 @@ section! {
         /// Which clients are offered SCRAM if the source can only check a password that is sent with PLAIN.
         pub offer_scram: OfferScram = OfferScram::Auto,
         /// How long to wait for an answer. A timeout counts as an outage, never as a wrong password.
+        #[option(range(100..=60_000))]
         pub timeout_ms: u32 = 5_000,
         /// Maximum queries that each server sends to the source at the same time. Additional queries wait.
+        #[option(counted_per_member, range(1..=1_000))]
         pub concurrent_queries: u32 = 16,
         /// Maximum queries per minute and server for recipients that have no account yet and that the source does not know.
         /// Beyond it, stanzas for such recipients get a temporary error.
+        #[option(counted_per_member, range(1..=100_000))]
         pub unknown_names_per_minute: u32 = 120,
         /// Maximum wrong passwords in a row for one user that each server sends to a directory, program or web service within an
         /// hour. Additional logins are refused, with the time to wait. Set it below the source's lockout threshold. 0 means no
         /// limit.
+        #[option(counted_per_member, range(0..=1_000))]
         pub wrong_passwords_per_hour: u32 = 0,
         /// The time within which somebody who is disabled in the source, or removed from it, is logged out. 0 turns this
         /// check off.
@@ -139,7 +143,7 @@ fn is_secure_url(text: &str) -> bool {
     is_url(text, ["http", "https"]) && (text.starts_with("https://") || is_local)
 }
 
-/// Checks the subsection of the source's kind.
+/// Checks the subsection of the source's kind, and the source's ranges. The other subsections are not in use.
 fn validate_kind<P: Fn(&str) -> String>(
     at: usize,
     source: &SourceSettings,
@@ -162,6 +166,9 @@ fn validate_kind<P: Fn(&str) -> String>(
             what,
         );
     }
+    let mut fields = SourceSettings::fields();
+    fields.retain(|field| field.name == kind || !matches!(field.shape, Shape::Table(_)));
+    found.ranges(&format!("hosts.{at}.source"), source, &fields);
 }
 
 pub(crate) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
@@ -207,12 +214,5 @@ pub(crate) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
             found.add(&key("recheck_seconds"), source.recheck_seconds, what);
         }
         validate_kind(i, source, found);
-        found.range(&key("timeout_ms"), source.timeout_ms, 100..=60_000);
-        let queries = source.concurrent_queries;
-        found.range(&key("concurrent_queries"), queries, 1..=1_000);
-        let unknown = source.unknown_names_per_minute;
-        found.range(&key("unknown_names_per_minute"), unknown, 1..=100_000);
-        let wrong = source.wrong_passwords_per_hour;
-        found.range(&key("wrong_passwords_per_hour"), wrong, 0..=1_000);
     }
 }

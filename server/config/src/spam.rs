@@ -8,17 +8,23 @@ section! {
     /// Limits for accounts that are not trusted. A stranger is neither a contact of the account nor has written to it.
     pub struct Spam {
         /// Days for which a self-registered account is new. After that it is ordinary.
+        #[option(range(0..=3_650))]
         pub new_account_days: u32 = 7,
         /// Maximum strangers that a new account writes to within 24 hours. 0 means no limit.
+        #[option(counted_per_cluster)]
         pub new_strangers_per_day: u32 = 20,
         /// Maximum messages, subscription requests and invitations from a new account to one stranger within 24 hours.
         /// 0 means no limit.
+        #[option(counted_per_cluster)]
         pub new_messages_per_stranger: u32 = 10,
         /// Maximum strangers that all new accounts of a host together write to within 24 hours. 0 means no limit.
+        #[option(counted_per_cluster)]
         pub all_new_strangers_per_day: u32 = 200,
         /// Like `new_strangers_per_day`, for an ordinary account.
+        #[option(counted_per_cluster)]
         pub strangers_per_day: u32 = 100,
         /// Like `new_messages_per_stranger`, for an ordinary account.
+        #[option(counted_per_cluster)]
         pub messages_per_stranger: u32 = 100,
     }
 }

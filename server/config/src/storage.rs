@@ -14,34 +14,48 @@ section! {
     /// The database.
     pub struct Storage {
         /// The database engine. SQLite needs no setup.
+        #[option(restart)]
         pub engine: Engine = Engine::Sqlite,
         /// The PostgreSQL connection URL: `postgres://user:password@host/database`. Connect directly or through a pooler in
         /// session mode (PgBouncer: `pool_mode = session`), because the server holds a lock on the connection. For failover,
         /// list the primary and its standbys in any order: `postgres://user:password@one:5432,two:5432/database`. The server
         /// finds the primary, and after a promotion leaves the old one even if that is still running.
+        #[option(restart, member_specific)]
         pub dsn: Option<Secret> = None,
         /// The database password, if `dsn` has none. It also applies to `reader_dsn`. It is read again when PostgreSQL
         /// rejects it, because managed services rotate passwords.
+        #[option(restart)]
         pub password: Option<Secret> = None,
         /// Tells `eider check` where to expect a synchronous standby, which has every commit before clients see it.
+        #[option(restart)]
         pub standby: Standby = Standby::Visible,
         /// The connection URL of a PostgreSQL read replica for archive queries. If unset, they go to `dsn`.
+        #[option(restart, member_specific)]
         pub reader_dsn: Option<Secret> = None,
         /// Maximum replication lag of the read replica, in milliseconds. If it lags more, archive queries go to `dsn`.
+        #[option(restart)]
         pub reader_staleness_ms: u32 = 1_000,
         /// Size of the connection pool for logins and other requests that a client waits for.
+        #[option(restart, counted_per_member, range(1..=1_000))]
         pub login_connections: u32 = 4,
         /// Size of the connection pool for archive queries. It is separate so that they cannot delay logins.
+        #[option(restart, counted_per_member, range(1..=1_000))]
         pub archive_connections: u32 = 4,
         /// Size of the PostgreSQL connection pool for administration commands. With SQLite, each command opens its own
         /// connection.
+        #[option(restart, counted_per_member, range(1..=1_000))]
         pub console_connections: u32 = 1,
         /// Timeout of a database request, in milliseconds. After it, the client gets `resource-constraint`.
+        // The maximum ensures that clients get an answer within 5 s, even if the database hangs.
+        #[option(restart, range(100..=4_500))]
         pub deadline_ms: u32 = 4_000,
         /// Days after which archived messages move to the archive databases.
+        // It cannot be 0, because resent messages are recognised by the rows in the main database.
+        #[option(range(1..=36_500))]
         pub move_after_days: u32 = 30,
         /// Hours for which moved messages also stay in the database that they came from. It should exceed the interval between
         /// each database's backups, so that restoring one of them loses nothing.
+        #[option(range(0..=8_760))]
         pub move_grace_hours: u32 = 48,
         /// Additional PostgreSQL databases, to which older messages move in the background.
         pub archives: Vec<ArchiveDatabase> = Vec::new(),
@@ -84,16 +98,6 @@ impl Storage {
             );
         }
         all
-    }
-
-    /// This section, with the options that need a restart taken from `running`.
-    pub(crate) fn with_startup_options(&self, running: &Storage) -> Storage {
-        Storage {
-            move_after_days: self.move_after_days,
-            move_grace_hours: self.move_grace_hours,
-            archives: self.archives.clone(),
-            ..running.clone()
-        }
     }
 
     /// The host names of the PostgreSQL servers in `dsn`.

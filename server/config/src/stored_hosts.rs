@@ -155,7 +155,7 @@ impl Config {
 
     fn admit(&self, row: &StoredHost, owners: &HashMap<String, String>) -> Result<Host, String> {
         let host = Host::from_row(row)?;
-        let problems = validate::host_problems(self, &host);
+        let problems = validate::host_problems(self, &host, &FIELDS);
         if !problems.is_empty() {
             return Err(describe(&problems));
         }

@@ -9,12 +9,16 @@ section! {
     /// Stream management.
     pub struct StreamManagement {
         /// Seconds for which a disconnected session can be resumed, if the client does not ask for a time.
+        #[option(range(1..=3_600))]
         pub resume_seconds: u32 = 600,
         /// The longest resumption time that a client may ask for, at most 3600 seconds.
+        #[option(range(60..=3_600))]
         pub resume_max_seconds: u32 = 3_600,
         /// The server requests an acknowledgement after sending this many stanzas.
+        #[option(counted_per_connection, range(1..=1_000))]
         pub request_stanzas: u32 = 25,
         /// The server requests an acknowledgement after sending this many bytes.
+        #[option(counted_per_connection, at_least(1))]
         pub request_bytes: u32 = 64 * 1024,
     }
 }

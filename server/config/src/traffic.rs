@@ -37,20 +37,26 @@ section! {
         /// The name of the class.
         pub name: String = String::new(),
         /// The period over which bytes and stanzas are counted, in seconds.
+        #[option(range(1..=3_600))]
         pub window_seconds: u32 = 1,
         /// Maximum bytes that a session may send per window, which is also the burst size. 0 means no limit.
+        #[option(counted_per_connection)]
         pub bytes_per_window: u64 = 8 * 1024 * 1024,
         /// Maximum stanzas that a session may send per window, which is also the burst size. 0 means no limit.
+        #[option(counted_per_connection)]
         pub stanzas_per_window: u32 = 20_000,
         /// What happens to a session that exceeds its rate.
         pub over: OverRate = OverRate::Wait,
         /// Maximum bytes that a session may send in total. 0 means no limit.
+        #[option(counted_per_connection)]
         pub lifetime_bytes: u64 = 0,
         /// Maximum stanzas that a session may send in total. 0 means no limit.
+        #[option(counted_per_connection)]
         pub lifetime_stanzas: u64 = 0,
         /// Priority when the server is overloaded with logins or with messages to store. Classes with a higher weight are
         /// served first. Those with a lower weight wait (their sockets are not read) or are refused first, with
         /// `resource-constraint`.
+        #[option(not_a_limit, range(1..=1_000))]
         pub weight: u32 = 10,
     }
 }

@@ -11,14 +11,19 @@ section! {
     pub struct Uploads {
         /// The directory for uploaded files. If unset, a single server uses `uploads` in its data directory. A cluster
         /// accepts uploads only with a bucket, or with a directory that all members share.
+        #[option(restart, member_specific)]
         pub directory: Option<PathBuf> = None,
         /// Maximum size of one file.
+        #[option(counted_per_item)]
         pub file_max_bytes: u64 = 100 << 20,
         /// Maximum total size of an account's files. The oldest files sent in messages are deleted to make room for new ones.
+        #[option(counted_per_cluster)]
         pub quota_bytes: u64 = 1 << 30,
         /// Maximum total size of an account's profile files and permanent files, which are never deleted to make room.
+        #[option(counted_per_cluster)]
         pub lasting_quota_bytes: u64 = 50 << 20,
         /// Maximum files that an account may upload in 24 hours.
+        #[option(counted_per_cluster)]
         pub files_per_day: u32 = 1_000,
         /// Days after which files sent in messages are deleted. 0 keeps them until the quota needs the space.
         pub message_days: u32 = 0,
@@ -30,6 +35,7 @@ section! {
         pub permanent_days: u32 = 0,
         /// An S3-compatible bucket for uploaded files, instead of a directory. Clients transfer files directly, using
         /// presigned URLs that are valid for minutes. All members of a cluster share one bucket.
+        #[option(restart)]
         pub bucket: Bucket = Bucket::default(),
     }
 }

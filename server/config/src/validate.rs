@@ -5,10 +5,12 @@ mod hosts;
 mod storage;
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
 use crate::aliases::current_key;
 use crate::load::Problem;
-use crate::{Config, acme, address_syntax, components, federation, first_account, uploads};
+use crate::schema::{Describe, Field};
+use crate::{Config, acme, address_syntax, components, federation, first_account, ranges, uploads};
 
 /// Every problem of a configuration whose types are right. `place` says where a key was set.
 pub(crate) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<Problem> {
@@ -16,6 +18,7 @@ pub(crate) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<P
         problems: Vec::new(),
         place,
     };
+    found.ranges("", config, &Config::fields());
     hosts::validate(config, &mut found);
     hosts::names(config, &mut found);
     listeners(config, &mut found);
@@ -23,8 +26,7 @@ pub(crate) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<P
     crate::file_proxy::validate(config, &mut found);
     login(config, &mut found);
     crate::admin::validate(config, &mut found);
-    crate::invitations::validate(config, &mut found);
-    crate::push::validate(config, &mut found);
+    crate::push_services::validate(config, &mut found);
     crate::sources::validate(config, &mut found);
     crate::hooks::validate(config, &mut found);
     crate::commands::validate(config, &mut found);
@@ -57,12 +59,14 @@ pub(crate) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<P
     found.problems
 }
 
-/// The problems of a host that is to be added to a valid configuration. Their keys start with `hosts.0`.
-pub(crate) fn host_problems(config: &Config, host: &crate::Host) -> Vec<Problem> {
+/// The problems of a host that is to be added to a valid configuration. Their keys start with `hosts.0`. `fields` is
+/// the schema of the host.
+pub(crate) fn host_problems(config: &Config, host: &crate::Host, fields: &[Field]) -> Vec<Problem> {
     let mut found = Findings {
         problems: Vec::new(),
         place: |_: &str| String::new(),
     };
+    found.ranges("hosts.0", host, fields);
     hosts::validate_host(config, 0, host, &mut found);
     found.problems
 }
@@ -85,14 +89,16 @@ impl<P: Fn(&str) -> String> Findings<P> {
         });
     }
 
-    /// Adds a problem if the value is outside the range.
-    pub fn range(&mut self, key: &str, value: u32, range: std::ops::RangeInclusive<u32>) {
-        if !range.contains(&value) {
-            let (low, high) = (range.start(), range.end());
-            let what = match *high {
-                u32::MAX => format!("must be {low} or more"),
-                high => format!("must be between {low} and {high}"),
-            };
+    /// Adds a problem for each number in a section that is outside its declared range. `path` is the section's key.
+    pub fn ranges(&mut self, path: &str, section: &impl serde::Serialize, fields: &[Field]) {
+        for (key, value, what) in ranges::faults(path, section, fields) {
+            self.add(&key, value, what);
+        }
+    }
+
+    /// Adds a problem if the value is outside a range that depends on another option.
+    pub fn dependent_range(&mut self, key: &str, value: u32, range: RangeInclusive<u64>) {
+        if let Some(what) = ranges::fault(value.into(), &range) {
             self.add(key, value, what);
         }
     }
@@ -137,13 +143,6 @@ fn listeners<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
             );
             found.add(&format!("{key}.port"), listener.port, what);
         }
-        found.range(
-            &format!("{key}.max_connections"),
-            listener.max_connections,
-            1..=u32::MAX,
-        );
-        let key = format!("{key}.connections_per_second");
-        found.range(&key, listener.connections_per_second, 1..=u32::MAX);
     }
     let (http, plain) = (&config.listeners.http, &config.listeners.plain);
     let health = &config.listeners.health;
@@ -184,20 +183,6 @@ pub(crate) fn address_fault(address: &str) -> String {
 
 fn login<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
     let login = &config.login;
-    // RFC 7677 §4 asks for at least 4096. The maximum keeps one login from occupying a core for seconds.
-    found.range("login.iterations", login.iterations, 4_096..=1_000_000);
-    found.range("login.client_days", login.client_days, 2..=3_650);
-    found.range("login.deadline_seconds", login.deadline_seconds, 1..=600);
-    found.range(
-        "login.attempts_per_stream",
-        login.attempts_per_stream,
-        1..=100,
-    );
-    found.range(
-        "login.attempts_window_seconds",
-        login.attempts_window_seconds,
-        1..=86_400,
-    );
     let other = config.hosts.iter().any(|h| h.anonymous || h.external);
     if login.mechanisms.is_empty() && !login.plain && !other {
         found.add(
@@ -206,24 +191,7 @@ fn login<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
             "leaves no way to log in: list a mechanism, or set login.plain = true",
         );
     }
-    found.range(
-        "spam.new_account_days",
-        config.spam.new_account_days,
-        0..=3_650,
-    );
     let registration = &config.registration;
-    let key = "registration.password_min_characters";
-    found.range(key, registration.password_min_characters, 1..=128);
-    found.range(
-        "registration.pending_accounts",
-        registration.pending_accounts,
-        1..=10_000,
-    );
-    found.range(
-        "registration.pending_days",
-        registration.pending_days,
-        1..=365,
-    );
     for (older, name) in [
         (registration.per_address_per_hour, "per_address_per_hour"),
         (registration.per_hour, "per_hour"),
@@ -239,28 +207,6 @@ fn login<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
 
 fn limits<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
     let limits = &config.limits;
-    // RFC 6120 §13.12: no maximum below 10,000 bytes.
-    found.range(
-        "limits.stanza_bytes_before_login",
-        limits.stanza_bytes_before_login,
-        10_000..=1 << 20,
-    );
-    found.range(
-        "limits.stanza_bytes",
-        limits.stanza_bytes,
-        10_000..=16 << 20,
-    );
-    found.range("limits.element_depth", limits.element_depth, 8..=1_000);
-    found.range(
-        "limits.elements_per_stanza",
-        limits.elements_per_stanza,
-        64..=1 << 20,
-    );
-    found.range(
-        "limits.attributes_per_element",
-        limits.attributes_per_element,
-        16..=4_096,
-    );
     for (key, bytes) in [
         ("limits.session_inbox_bytes", limits.session_inbox_bytes),
         ("limits.session_queue_bytes", limits.session_queue_bytes),
@@ -285,78 +231,19 @@ fn limits<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
         let what = "must be at least limits.stanza_bytes_before_login, so that one stanza fits";
         found.add("limits.bytes_before_login", limits.bytes_before_login, what);
     }
-    for (key, value) in [
-        (
-            "limits.connections_before_login",
-            limits.connections_before_login,
-        ),
-        ("limits.sessions_per_account", limits.sessions_per_account),
-        ("limits.session_inbox_stanzas", limits.session_inbox_stanzas),
-        ("limits.write_timeout_seconds", limits.write_timeout_seconds),
-        ("limits.caps_cache_entries", limits.caps_cache_entries),
-        ("limits.facts_cache_entries", limits.facts_cache_entries),
-        ("limits.archive_queue_stanzas", limits.archive_queue_stanzas),
-    ] {
-        found.range(key, value, 1..=u32::MAX);
-    }
 }
 
 fn streams<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
     let sm = &config.stream_management;
-    found.range(
-        "stream_management.resume_seconds",
-        sm.resume_seconds,
-        1..=3_600,
-    );
-    found.range(
-        "stream_management.resume_max_seconds",
-        sm.resume_max_seconds,
-        60..=3_600,
-    );
-    found.range(
-        "stream_management.request_stanzas",
-        sm.request_stanzas,
-        1..=1_000,
-    );
-    found.range(
-        "stream_management.request_bytes",
-        sm.request_bytes,
-        1..=u32::MAX,
-    );
     if sm.resume_seconds > sm.resume_max_seconds {
         let what = "must not exceed stream_management.resume_max_seconds";
         found.add("stream_management.resume_seconds", sm.resume_seconds, what);
     }
-    found.range(
-        "keepalive.timeout_seconds",
-        config.keepalive.timeout_seconds,
-        1..=3_600,
-    );
-    found.range(
-        "shutdown.grace_seconds",
-        config.shutdown.grace_seconds,
-        1..=3_600,
-    );
     let archive = &config.archive;
-    found.range(
-        "archive.page_max_messages",
-        archive.page_max_messages,
-        1..=5_000,
-    );
-    found.range(
+    found.dependent_range(
         "archive.page_messages",
         archive.page_messages,
-        1..=archive.page_max_messages.max(1),
-    );
-    found.range(
-        "archive.queries_per_account",
-        archive.queries_per_account,
-        1..=64,
-    );
-    found.range(
-        "archive.cleaning_interval_hours",
-        archive.cleaning_interval_hours,
-        1..=168,
+        1..=archive.page_max_messages.max(1).into(),
     );
 }
 
@@ -379,12 +266,6 @@ fn access<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
                 "must be a unique name and not empty",
             );
         }
-        found.range(
-            &format!("{key}.window_seconds"),
-            class.window_seconds,
-            1..=3_600,
-        );
-        found.range(&format!("{key}.weight"), class.weight, 1..=1_000);
         if class.bytes_per_window != 0
             && class.bytes_per_window < u64::from(config.limits.stanza_bytes)
         {

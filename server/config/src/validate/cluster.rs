@@ -5,8 +5,9 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use raft_store::transport::JoinSecret;
 
 use super::Findings;
-use crate::Config;
 use crate::listeners::addresses_conflict;
+use crate::schema::Describe;
+use crate::{Cluster, Config};
 
 pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findings<P>) {
     let cluster = &config.cluster;
@@ -19,13 +20,7 @@ pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
         let what = format!("is invalid: {error}; generate one with `eider cluster secret`");
         found.add("cluster.join_secret", secret, what);
     }
-    let seconds = cluster.failure_timeout_seconds;
-    found.range("cluster.failure_timeout_seconds", seconds, 2..=6);
-    found.range(
-        "cluster.remove_stopped_seconds",
-        cluster.remove_stopped_seconds,
-        1..=86_400,
-    );
+    found.ranges("cluster", cluster, &Cluster::fields());
     if cluster.machine.is_some() && cluster.machine_group.is_none() {
         let what = "needs cluster.autoscaling_group, the name of this instance's autoscaling group";
         found.add("cluster.machine", cluster.machine, what);

@@ -20,26 +20,6 @@ pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
         let what = "cannot be used in a cluster, whose members share PostgreSQL: set storage.engine = \"postgres\"";
         found.add("storage.engine", "sqlite", what);
     }
-    for (key, value) in [
-        ("storage.login_connections", storage.login_connections),
-        ("storage.archive_connections", storage.archive_connections),
-        ("storage.console_connections", storage.console_connections),
-    ] {
-        found.range(key, value, 1..=1_000);
-    }
-    // The maximum ensures that clients get an answer within 5 s, even if the database hangs.
-    found.range("storage.deadline_ms", storage.deadline_ms, 100..=4_500);
-    // Resent messages are recognised by the rows in the main database.
-    found.range(
-        "storage.move_after_days",
-        storage.move_after_days,
-        1..=36_500,
-    );
-    found.range(
-        "storage.move_grace_hours",
-        storage.move_grace_hours,
-        0..=8_760,
-    );
     validate_archives(config, found);
 }
 
