@@ -17,6 +17,7 @@ pub mod options;
 pub mod pacer;
 pub mod postgres;
 pub mod process;
+pub mod receivers;
 pub mod report;
 pub mod run;
 pub mod scenario;

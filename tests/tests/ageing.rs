@@ -1,7 +1,5 @@
 //! The short form of `load day`: an action needs about as many statements and buffers on an old, large database as on a new one.
 
-use std::sync::atomic::Ordering;
-
 use anyhow::{Context, Result, ensure};
 use eider_tests::load::scenario::day::{Action, History, Service, Setup, play};
 use sqlx::{Connection as _, PgConnection};
@@ -87,14 +85,8 @@ async fn count(months: u32, messages: u32) -> Result<Vec<Work>> {
             largest: rounds[1].largest.clone(),
         });
     }
-    ensure!(
-        service.events.load(Ordering::Relaxed) > 0,
-        "the webhook was not called"
-    );
-    ensure!(
-        service.pushes.load(Ordering::Relaxed) > 0,
-        "no phone was woken"
-    );
+    ensure!(service.receivers.events() > 0, "the webhook was not called");
+    ensure!(service.receivers.pushes() > 0, "no phone was woken");
     Ok(all)
 }
 

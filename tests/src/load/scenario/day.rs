@@ -8,7 +8,6 @@ pub mod first_screen;
 mod history;
 mod service;
 
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
@@ -143,10 +142,8 @@ impl Measured {
         self.service.end_backup();
         let (service, server) = (&self.service, &self.service.servers[0]);
         let (mut backup, mut deletion) = (Cost::default(), Cost::default());
-        let (events, pushes) = (
-            service.events.load(Ordering::Relaxed),
-            service.pushes.load(Ordering::Relaxed),
-        );
+        let events = service.receivers.events();
+        let pushes = service.receivers.pushes();
         let file = server.directory.join("backup").display().to_string();
         let before = service.cpu();
         server.command(&["backup".to_owned(), file], "").await?;

@@ -3,9 +3,9 @@
 use anyhow::{Context, Result, ensure};
 
 use super::history::{GROUP, History, jid, room};
-use super::service::APP_SERVER;
 use crate::load::client::{Clients, Wishes, shown};
 use crate::load::connection::{Connection, Management};
+use crate::load::receivers::enable_push;
 use crate::load::scenario::space::traffic::word;
 use crate::load::server::HOST;
 use crate::load::wire::{attribute, contains};
@@ -187,11 +187,8 @@ impl Group {
         join(&mut contact, &room, "contact").await?;
         let (mut phone, mut offline) = (log_in(first + 2).await?, log_in(first + 3).await?);
         if has_push {
-            let enable = format!(
-                "<iq type='set' id='e'><enable xmlns='urn:xmpp:push:0' jid='{APP_SERVER}' node='n'/></iq>"
-            );
-            phone.ask(&enable).await?;
-            offline.ask(&enable).await?;
+            phone.ask(&enable_push()).await?;
+            offline.ask(&enable_push()).await?;
         }
         let newest = query(&mut offline, &jid(first + 3), None, "<before/>")
             .await?

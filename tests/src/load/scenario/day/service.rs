@@ -1,32 +1,24 @@
 //! A service with a history and the features that operators enable: push, a webhook, retention and a running backup.
 
-use std::net::Ipv4Addr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 use eider_storage::{Config, PostgresConfig, SqliteConfig, Synchronous};
 use sqlx::{Connection as _, PgConnection};
-use tokio::net::TcpListener;
-use tokio::task::{JoinSet, block_in_place};
+use tokio::task::block_in_place;
 
 use super::actions::Group;
 use super::history::History;
 use crate::harness::postgres::Postgres;
-use crate::harness::{Cluster, Kind, Server, WEBHOOK_SECRET, free_port};
+use crate::harness::{Cluster, Kind, Server};
 use crate::load::client::Clients;
 use crate::load::connection::Endpoint;
 use crate::load::postgres::ask;
+use crate::load::receivers::Receivers;
 use crate::load::server::{HOST, Nodes, Site};
 use crate::load::transport::Way;
 use crate::load::{certs, process};
-use crate::scripts::client::{Client, Received};
-use crate::scripts::component;
-use crate::scripts::run::PASSWORD;
-
-/// The component that receives push notifications.
-pub const APP_SERVER: &str = "push.localhost";
 
 /// How Eider is deployed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -66,60 +58,34 @@ pub struct Service {
     nodes: Option<Nodes>,
     /// Eider's PostgreSQL, and the URL of its database.
     pub database: Option<(Arc<Postgres>, String)>,
-    /// The events that the webhook has received.
-    pub events: Arc<AtomicU64>,
-    /// The notifications that the app server has received.
-    pub pushes: Arc<AtomicU64>,
+    /// The webhook and the app server, which only Eider calls.
+    pub receivers: Receivers,
     /// For connecting to each member.
     pub(super) clients: Vec<Clients>,
     snapshot: Option<Snapshot>,
-    receivers: JoinSet<Result<()>>,
 }
 
-fn configuration(webhook_port: u16) -> String {
+fn configuration() -> String {
     format!(
         "hosts = [{{ name = '{HOST}', registration = true, rooms.changes_per_minute = 100000 }}]
          login.logins_per_account_per_minute = 0
          archive.retention_days = 3650
-         spam = {{ messages_per_stranger = 1000000, new_messages_per_stranger = 1 }}
-         components = [{{ name = '{APP_SERVER}', secret = '{PASSWORD}' }}]
-         [[hooks]]
-         name = 'crm'
-         events = ['message']
-         url = 'http://127.0.0.1:{webhook_port}/'
-         secret = '{WEBHOOK_SECRET}'"
+         spam = {{ messages_per_stranger = 1000000, new_messages_per_stranger = 1 }}"
     )
 }
 
-async fn accept_pushes(mut app_server: Client, count: Arc<AtomicU64>) -> Result<()> {
-    loop {
-        let request = match app_server.read(super::TIMEOUT).await? {
-            Received::Node(node) => node,
-            Received::Silence => continue,
-            other => bail!("the app server received {other:?}"),
-        };
-        if let Some(id) = request.attr("id") {
-            count.fetch_add(1, Ordering::Relaxed);
-            let result = format!("<iq type='result' id='{id}' from='{APP_SERVER}' to='{HOST}'/>");
-            app_server.send(result.as_bytes()).await?;
-        }
-    }
-}
-
 impl Service {
-    fn new(history: History) -> Service {
-        Service {
+    async fn new(history: History) -> Result<Service> {
+        Ok(Service {
             history,
             servers: Vec::new(),
             cluster: None,
             nodes: None,
             database: None,
-            events: Arc::default(),
-            pushes: Arc::default(),
+            receivers: Receivers::start().await?,
             clients: Vec::new(),
             snapshot: None,
-            receivers: JoinSet::new(),
-        }
+        })
     }
 
     /// Starts Eider. `options` are added to its configuration, and `settings` are those of its PostgreSQL.
@@ -129,17 +95,13 @@ impl Service {
         options: &str,
         settings: &[&str],
     ) -> Result<Service> {
-        let mut service = Service::new(history);
-        let config = configuration(service.start_webhook().await?);
-        block_in_place(|| service.plan(setup, &config, settings))?;
+        let mut service = Service::new(history).await?;
+        block_in_place(|| service.plan(setup, &configuration(), settings))?;
         service.fill().await?;
-        let (port, tls) = (free_port()?, certs::client_config()?);
+        let tls = certs::client_config()?;
         for server in &service.servers {
             server.change_config(options)?;
-            server.change_config(&format!(
-                "listeners.component = [{{ address = '{}', port = {port} }}]",
-                server.address
-            ))?;
+            server.change_config(&service.receivers.sections(server.address))?;
             let address = (server.address, server.port).into();
             let endpoint = Endpoint {
                 address,
@@ -161,18 +123,14 @@ impl Service {
                 cluster.spread().map(drop)
             }
         })?;
-        let app_server =
-            component::connect((first.address, port), APP_SERVER, first.tls_config()?).await?;
-        service
-            .receivers
-            .spawn(accept_pushes(app_server, service.pushes.clone()));
+        service.receivers.connect(first.address).await?;
         service.begin_backup().await?;
         Ok(service)
     }
 
     /// Starts three nodes of ejabberd. They call no webhook and send no push notifications.
     pub(super) async fn ejabberd(site: &Site, history: History) -> Result<Service> {
-        let mut service = Service::new(history);
+        let mut service = Service::new(history).await?;
         let nodes = Nodes::start(site, &history.plan(), 3).await?;
         let url = site.postgres()?.url("ejabberd");
         let mut database = PgConnection::connect(&url).await?;
@@ -183,19 +141,6 @@ impl Service {
         service.clients = nodes.servers.iter().map(|node| node.clients()).collect();
         service.nodes = Some(nodes);
         Ok(service)
-    }
-
-    /// Returns its port.
-    async fn start_webhook(&mut self) -> Result<u16> {
-        let (port, events) = (free_port()?, self.events.clone());
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await?;
-        let router = axum::Router::new().fallback(move |_: String| {
-            events.fetch_add(1, Ordering::Relaxed);
-            std::future::ready(())
-        });
-        self.receivers
-            .spawn(async move { axum::serve(listener, router).await.context("the webhook") });
-        Ok(port)
     }
 
     fn plan(&mut self, setup: Setup, config: &str, settings: &[&str]) -> Result<()> {
