@@ -52,6 +52,7 @@ mod sources;
 mod spam;
 mod spreadsheets;
 mod start;
+mod talk;
 mod tidy;
 mod upkeep;
 mod uploads;

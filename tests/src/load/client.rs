@@ -14,7 +14,8 @@ use super::connection::{Connection, Endpoint, Management, connect};
 use super::scram::{Exchange, Hash, KeyCache};
 use super::wire::{attribute, contains, text_after};
 
-const RESOURCE: &str = "load";
+/// The resource of a client that names none.
+pub const RESOURCE: &str = "load";
 
 /// What a client does once it is logged in.
 #[derive(Debug, Clone, Copy)]

@@ -11,7 +11,7 @@ use super::scenario::idle::BY_WEBSOCKET;
 use super::scenario::ready::{READY, RESIDENT, with_rooms};
 use super::scenario::{
     archive_move, cluster, console, federation, file_proxy, homes, import, pubsub, reconnect,
-    restore, room, space, subscribers,
+    restore, room, space, subscribers, talk,
 };
 use super::server::Engine;
 
@@ -178,6 +178,7 @@ pub fn goals(report: &Report) -> Vec<Goal> {
     browsers(&mut found, cpu, value);
     between_homes(&mut found, value);
     cluster::goals(&mut found);
+    talk::goals(&mut found);
     archived(&mut found, cpu, p50);
     members(&mut found, cpu, value);
     rooms(&mut found, cpu, value);

@@ -7,6 +7,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 
 use super::scenario::cluster::ClusterOptions;
 use super::scenario::day::DayOptions;
+use super::scenario::talk::TalkOptions;
 use super::server::{Engine, Kind};
 
 /// Measures Eider, and beside it Debian's prosody and ejabberd, on this machine.
@@ -88,6 +89,8 @@ pub enum Scenario {
     Federation,
     /// Archived chat and a room on three members behind a load balancer, beside a bare TLS relay and bare inserts.
     Cluster,
+    /// Conversations as phones have them: CPU per written message and capacity, just after a start and later.
+    Talk,
     /// The actions of an ordinary day, on a new database and on one with five years of uneven history.
     Day,
     /// An app's conversation list in one request, beside the 701 requests that it replaces.
@@ -249,6 +252,9 @@ pub struct RunOptions {
     /// Rows that move to an archive database.
     #[arg(long, default_value_t = 1_000_000)]
     pub moved_rows: u32,
+    /// In `cluster` and `talk`, leave out the bare relay and the bare inserts.
+    #[arg(long)]
+    pub without_baseline: bool,
     /// Print rows as JSON instead of a table.
     #[arg(long)]
     pub json: bool,
@@ -258,6 +264,9 @@ pub struct RunOptions {
     /// The options of the scenario `day`.
     #[command(flatten)]
     pub day: DayOptions,
+    /// The options of the scenario `talk`.
+    #[command(flatten)]
+    pub talk: TalkOptions,
 }
 
 impl RunOptions {

@@ -76,9 +76,8 @@ impl Pacer {
 
     /// Starts the thread; it ends when the value is dropped.
     pub fn run(&self) -> Schedule {
-        let stop = Arc::<AtomicBool>::default();
-        let (pacer, stopped) = (self.clone(), stop.clone());
-        let thread = std::thread::spawn(move || {
+        let pacer = self.clone();
+        Schedule::spawn(move |stopped| {
             let mut sent: u64 = 0;
             let tasks = pacer.slots.len() as u64;
             while !stopped.load(Ordering::Relaxed) {
@@ -95,11 +94,7 @@ impl Pacer {
                     sent += 1;
                 }
             }
-        });
-        Schedule {
-            stop,
-            thread: Some(thread),
-        }
+        })
     }
 }
 
@@ -107,6 +102,16 @@ impl Pacer {
 pub struct Schedule {
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
+}
+
+impl Schedule {
+    /// Runs `play` on a thread of its own. It must return soon after its flag is set.
+    pub fn spawn(play: impl FnOnce(&AtomicBool) + Send + 'static) -> Self {
+        let stop = Arc::<AtomicBool>::default();
+        let stopped = stop.clone();
+        let thread = Some(std::thread::spawn(move || play(&stopped)));
+        Self { stop, thread }
+    }
 }
 
 impl Drop for Schedule {

@@ -180,7 +180,7 @@ fn heading() -> String {
         "batch",
         "value",
     ];
-    let mut text = format!("{:<44} {:<18}", "scenario", "server");
+    let mut text = format!("{:<44} {:<19}", "scenario", "server");
     for name in names {
         let _ = write!(text, " {name:>10}");
     }
@@ -189,7 +189,7 @@ fn heading() -> String {
 }
 
 fn line(row: &Row) -> String {
-    let mut text = format!("{:<44} {:<18}", row.scenario, row.server);
+    let mut text = format!("{:<44} {:<19}", row.scenario, row.server);
     let cells = [
         row.server_us,
         row.database_us,

@@ -12,6 +12,7 @@ use super::certs::{self, Certificate};
 use super::options::{Options, Part, RunOptions, Scenario};
 use super::postgres::Postgres;
 use super::report::Report;
+use super::scenario::day::Setup;
 use super::scenario::{self, Run};
 use super::server::{Engine, HOST, Kind, Site, eider_binary, ejabberd_version};
 use crate::harness::postgres::new_directory;
@@ -78,6 +79,7 @@ async fn whole(options: &RunOptions) -> Result<()> {
         && archives.iter().any(|archives| chosen.contains(archives))
         || chosen.contains(&Scenario::Cluster)
         || chosen.contains(&Scenario::ArchiveMove)
+        || chosen.contains(&Scenario::Talk) && options.talk.talk_setups != [Setup::Sqlite]
         || chosen.contains(&Scenario::Day) && options.kinds().contains(&Kind::Ejabberd);
     let eider = options.kinds().contains(&Kind::Eider);
     let site = Site {

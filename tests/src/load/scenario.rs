@@ -34,6 +34,7 @@ pub mod sizes;
 pub mod space;
 pub mod storm;
 pub mod subscribers;
+pub mod talk;
 pub mod tenants;
 pub mod web;
 
@@ -69,6 +70,7 @@ pub async fn measure(run: &mut Run<'_>, scenario: Scenario) -> Result<()> {
         Scenario::Pubsub => pubsub::measure(run).await,
         Scenario::Federation => federation::measure(run).await,
         Scenario::Cluster => cluster::measure(run).await,
+        Scenario::Talk => talk::measure(run).await,
         Scenario::Storm => storm::measure(run, false).await,
         Scenario::StormRestart => storm::measure(run, true).await,
         _ if !run.options.kinds().contains(&Kind::Eider) => Ok(()),

@@ -109,6 +109,8 @@ pub enum Rosters {
     Empty,
     /// Each account with the `n` others of its group of `n + 1`.
     Groups(u32),
+    /// Each account with the two before it, the two after it and the opposite one, in a ring with an even number of accounts.
+    Five,
     /// Account 0 with all others.
     Star,
     /// All accounts in one shared group. On Eider, the scenario creates it.
@@ -126,6 +128,9 @@ impl Rosters {
                     .filter(|c| *c != account)
                     .collect()
             }
+            Self::Five => [1, 2, accounts / 2, accounts - 2, accounts - 1]
+                .map(|distance| (account + distance) % accounts)
+                .to_vec(),
             Self::Star if account == 0 => (1..accounts).collect(),
             Self::Star => vec![0],
         }

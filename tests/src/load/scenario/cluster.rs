@@ -36,9 +36,6 @@ pub struct ClusterOptions {
     /// Whether the clients use stream management.
     #[arg(long, value_enum, value_delimiter = ',', default_value = "off,on")]
     stream_management: Vec<StreamManagement>,
-    /// Leave out the bare relay and the bare inserts.
-    #[arg(long)]
-    without_baseline: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -115,7 +112,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
                     Err(error) => failed(&name, kind.name(), &error),
                 }
             }
-            if let Some(batch) = batch.filter(|_| !options.without_baseline)
+            if let Some(batch) = batch.filter(|_| !run.options.without_baseline)
                 && let Err(error) = baseline(run, &name, load, batch).await
             {
                 failed(&name, BASELINE, &error);

@@ -1,6 +1,7 @@
 //! Messages in a members-only room whose members are mostly absent and have no push. Any member of such a room may have to be
 //! woken by any message (XEP-0357), so this shows what the feature costs those who do not use it.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
@@ -54,7 +55,7 @@ async fn deliveries(run: &Run<'_>, kind: Kind, plan: &Plan, row: Row) -> Result<
     let mut connections = connections.await?;
     let owner = connections.first_mut().context("no owner")?;
     room::make(owner, &address, &ROLES).await?;
-    restrict(owner, &address, &clients, plan.accounts).await?;
+    restrict(owner, &address, &clients, 1..plan.accounts).await?;
     let (connections, _) = room::gather(connections, &address, PRESENT).await?;
     let (meter, mut workers) = (Arc::<Meter>::default(), Workers::new());
     fanout::begin(&mut workers, &meter, connections, TALK)?;
@@ -63,12 +64,12 @@ async fn deliveries(run: &Run<'_>, kind: Kind, plan: &Plan, row: Row) -> Result<
     window(&mut subject, run.options.timing(), &meter, workers, row).await
 }
 
-/// Makes all other accounts members, and then admits only members. In the other order, each would get an invitation.
-async fn restrict(
+/// Makes these accounts members, and then admits only members. In the other order, each would get an invitation.
+pub async fn restrict(
     owner: &mut Connection,
     address: &str,
     clients: &Clients,
-    accounts: u32,
+    accounts: Range<u32>,
 ) -> Result<()> {
     let item = |account| {
         format!(
@@ -76,7 +77,7 @@ async fn restrict(
             clients.jid(account)
         )
     };
-    let items: Vec<String> = (1..accounts).map(item).collect();
+    let items: Vec<String> = accounts.map(item).collect();
     for some in items.chunks(MEMBERS_PER_REQUEST) {
         let request = format!(
             "<iq type='set' id='add' to='{address}'><query xmlns='http://jabber.org/protocol/muc#admin'>{}</query></iq>",

@@ -16,6 +16,7 @@ use crate::load::client::Clients;
 use crate::load::connection::Endpoint;
 use crate::load::postgres::SETTINGS;
 use crate::load::process;
+use crate::load::receivers::Receivers;
 use crate::load::transport::Way;
 
 /// The initial number of members, which tolerates one failure.
@@ -25,6 +26,29 @@ const RUNNING: u8 = 3;
 fn configuration(plan: &Plan, options: &str) -> String {
     let host = eider::host(plan);
     format!("{host}[login]\nlogins_per_account_per_minute = 0\n[cluster]\n{options}\n")
+}
+
+/// Prepares three members of this binary, and starts their PostgreSQL.
+fn plan_of_binary(site: &Site, plan: &Plan, binary: &Path) -> Result<Cluster> {
+    let cluster = block_in_place(|| {
+        let database = Arc::new(Postgres::start(&SETTINGS)?);
+        rustix::fs::syncfs(std::fs::File::open(&site.directory)?)?;
+        Cluster::plan(database, RUNNING, &configuration(plan, ""))
+    })?;
+    for member in &cluster.members {
+        member.use_binary(binary);
+    }
+    Ok(cluster)
+}
+
+/// Creates the accounts of `plan` before the members start.
+async fn fill(cluster: &Cluster, plan: &Plan) -> Result<()> {
+    let mut config = PostgresConfig::new(&cluster.dsn);
+    config.synchronous_commit = Some("off".to_owned());
+    let storage = eider_storage::open(&Config::Postgres(config)).await?;
+    eider::fill(storage.clone(), plan).await?;
+    storage.close().await;
+    Ok(())
 }
 
 /// The members of a cluster under load, and their database.
@@ -58,17 +82,25 @@ impl Members {
     /// Starts three members of this binary with the default options, on a PostgreSQL with the same settings as a rival's. The
     /// binary creates its own schema, so there are no accounts yet.
     pub fn of_binary(site: &Site, plan: &Plan, binary: &Path) -> Result<Self> {
-        let cluster = block_in_place(|| {
-            let database = Arc::new(Postgres::start(&SETTINGS)?);
-            rustix::fs::syncfs(std::fs::File::open(&site.directory)?)?;
-            Cluster::plan(database, RUNNING, &configuration(plan, ""))
-        })?;
-        for member in &cluster.members {
-            member.use_binary(binary);
+        Self::run_spread(site, plan_of_binary(site, plan, binary)?)
+    }
+
+    /// The same with the accounts of `plan`, and optionally with a webhook and an app server. The binary must be able to use the
+    /// schema of this version.
+    pub async fn with_accounts(
+        site: &Site,
+        plan: &Plan,
+        binary: &Path,
+        receivers: Option<&Receivers>,
+    ) -> Result<Self> {
+        let cluster = plan_of_binary(site, plan, binary)?;
+        if let Some(receivers) = receivers {
+            for member in &cluster.members {
+                member.change_config(&receivers.sections(member.address))?;
+            }
         }
-        let members = Self::run(site, cluster, RUNNING)?;
-        block_in_place(|| members.cluster.spread())?;
-        Ok(members)
+        fill(&cluster, plan).await?;
+        Self::run_spread(site, cluster)
     }
 
     /// Starts three members with the default options and these stored hosts. Each has `options` and the accounts of `plan`.
@@ -93,9 +125,7 @@ impl Members {
             eider::fill(storage.clone(), &Plan { host, ..*plan }).await?;
         }
         storage.close().await;
-        let members = Self::run(site, cluster, RUNNING)?;
-        block_in_place(|| members.cluster.spread())?;
-        Ok(members)
+        Self::run_spread(site, cluster)
     }
 
     /// For each member, the numbers below `count` of the accounts whose home it is. The accounts need not exist.
@@ -147,12 +177,14 @@ impl Members {
             let database = Arc::new(Postgres::start(&["max_connections=300"])?);
             Cluster::plan(database, running + later, &extra)
         })?;
-        let mut config = PostgresConfig::new(&cluster.dsn);
-        config.synchronous_commit = Some("off".to_owned());
-        let storage = eider_storage::open(&Config::Postgres(config)).await?;
-        eider::fill(storage.clone(), plan).await?;
-        storage.close().await;
+        fill(&cluster, plan).await?;
         Self::run(site, cluster, running)
+    }
+
+    fn run_spread(site: &Site, cluster: Cluster) -> Result<Self> {
+        let members = Self::run(site, cluster, RUNNING)?;
+        block_in_place(|| members.cluster.spread())?;
+        Ok(members)
     }
 
     fn run(site: &Site, cluster: Cluster, running: u8) -> Result<Self> {

@@ -1,0 +1,119 @@
+//! The search for the highest rate at which everything arrives, and 99% of the written messages within 100 ms.
+
+use std::time::Duration;
+
+use anyhow::Result;
+
+use super::crowd::{Crowd, Outcome};
+use super::{CAPACITY, Phase};
+use crate::load::report::Row;
+
+/// Marks the row of a search that had to stop early. Its capacity is a lower bound.
+pub const INCOMPLETE: &str = "INCOMPLETE SEARCH";
+const LATENCY_MS: f64 = 100.0;
+/// After this time, messages are read as fast as they are written.
+const WARM_UP: Duration = Duration::from_secs(1);
+/// The last read marker is due about a second after the last message. A server that needs much longer has fallen behind.
+const TAIL_MAX: Duration = Duration::from_secs(2);
+/// A larger factor would overload servers so much that they close connections.
+const GROWTH: f64 = 1.5;
+const PRECISION: f64 = 1.06;
+/// If this rate fails too, the capacity is reported as 0.
+const LOWEST_RATE: u32 = 10;
+
+/// The highest rate that has passed, and the lowest that has failed.
+#[derive(Default)]
+struct Bounds {
+    passed: Option<u32>,
+    failed: Option<u32>,
+}
+
+impl Bounds {
+    /// The rate to try next, or `None` at the end of the search.
+    fn next_rate(&self, first: u32) -> Option<u32> {
+        let rate = match (self.passed.map(f64::from), self.failed.map(f64::from)) {
+            (None, None) => f64::from(first),
+            (Some(passed), None) => (passed * GROWTH).ceil(),
+            (None, Some(failed)) if failed > f64::from(LOWEST_RATE) => failed / GROWTH,
+            (Some(passed), Some(failed)) if failed > (passed * PRECISION).ceil() => {
+                (passed * failed).sqrt().round()
+            }
+            _ => return None,
+        };
+        Some(rate as u32)
+    }
+}
+
+/// Whether everything arrived, and this percentile of the latency is within the limit.
+fn keeps_up(outcome: &Outcome, latency_ms: Option<f64>) -> bool {
+    outcome.missing == 0 && outcome.tail <= TAIL_MAX && latency_ms.is_some_and(|ms| ms < LATENCY_MS)
+}
+
+/// Returns the row of a rate that passes. If only the slowest messages were late, the rate gets a second attempt, because one
+/// stall of the machine would otherwise decide the search.
+async fn try_rate(
+    phase: &Phase<'_>,
+    crowd: &mut Crowd,
+    rate: u32,
+    step: Duration,
+) -> Result<Option<Row>> {
+    for _ in 0..2 {
+        let row = phase.row(CAPACITY);
+        let outcome = crowd.talk(rate, (WARM_UP, step), row).await?;
+        eprintln!("{}: {rate} msg/s: {outcome}", phase.server);
+        phase.check_deadline()?;
+        if keeps_up(&outcome, outcome.row.p99_ms) {
+            return Ok(Some(outcome.row));
+        }
+        if !keeps_up(&outcome, outcome.row.p50_ms) {
+            break;
+        }
+    }
+    Ok(None)
+}
+
+/// Measures each rate for `step`. Returns the highest one that passed, and its row.
+pub async fn search(phase: &Phase<'_>, crowd: &mut Crowd, step: Duration) -> (Option<u32>, Row) {
+    let mut bounds = Bounds::default();
+    let mut best = phase.row(CAPACITY);
+    let end = loop {
+        let Some(rate) = bounds.next_rate(phase.first_rate) else {
+            break format!("{} failed", bounds.failed.unwrap_or_default());
+        };
+        match try_rate(phase, crowd, rate, step).await {
+            Ok(Some(row)) => {
+                bounds.passed = Some(rate);
+                best = row;
+            }
+            Ok(None) => bounds.failed = Some(rate),
+            Err(error) => break format!("{INCOMPLETE} at {rate}: {error:#}"),
+        }
+    };
+    // Without CPU times, `--rounds` takes the median of the capacities.
+    best.server_us = None;
+    best.database_us = None;
+    let capacity = f64::from(bounds.passed.unwrap_or_default());
+    (bounds.passed, best.value(capacity, "msg/s;").note(end))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_search_ends_near_the_capacity_from_above_and_below() {
+        for capacity in [0, 11, 399, 400, 1_700, 9_000] {
+            let mut bounds = Bounds::default();
+            for _ in 0..12 {
+                match bounds.next_rate(400) {
+                    Some(rate) if rate <= capacity => bounds.passed = Some(rate),
+                    Some(rate) => bounds.failed = Some(rate),
+                    None => {}
+                }
+            }
+            assert_eq!(bounds.next_rate(400), None, "{capacity}");
+            let found = bounds.passed.unwrap_or_default();
+            assert!(100 * found >= 94 * capacity, "{found} of {capacity}");
+        }
+    }
+}

@@ -1,0 +1,193 @@
+//! All people, logged in at one target, and what happens when they talk at some rate.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result};
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+
+use super::TalkOptions;
+use super::person::{Counts, Cue, Person, Tally};
+use super::schedule::{self, GROUP_SIZE, Population};
+use super::target::Target;
+use crate::fuzz::Random;
+use crate::load::baseline::echo::Echo;
+use crate::load::client::{Clients, Wishes, login_each};
+use crate::load::connection::{Connection, Management, connect};
+use crate::load::measure::{Meter, Workers, stretch};
+use crate::load::receivers::enable_push;
+use crate::load::report::Row;
+use crate::load::scenario::{private_room, room};
+use crate::load::server::{Rosters, Site};
+
+/// If nothing is missing, this much silence shows that the server has no backlog.
+const QUIET: Duration = Duration::from_millis(300);
+/// After this much silence, missing stanzas count as lost.
+const LOST: Duration = Duration::from_secs(10);
+/// The same if the server has refused stanzas.
+const LOST_AFTER_ERROR: Duration = Duration::from_secs(2);
+
+/// The result of talking at one rate.
+pub struct Outcome {
+    pub row: Row,
+    /// Stanzas that never arrived. It is negative if there were duplicates.
+    pub missing: i64,
+    /// From the end of the schedule until the last stanza arrived.
+    pub tail: Duration,
+}
+
+impl fmt::Display for Outcome {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [rate, p50, p99] = [self.row.per_second, self.row.p50_ms, self.row.p99_ms]
+            .map(|figure| figure.unwrap_or(f64::NAN));
+        write!(
+            out,
+            "{rate:.0} per second arrived, p50 {p50:.1} ms, p99 {p99:.1} ms, {} missing, last stanza after {:.1?}; {}",
+            self.missing, self.tail, self.row.note
+        )
+    }
+}
+
+pub struct Crowd {
+    population: Population,
+    /// For each person.
+    cues: Vec<UnboundedSender<Cue>>,
+    tally: Arc<Tally>,
+    meter: Arc<Meter>,
+    workers: Workers,
+    target: Target,
+}
+
+impl Crowd {
+    fn new(target: Target, population: Population) -> Self {
+        Self {
+            population,
+            cues: Vec::new(),
+            tally: Arc::new(Tally::new()),
+            meter: Arc::default(),
+            workers: Workers::new(),
+            target,
+        }
+    }
+
+    /// Logs everybody in, each at a random member, as behind a load balancer.
+    pub async fn log_in(target: Target, options: &TalkOptions) -> Result<Self> {
+        let population = Population {
+            people: options.people,
+            rosters: Rosters::Five,
+            has_groups: options.talk_groups,
+        };
+        let members = target.clients();
+        let mut crowd = Self::new(target, population);
+        let mut random = Random::new(1);
+        for first in (0..population.people).step_by(GROUP_SIZE as usize) {
+            let at_random = |account| (random.pick(&members).clone(), account);
+            let accounts: Vec<_> = population.group(first).map(at_random).collect();
+            let logins = login_each(&accounts, Wishes::ALL, room::PATIENCE).await?;
+            let mut connections: Vec<_> = logins.into_iter().map(|(_, one)| one).collect();
+            if population.has_groups {
+                connections = form_group(population, first, &members[0], connections).await?;
+            }
+            for ((clients, account), mut connection) in accounts.into_iter().zip(connections) {
+                if population.sleeps(account) && crowd.target.receivers.is_some() {
+                    connection.ask(&enable_push()).await?;
+                }
+                crowd.add(clients, account, connection);
+            }
+        }
+        Ok(crowd)
+    }
+
+    /// Connects pairs through a bare relay. Each answers the other's requests for acknowledgement, so the relay reads and writes
+    /// as often as a server.
+    pub async fn relayed(site: &Site, people: u32) -> Result<Self> {
+        let population = Population {
+            people,
+            rosters: Rosters::Groups(1),
+            has_groups: false,
+        };
+        let (relay, endpoint) = Echo::start_relay(site, 2).await?;
+        let mut crowd = Self::new(Target::relay(relay), population);
+        let keys = site.keys.clone();
+        let clients = Clients { endpoint, keys };
+        for account in 0..people {
+            let mut connection = connect(&clients.endpoint, account).await?;
+            connection.management = Some(Management::default());
+            crowd.add(clients.clone(), account, connection);
+        }
+        Ok(crowd)
+    }
+
+    /// Starts the next person.
+    fn add(&mut self, clients: Clients, account: u32, connection: Connection) {
+        let sleeps = self.population.sleeps(account);
+        let recorder = self.meter.recorder();
+        let person = Person::new(clients, account, sleeps, self.tally.clone(), recorder);
+        let (sender, cues) = unbounded_channel();
+        self.cues.push(sender);
+        self.workers.spawn(person.run(connection, cues));
+    }
+
+    /// Talks for a warm-up and a measured window, and then waits until everything has arrived.
+    pub async fn talk(
+        &mut self,
+        rate: u32,
+        (warm_up, window): (Duration, Duration),
+        row: Row,
+    ) -> Result<Outcome> {
+        self.tally.reset();
+        let calls_before = self.target.calls();
+        let schedule =
+            schedule::start(self.population, self.cues.clone(), self.tally.clone(), rate);
+        tokio::time::sleep(warm_up).await;
+        let mut subject = self.target.subject();
+        let row = stretch(&mut subject, window, &self.meter, &mut self.workers, row).await?;
+        drop(schedule);
+        let ended = Instant::now();
+        let counts = self.settle(ended).await;
+        self.target.check()?;
+        let calls = calls_before.zip(self.target.calls());
+        let calls = calls.map(|(before, after)| after.describe_since(&before));
+        let notes: Vec<_> = calls.into_iter().chain(counts.error).collect();
+        Ok(Outcome {
+            row: row.note(notes.join("; ")),
+            missing: counts.missing,
+            tail: counts.last_arrival.saturating_duration_since(ended),
+        })
+    }
+
+    /// Waits until nothing arrives any more, so that a backlog cannot affect the next measurement.
+    async fn settle(&self, ended: Instant) -> Counts {
+        loop {
+            let counts = self.tally.counts();
+            let silence = match (counts.missing, &counts.error) {
+                (0, _) => QUIET,
+                (_, Some(_)) => LOST_AFTER_ERROR,
+                (_, None) => LOST,
+            };
+            if counts.last_arrival.max(ended).elapsed() >= silence {
+                return counts;
+            }
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    }
+}
+
+/// Makes the group that begins with the person `first` a members-only room that shows real addresses, as apps create it.
+async fn form_group(
+    population: Population,
+    first: u32,
+    clients: &Clients,
+    mut connections: Vec<Connection>,
+) -> Result<Vec<Connection>> {
+    let address = schedule::room(first);
+    let members = population.group(first);
+    let owner = connections.first_mut().context("the group is empty")?;
+    room::make(owner, &address, &room::ROLES).await?;
+    let field = "<field var='muc#roomconfig_whois'><value>anyone</value></field>";
+    room::configure(owner, &address, field).await?;
+    private_room::restrict(owner, &address, clients, first + 1..members.end).await?;
+    let (inside, _) = room::gather(connections, &address, members.end - first).await?;
+    Ok(inside)
+}

@@ -1,0 +1,134 @@
+//! What the people talk through: one server, a cluster or a bare relay.
+
+use std::net::Ipv4Addr;
+
+use anyhow::{Result, bail, ensure};
+
+use super::TalkOptions;
+use crate::load::baseline::echo::Echo;
+use crate::load::client::Clients;
+use crate::load::measure::Subject;
+use crate::load::receivers::Receivers;
+use crate::load::scenario::day::Setup;
+use crate::load::server::{Archive, Engine, Kind, Members, Nodes, Plan, Rosters, Server, Site};
+
+enum Servers {
+    Single(Box<Server>),
+    Members(Box<Members>),
+    Nodes(Nodes),
+    Relay(Echo),
+}
+
+/// Running servers. Dropping this value stops them.
+pub struct Target {
+    servers: Servers,
+    /// Eider's webhook and app server, in the variant with groups.
+    pub receivers: Option<Receivers>,
+}
+
+/// What the receivers have counted so far.
+pub struct Calls {
+    events: u64,
+    pushes: u64,
+}
+
+impl Calls {
+    pub fn describe_since(&self, before: &Calls) -> String {
+        let events = self.events - before.events;
+        let pushes = self.pushes - before.pushes;
+        format!("{events} hook events, {pushes} push notifications")
+    }
+}
+
+impl Target {
+    /// Starts servers that already have the accounts and their rosters.
+    pub async fn start(
+        site: &Site,
+        kind: Kind,
+        setup: Setup,
+        options: &TalkOptions,
+    ) -> Result<Self> {
+        let plan = Plan {
+            rosters: Rosters::Five,
+            archive: Archive::On,
+            engine: match setup {
+                Setup::Sqlite => Engine::Sqlite,
+                Setup::Postgres | Setup::Cluster => Engine::Postgres,
+            },
+            ..Plan::accounts(options.people)
+        };
+        let mut receivers = None;
+        if options.talk_groups && !kind.is_rival() {
+            receivers = Some(Receivers::start().await?);
+        }
+        let servers = match (setup, kind) {
+            (Setup::Cluster, Kind::Prosody) => bail!("Prosody has no clustering"),
+            (Setup::Cluster, Kind::Ejabberd) => Servers::Nodes(Nodes::start(site, &plan, 3).await?),
+            (Setup::Cluster, _) => {
+                let binary = match kind {
+                    Kind::Other => &site.other,
+                    _ => &site.eider,
+                };
+                let members = Members::with_accounts(site, &plan, binary, receivers.as_ref());
+                Servers::Members(Box::new(members.await?))
+            }
+            _ => {
+                let mut server = Server::start(kind, site, &plan).await?;
+                if let Some(receivers) = &receivers {
+                    let sections = receivers.sections(Ipv4Addr::LOCALHOST);
+                    server.configure(&sections).await?;
+                }
+                Servers::Single(Box::new(server))
+            }
+        };
+        if let Some(receivers) = &mut receivers {
+            // This is also the address of a cluster's first member.
+            receivers.connect(Ipv4Addr::LOCALHOST).await?;
+        }
+        Ok(Self { servers, receivers })
+    }
+
+    pub fn relay(relay: Echo) -> Self {
+        Self {
+            servers: Servers::Relay(relay),
+            receivers: None,
+        }
+    }
+
+    /// For logging in at each server.
+    pub fn clients(&self) -> Vec<Clients> {
+        match &self.servers {
+            Servers::Single(server) => vec![server.clients()],
+            Servers::Members(members) => {
+                let all = 0..members.cluster.members.len();
+                all.map(|member| members.clients_at(member)).collect()
+            }
+            Servers::Nodes(nodes) => nodes.servers.iter().map(Server::clients).collect(),
+            Servers::Relay(_) => Vec::new(),
+        }
+    }
+
+    pub fn subject(&mut self) -> Subject<'_> {
+        match &mut self.servers {
+            Servers::Single(server) => Subject::Server(server),
+            Servers::Members(members) => Subject::Members(members),
+            Servers::Nodes(nodes) => Subject::Nodes(nodes),
+            Servers::Relay(relay) => Subject::Echo(relay),
+        }
+    }
+
+    /// Fails after a failover, which makes sessions young again.
+    pub fn check(&self) -> Result<()> {
+        if let Servers::Members(members) = &self.servers {
+            ensure!(members.ended() == 0, "a member has lost its lease");
+        }
+        Ok(())
+    }
+
+    pub fn calls(&self) -> Option<Calls> {
+        self.receivers.as_ref().map(|receivers| Calls {
+            events: receivers.events(),
+            pushes: receivers.pushes(),
+        })
+    }
+}
