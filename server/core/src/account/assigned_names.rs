@@ -12,6 +12,8 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::stanza::{Child, Stanza};
 use eider_xmpp::{nick, ns};
 
+use crate::push::is_unspaced;
+
 /// The most names in one profile. Each costs a query.
 const NAMES_MAX: usize = 32;
 /// The most characters of a key that are stored. Normalisation can make a name too long for an index.
@@ -20,9 +22,15 @@ const CLASSIFY_BATCH: u32 = 100;
 /// How often to look for names that a member of the previous release has written.
 const CLASSIFY_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The stored key of a name, which is empty if the name is invisible.
+/// The stored key of a name, which is empty if the name is invisible. Spaces do not count in scripts that are written without them.
 fn key_of(name: &str) -> String {
-    let key = nick::key(name).unwrap_or_default();
+    let mut key = String::new();
+    for word in nick::key(name).unwrap_or_default().split(' ') {
+        if !key.is_empty() && !key.ends_with(is_unspaced) && !word.starts_with(is_unspaced) {
+            key.push(' ');
+        }
+        key.push_str(word);
+    }
     key.chars().take(KEY_CHARACTERS).collect()
 }
 
@@ -88,10 +96,13 @@ pub fn names_in(payload: &Element) -> Vec<String> {
             "FN" | "NICKNAME" => names.push(field.text()),
             "fn" | "nickname" => names.extend(field.children().map(Element::text)),
             "N" | "n" => {
-                let parts = ["prefix", "given", "family", "surname"]
-                    .into_iter()
-                    .filter_map(part);
-                names.push(Vec::from_iter(parts).join(" "));
+                // Clients order the parts by their language.
+                for order in [
+                    ["prefix", "given", "family", "surname"],
+                    ["prefix", "family", "surname", "given"],
+                ] {
+                    names.push(Vec::from_iter(order.into_iter().filter_map(part)).join(" "));
+                }
             }
             _ => {}
         }
