@@ -106,7 +106,9 @@ pub async fn run(global: &Global, command: Token) -> Result<(), Failure> {
                 },
             )
             .await?;
-            let summary = format!("the token {name} was revoked");
+            let summary = format!(
+                "the token {name} was revoked; its links have ended, and its hooks are paused"
+            );
             output::result(global, &removed, summary);
         }
     }

@@ -265,7 +265,7 @@ pub const CONDITIONS: &[Condition] = &[
         trigger: Trigger::On,
         seconds: 300,
         summary: "The hook {subject} is failing.",
-        remedy: "Run `eider hook list`, and check the hook's target.",
+        remedy: "Run `eider hook list`. Check the hook's target, or adopt the hook if it is paused.",
     },
     Condition {
         name: "push-failing",
