@@ -14,7 +14,7 @@ use eider_core::account::profile;
 use eider_xmpp::jid::{localpart_from_name, prepare_localpart};
 use eider_xmpp::sasl::prepare_password;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::groups::{GroupAdd, GroupList, GroupSet};
 use super::profiles::ProfileSet;
@@ -22,7 +22,7 @@ use super::text_limit::TEXT_BYTES_MAX;
 use super::users::{UserAdd, UserList};
 use super::{Context, Declaration, Entry, Needs, Operation, Request, authorize, parse_output};
 use crate::groups::{GROUPS_MAX, MEMBERS_MAX};
-use crate::protocol::{Failure, FailureKind, Reply};
+use crate::protocol::{Failure, FailureKind, Password, Reply};
 use crate::spreadsheet::{Person, Problems, ROWS_MAX};
 use crate::{groups, server_admins, spreadsheet};
 
@@ -112,9 +112,7 @@ pub fn new_room_address(group: &str, host: &Host) -> Option<String> {
 }
 
 /// Builds a request, and checks that the caller may run it.
-fn request<O: Operation>(context: &Context, arguments: Value) -> Result<Request, Failure> {
-    let input =
-        serde_json::from_value::<O>(arguments).map_err(|e| Failure::usage(e.to_string()))?;
+fn request<O: Operation>(context: &Context, input: O) -> Result<Request, Failure> {
     let (request, caller) = (Request::new(input), &context.caller);
     authorize(
         caller,
@@ -134,8 +132,8 @@ async fn send(context: &Context, request: Request) -> Result<Value, Failure> {
 }
 
 /// Runs the operation `O` with the caller's rights, and returns its result.
-async fn call<O: Operation>(context: &Context, arguments: Value) -> Result<O::Output, Failure> {
-    let request = request::<O>(context, arguments)?;
+async fn call<O: Operation>(context: &Context, input: O) -> Result<O::Output, Failure> {
+    let request = request(context, input)?;
     parse_output(send(context, request).await)
 }
 
@@ -151,7 +149,12 @@ struct Group {
 
 async fn existing_groups(context: &Context, host: &str) -> Result<Vec<Group>, Failure> {
     // This only checks the caller's rights. `group-show` would read all people of the host once per group.
-    request::<GroupList>(context, json!({ "host": host }))?;
+    let list = GroupList {
+        host: Some(host.to_owned()),
+        after: None,
+        limit: None,
+    };
+    request(context, list)?;
     let mut all = Vec::new();
     for group in groups::list(context.storage(), host, "", usize::MAX).await? {
         tokio::task::yield_now().await;
@@ -202,11 +205,11 @@ impl Plan {
     ) -> Result<(), Failure> {
         let (account, is_new) = (&person.account, current_name.is_none());
         if is_new {
-            let password = first_password(context, person)?;
-            self.requests.push(request::<UserAdd>(
-                context,
-                json!({ "account": account, "password": password }),
-            )?);
+            let add = UserAdd {
+                account: account.clone(),
+                password: first_password(context, person)?.map(Password),
+            };
+            self.requests.push(request(context, add)?);
         }
         if person.name.chars().count() > profile::TEXT_MAX || !person.name.chars().all(is_printable)
         {
@@ -218,10 +221,12 @@ impl Plan {
         let name = profile::named(&person.name).name;
         let name = name.filter(|name| current_name.as_ref() != Some(name));
         if name.is_some() {
-            self.requests.push(request::<ProfileSet>(
-                context,
-                json!({ "account": account, "name": name }),
-            )?);
+            let set = ProfileSet {
+                account: account.clone(),
+                name: name.clone(),
+                ..ProfileSet::default()
+            };
+            self.requests.push(request(context, set)?);
         }
         let mut joins = Vec::new();
         for group in &person.groups {
@@ -294,14 +299,22 @@ impl Plan {
         {
             let address = format!("{}@{}", group.name, host.name);
             let change = if group.exists {
-                request::<GroupSet>(context, json!({ "group": address, "add": group.joining }))
+                let set = GroupSet {
+                    group: address,
+                    add: group.joining.clone(),
+                    ..GroupSet::default()
+                };
+                request(context, set)
             } else {
                 self.result.new_groups.push(group.name.clone());
                 let room = new_room_address(&group.name, host).filter(|_| with_rooms);
-                request::<GroupAdd>(
-                    context,
-                    json!({ "group": address, "members": group.joining, "room": room }),
-                )
+                let add = GroupAdd {
+                    group: address,
+                    members: group.joining.clone(),
+                    room,
+                    ..GroupAdd::default()
+                };
+                request(context, add)
             };
             self.requests.push(change?);
         }
@@ -420,8 +433,12 @@ impl Operation for UserExport {
     audit!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
-        let accounts =
-            call::<UserList>(context, json!({ "host": self.host, "limit": ROWS_MAX + 1 })).await?;
+        let list = UserList {
+            host: Some(self.host.clone()),
+            limit: ROWS_MAX as u32 + 1,
+            ..UserList::default()
+        };
+        let accounts = call(context, list).await?;
         if accounts.len() > ROWS_MAX {
             let what = format!("{} has more than {ROWS_MAX} accounts", self.host);
             return Err(Failure::usage(what).hint("read them in pages with `eider user list`"));
