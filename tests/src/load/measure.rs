@@ -162,7 +162,10 @@ pub async fn stretch(
     meter.measuring.store(true, Ordering::Relaxed);
     let outcome = undisturbed(workers, time).await;
     meter.measuring.store(false, Ordering::Relaxed);
-    let (took, cpu_after, operations) = (begun.elapsed(), subject.cpu(), meter.done() - done);
+    let took = begun.elapsed();
+    let operations = meter.done() - done;
+    // This scans /proc, which takes long on a busy machine.
+    let cpu_after = subject.cpu();
     subject.check()?;
     outcome?;
     let batches_after = subject.histogram("eider_commit_messages").await;
