@@ -41,7 +41,7 @@ pub struct Dsn {
 struct Parameter {
     name: String,
     value: String,
-    /// What messages call it. This is its position if its name may be part of a password that was not percent-encoded.
+    /// Names the parameter in messages: by its position if its name may be part of a password that was not percent-encoded.
     label: String,
 }
 

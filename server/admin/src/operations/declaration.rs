@@ -80,7 +80,7 @@ pub struct Wording {
     pub title: &'static str,
     /// The message after success. Without it, the result is shown.
     pub success: &'static str,
-    /// What the confirmation says, if the operation is destructive.
+    /// The warning in the confirmation form, if the operation is destructive.
     pub warning: &'static str,
 }
 

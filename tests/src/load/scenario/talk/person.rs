@@ -27,7 +27,7 @@ const AWAKE: Duration = Duration::from_millis(200);
 /// How much longer it waits for a message that is late.
 const MESSAGE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What the schedule tells a person to do.
+/// An instruction from the schedule to one person.
 pub enum Cue {
     Type(To),
     /// Send the message that is due at this time.
@@ -36,7 +36,7 @@ pub enum Cue {
     Wake(Instant),
 }
 
-/// What has arrived since the beginning of a measurement.
+/// The arrivals and errors since the start of a measurement.
 #[derive(Clone)]
 pub struct Counts {
     /// Earlier messages belong to another measurement.

@@ -1,4 +1,4 @@
-//! Who writes to whom, and when. Messages are due at random times, whatever the server does.
+//! Chooses the sender, recipient and time of each message. Messages are due at random times, whatever the server does.
 
 use std::collections::VecDeque;
 use std::ops::Range;

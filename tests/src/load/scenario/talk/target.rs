@@ -1,4 +1,4 @@
-//! What the people talk through: one server, a cluster or a bare relay.
+//! The system under test: one server, a cluster or a bare relay.
 
 use std::net::Ipv4Addr;
 
