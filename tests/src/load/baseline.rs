@@ -11,7 +11,7 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result};
 
 /// A command that runs this binary as a helper process.
-fn part(arguments: &[&str]) -> Result<Command> {
+fn helper_command(arguments: &[&str]) -> Result<Command> {
     let mut command = Command::new(std::env::current_exe()?);
     command.args(arguments).stdout(Stdio::piped());
     Ok(command)

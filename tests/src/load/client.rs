@@ -19,13 +19,13 @@ pub const RESOURCE: &str = "load";
 
 /// The features that a client enables after login.
 #[derive(Debug, Clone, Copy)]
-pub struct Wishes {
+pub struct Features {
     /// Stream management with resumption.
     pub management: bool,
     pub carbons: bool,
 }
 
-impl Wishes {
+impl Features {
     /// The features that modern clients enable.
     pub const ALL: Self = Self {
         management: true,
@@ -58,9 +58,9 @@ impl Clients {
     }
 
     /// Logs in, binds, asks for the roster and becomes available.
-    pub async fn login(&self, index: u32, wishes: Wishes) -> Result<Connection> {
+    pub async fn login(&self, index: u32, enable: Features) -> Result<Connection> {
         let (mut connection, features) = self.authenticate(index).await?;
-        self.bind(&mut connection, &features, RESOURCE, wishes)
+        self.bind(&mut connection, &features, RESOURCE, enable)
             .await?;
         Ok(connection)
     }
@@ -68,7 +68,7 @@ impl Clients {
     /// Logs in as clients do today, with any localpart and resource.
     pub async fn login_as(&self, name: &str, resource: &str) -> Result<Connection> {
         let (mut connection, features) = self.authenticate_as(0, name).await?;
-        self.bind(&mut connection, &features, resource, Wishes::ALL)
+        self.bind(&mut connection, &features, resource, Features::ALL)
             .await?;
         Ok(connection)
     }
@@ -82,8 +82,7 @@ impl Clients {
         let host = &self.endpoint.host;
         let mut connection = connect(&self.endpoint, index).await?;
         let features = connection.open(host).await?;
-        let hash = [Hash::Sha256, Hash::Sha1].into_iter();
-        let hash = hash
+        let hash = [Hash::Sha256, Hash::Sha1]
             .into_iter()
             .find(|h| contains(&features, &format!(">{}<", h.mechanism())));
         let hash =
@@ -114,7 +113,7 @@ impl Clients {
         connection: &mut Connection,
         features: &[u8],
         resource: &str,
-        wishes: Wishes,
+        enable: Features,
     ) -> Result<()> {
         connection.push(&format!(
             "<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'>\
@@ -126,7 +125,7 @@ impl Clients {
             "bind: {}",
             shown(&bound)
         );
-        if wishes.management && contains(features, "urn:xmpp:sm:3") {
+        if enable.management && contains(features, "urn:xmpp:sm:3") {
             connection.push("<enable xmlns='urn:xmpp:sm:3' resume='true'/>");
             let enabled = connection.answer().await?;
             ensure!(
@@ -141,16 +140,17 @@ impl Clients {
             });
         }
         connection.push_stanza("<iq type='get' id='r'><query xmlns='jabber:iq:roster'/></iq>");
-        if wishes.carbons {
+        if enable.carbons {
             connection
                 .push_stanza("<iq type='set' id='c'><enable xmlns='urn:xmpp:carbons:2'/></iq>");
         }
         connection.push_stanza("<presence/>");
-        let own = format!("{}/", self.endpoint.host);
+        let host_and_slash = format!("{}/", self.endpoint.host);
         connection
             .wait_for(|e| {
                 e.starts_with(b"<presence")
-                    && attribute(e, "from").is_some_and(|f| f.contains(&own) && is_to_self(f, e))
+                    && attribute(e, "from")
+                        .is_some_and(|f| f.contains(&host_and_slash) && is_to_self(f, e))
             })
             .await?;
         Ok(())
@@ -173,7 +173,7 @@ impl Clients {
                 return Ok((connection, true));
             }
         }
-        self.bind(&mut connection, &features, RESOURCE, Wishes::ALL)
+        self.bind(&mut connection, &features, RESOURCE, Features::ALL)
             .await?;
         Ok((connection, false))
     }
@@ -184,23 +184,24 @@ impl Clients {
         &self,
         range: Range<u32>,
         at_once: usize,
-        wishes: Wishes,
+        enable: Features,
         limit: Duration,
     ) -> Result<Vec<Connection>> {
         let (first, count) = (range.start, range.len());
         let (release, released) = watch::channel(false);
-        let in_turn = Arc::new(Semaphore::new(at_once));
-        let ready = Arc::new(Semaphore::new(0));
+        let login_permits = Arc::new(Semaphore::new(at_once));
+        let logged_in = Arc::new(Semaphore::new(0));
         let mut tasks = JoinSet::new();
         for index in range {
-            let (clients, in_turn, ready) = (self.clone(), in_turn.clone(), ready.clone());
+            let (clients, login_permits, logged_in) =
+                (self.clone(), login_permits.clone(), logged_in.clone());
             let released = released.clone();
             tasks.spawn(async move {
-                let turn = in_turn.acquire().await?;
-                let connection = clients.login(index, wishes).await;
-                drop(turn);
+                let permit = login_permits.acquire().await?;
+                let connection = clients.login(index, enable).await;
+                drop(permit);
                 let connection = connection.with_context(|| format!("account {index}"))?;
-                ready.add_permits(1);
+                logged_in.add_permits(1);
                 let connection = hold(connection, released).await;
                 connection
                     .map(|c| (index, c))
@@ -209,13 +210,13 @@ impl Clients {
         }
         let all = u32::try_from(count)?;
         tokio::select! {
-            _ = ready.acquire_many(all) => {}
+            _ = logged_in.acquire_many(all) => {}
             Some(failed) = tasks.join_next() => {
                 failed??;
             }
             () = tokio::time::sleep(limit) => {
-                let there = ready.available_permits();
-                bail!("after {limit:?} only {there} of {count} had logged in");
+                let so_far = logged_in.available_permits();
+                bail!("after {limit:?} only {so_far} of {count} had logged in");
             }
         }
         release.send_replace(true);
@@ -232,15 +233,15 @@ impl Clients {
 /// Logs in each account at its own endpoint, 16 at a time within `limit`. Returns the JIDs and connections in the same order.
 pub async fn login_each(
     accounts: &[(Clients, u32)],
-    wishes: Wishes,
+    enable: Features,
     limit: Duration,
 ) -> Result<Vec<(String, Connection)>> {
     let mut all = Vec::new();
-    for some in accounts.chunks(16) {
-        let logins = some.iter().map(|(clients, account)| async move {
+    for chunk in accounts.chunks(16) {
+        let logins = chunk.iter().map(|(clients, account)| async move {
             anyhow::Ok((
                 clients.jid(*account),
-                clients.login(*account, wishes).await?,
+                clients.login(*account, enable).await?,
             ))
         });
         all.extend(tokio::time::timeout(limit, try_join_all(logins)).await??);

@@ -20,7 +20,7 @@ use super::wire::{Event, Scanner, attribute};
 /// The default of [`Connection::stanzas_per_request`].
 const STANZAS_PER_REQUEST: u32 = 10;
 
-/// Stream management as this side sees it.
+/// The client's stream management state (XEP-0198).
 #[derive(Debug, Default, Clone)]
 pub struct Management {
     /// The id to resume with.
@@ -171,9 +171,9 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Connection<T> {
                 }
             }
         }
-        let done = self.scanner.done();
-        self.input.advance(done);
-        self.scanner.consumed(done);
+        let consumable = self.scanner.consumable();
+        self.input.advance(consumable);
+        self.scanner.consumed(consumable);
         if self.input.is_empty() {
             // Free the buffer, so that idle connections cost the load generator little memory.
             self.input = BytesMut::new();
@@ -195,9 +195,9 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Connection<T> {
                     Event::Element(range) => self.input[range.clone()].to_vec(),
                     _ => Vec::new(),
                 };
-                let done = self.scanner.done();
-                self.input.advance(done);
-                self.scanner.consumed(done);
+                let consumable = self.scanner.consumable();
+                self.input.advance(consumable);
+                self.scanner.consumed(consumable);
                 return Ok((event, bytes));
             }
             std::future::poll_fn(|context| self.poll_progress(context)).await?;
@@ -222,7 +222,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Connection<T> {
     }
 
     /// The next element that matches. Others are counted and dropped.
-    pub async fn wait_for(&mut self, fits: impl Fn(&[u8]) -> bool) -> Result<Vec<u8>> {
+    pub async fn wait_for(&mut self, is_wanted: impl Fn(&[u8]) -> bool) -> Result<Vec<u8>> {
         loop {
             let (event, element) = self.next_event().await?;
             ensure!(event != Event::Close, "the server closed the stream");
@@ -237,7 +237,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin> Connection<T> {
             }
             let failed = element.starts_with(b"<stream:error");
             ensure!(!failed, "{}", String::from_utf8_lossy(&element));
-            if matches!(event, Event::Element(_)) && fits(&element) {
+            if matches!(event, Event::Element(_)) && is_wanted(&element) {
                 return Ok(element);
             }
         }

@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 use super::baseline::echo::Echo;
 use super::report::Row;
 use super::server::{Members, Nodes, Server};
-use super::stats::{Latencies, per_op_us};
+use super::stats::{CpuTime, Latencies, per_op_us};
 
 /// The tasks that generate load. They return only on failure.
 pub type Workers = JoinSet<Result<Infallible>>;
@@ -23,7 +23,7 @@ pub type Workers = JoinSet<Result<Infallible>>;
 pub struct Meter {
     operations: AtomicU64,
     measuring: AtomicBool,
-    rests: watch::Sender<bool>,
+    paused: watch::Sender<bool>,
     latencies: Mutex<Vec<Arc<Mutex<Latencies>>>>,
 }
 
@@ -45,29 +45,29 @@ impl Meter {
         }
     }
 
-    /// Pauses or resumes the workers that call [`Recorder::turn`].
-    pub fn rest(&self, rests: bool) {
-        self.rests.send_replace(rests);
+    /// Pauses or resumes the workers that call [`Recorder::wait_while_paused`].
+    pub fn set_paused(&self, paused: bool) {
+        self.paused.send_replace(paused);
     }
 
     /// Blocks for `time`, and returns the number of operations and their latencies.
     pub fn sample(&self, time: Duration) -> (u64, Latencies) {
-        let before = self.done();
+        let before = self.operations();
         self.measuring.store(true, Ordering::Relaxed);
         std::thread::sleep(time);
         self.measuring.store(false, Ordering::Relaxed);
-        (self.done() - before, self.merged())
+        (self.operations() - before, self.take_latencies())
     }
 
     /// The number of operations so far.
-    pub fn done(&self) -> u64 {
+    pub fn operations(&self) -> u64 {
         self.operations.load(Ordering::Relaxed)
     }
 
-    fn merged(&self) -> Latencies {
+    fn take_latencies(&self) -> Latencies {
         let mut all = Latencies::default();
-        for one in self.latencies.lock().iter() {
-            all.merge(std::mem::take(&mut *one.lock()));
+        for of_worker in self.latencies.lock().iter() {
+            all.merge(std::mem::take(&mut *of_worker.lock()));
         }
         all
     }
@@ -75,14 +75,14 @@ impl Meter {
 
 impl Recorder {
     /// Records one operation and its latency.
-    pub fn done(&self, nanoseconds: u64) {
+    pub fn record(&self, nanoseconds: u64) {
         self.count(1);
         self.latency(nanoseconds);
     }
 
     /// Waits while something else is measured.
-    pub async fn turn(&self) {
-        let _ = self.meter.rests.subscribe().wait_for(|rests| !rests).await;
+    pub async fn wait_while_paused(&self) {
+        let _ = self.meter.paused.subscribe().wait_for(|on| !on).await;
     }
 
     /// Records operations without a latency.
@@ -113,16 +113,20 @@ pub enum Subject<'a> {
 }
 
 impl Subject<'_> {
-    fn cpu(&self) -> (Duration, Duration) {
+    fn cpu(&self) -> CpuTime {
         match self {
             Self::Server(server) => server.cpu(),
             Self::Two([one, other]) => {
-                let (server, database) = one.cpu();
-                (server + other.cpu().0, database)
+                let mut cpu = one.cpu();
+                cpu.server += other.cpu().server;
+                cpu
             }
             Self::Members(members) => members.cpu(),
             Self::Nodes(nodes) => nodes.cpu(),
-            Self::Echo(echo) => (echo.cpu(), Duration::ZERO),
+            Self::Echo(echo) => CpuTime {
+                server: echo.cpu(),
+                database: Duration::ZERO,
+            },
         }
     }
 
@@ -148,54 +152,60 @@ impl Subject<'_> {
 /// Runs the workers for a warm-up and a measured window, stops them, and returns the row.
 pub async fn window(
     subject: &mut Subject<'_>,
-    timing: (Duration, Duration),
+    (warm_up, time): (Duration, Duration),
     meter: &Arc<Meter>,
     mut workers: Workers,
     row: Row,
 ) -> Result<Row> {
-    undisturbed(&mut workers, timing.0).await?;
-    let row = stretch(subject, timing.1, meter, &mut workers, row).await;
+    supervise(&mut workers, warm_up).await?;
+    let row = measure_for(subject, time, meter, &mut workers, row).await;
     workers.shutdown().await;
     row
 }
 
 /// Measures for `time`, and leaves the workers running.
-pub async fn stretch(
+pub async fn measure_for(
     subject: &mut Subject<'_>,
     time: Duration,
     meter: &Arc<Meter>,
     workers: &mut Workers,
     row: Row,
 ) -> Result<Row> {
-    let batches = subject.histogram("eider_commit_messages").await;
-    let (begun, done, cpu) = (Instant::now(), meter.done(), subject.cpu());
+    let batches_before = subject.histogram("eider_commit_messages").await;
+    let begun = Instant::now();
+    let operations_before = meter.operations();
+    let cpu_before = subject.cpu();
     meter.measuring.store(true, Ordering::Relaxed);
-    let outcome = undisturbed(workers, time).await;
+    let outcome = supervise(workers, time).await;
     meter.measuring.store(false, Ordering::Relaxed);
     let took = begun.elapsed();
-    let operations = meter.done() - done;
+    let operations = meter.operations() - operations_before;
     // This scans /proc, which takes long on a busy machine.
     let cpu_after = subject.cpu();
     subject.check()?;
     outcome?;
     let batches_after = subject.histogram("eider_commit_messages").await;
-    let mut latencies = meter.merged();
-    let database = cpu_after.1 - cpu.1;
-    let batch = batches
+    let mut latencies = meter.take_latencies();
+    let database = cpu_after.database - cpu_before.database;
+    // The histogram's sum counts messages, and its count commits.
+    let committed = batches_before
         .zip(batches_after)
-        .map(|(a, b)| (b.0 - a.0, b.1 - a.1));
+        .map(|(before, after)| (after.0 - before.0, after.1 - before.1));
     Ok(Row {
-        server_us: Some(per_op_us(cpu_after.0 - cpu.0, operations)),
+        server_us: Some(per_op_us(cpu_after.server - cpu_before.server, operations)),
         database_us: (!database.is_zero()).then(|| per_op_us(database, operations)),
         per_second: Some(operations as f64 / took.as_secs_f64()),
         p50_ms: latencies.percentile_ms(50.0),
         p99_ms: latencies.percentile_ms(99.0),
-        batch: batch.filter(|b| b.1 > 0.0).map(|b| b.0 / b.1),
+        batch: committed
+            .filter(|(_, commits)| *commits > 0.0)
+            .map(|(messages, commits)| messages / commits),
         ..row
     })
 }
 
-async fn undisturbed(workers: &mut Workers, time: Duration) -> Result<()> {
+/// Waits for `time`, and fails as soon as a worker fails.
+async fn supervise(workers: &mut Workers, time: Duration) -> Result<()> {
     match tokio::time::timeout(time, workers.join_next()).await {
         Err(_) => Ok(()),
         Ok(None) => bail!("no workers"),

@@ -261,7 +261,7 @@ impl RunOptions {
         eider.into_iter().chain(other).chain(rivals).collect()
     }
 
-    /// What is measured.
+    /// The scenarios that the command line names, or else all.
     pub fn chosen(&self) -> Vec<Scenario> {
         if self.scenarios.is_empty() {
             return Scenario::value_variants().to_vec();
@@ -269,10 +269,14 @@ impl RunOptions {
         self.scenarios.clone()
     }
 
-    /// Load before the timed window, and the window.
+    pub fn warm_up_time(&self) -> Duration {
+        Duration::from_secs(self.warmup.into())
+    }
+
+    /// The length of the warm-up, and that of the measured window.
     pub fn timing(&self) -> (Duration, Duration) {
         (
-            Duration::from_secs(self.warmup.into()),
+            self.warm_up_time(),
             Duration::from_secs(self.seconds.into()),
         )
     }

@@ -56,10 +56,11 @@ impl Pacer {
 
     /// Nanoseconds from the start at which send number `nth` of task `slot` is due.
     pub fn due_at(&self, slot: usize, nth: u64) -> u64 {
-        self.position_at(nth * self.slots.len() as u64 + slot as u64)
+        self.due_at_position(nth * self.slots.len() as u64 + slot as u64)
     }
 
-    fn position_at(&self, position: u64) -> u64 {
+    /// Nanoseconds from the start at which a send is due. `position` counts the sends of all tasks.
+    fn due_at_position(&self, position: u64) -> u64 {
         let tasks = self.slots.len() as u64;
         let position = if self.in_step {
             position / tasks * tasks
@@ -81,13 +82,13 @@ impl Pacer {
             let mut sent: u64 = 0;
             let tasks = pacer.slots.len() as u64;
             while !stopped.load(Ordering::Relaxed) {
-                let due = pacer.start + Duration::from_nanos(pacer.position_at(sent));
+                let due = pacer.start + Duration::from_nanos(pacer.due_at_position(sent));
                 let wait = due.saturating_duration_since(Instant::now());
                 if !wait.is_zero() {
                     std::thread::sleep(wait);
                 }
                 let now = pacer.now();
-                while pacer.position_at(sent) <= now && !stopped.load(Ordering::Relaxed) {
+                while pacer.due_at_position(sent) <= now && !stopped.load(Ordering::Relaxed) {
                     let slot = &pacer.slots[(sent % tasks) as usize];
                     slot.due.store(sent / tasks + 1, Ordering::Release);
                     slot.waker.wake();

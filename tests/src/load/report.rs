@@ -93,17 +93,17 @@ impl Report {
     }
 
     /// Replaces the repeated measurements of each row by their median and range.
-    pub fn keep_middles(&mut self) {
+    pub fn keep_medians(&mut self) {
         let mut groups: Vec<Vec<Row>> = Vec::new();
         for row in self.rows.drain(..) {
-            let is_like =
+            let is_same =
                 |other: &Row| (&other.scenario, &other.server) == (&row.scenario, &row.server);
-            match groups.iter_mut().find(|group| group.iter().any(is_like)) {
+            match groups.iter_mut().find(|group| group.iter().any(is_same)) {
                 Some(group) => group.push(row),
                 None => groups.push(vec![row]),
             }
         }
-        self.rows = groups.into_iter().map(middle).collect();
+        self.rows = groups.into_iter().map(median).collect();
     }
 
     /// The table, with each row's ratio to Eider's of the same scenario.
@@ -154,7 +154,7 @@ impl Report {
 }
 
 /// The median of repeated measurements. `rows` must not be empty.
-fn middle(mut rows: Vec<Row>) -> Row {
+fn median(mut rows: Vec<Row>) -> Row {
     rows.sort_by(|one, other| one.figure().total_cmp(&other.figure()));
     let (lowest, highest) = (rows[0].figure(), rows[rows.len() - 1].figure());
     let count = rows.len();

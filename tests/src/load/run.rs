@@ -50,11 +50,11 @@ pub async fn run(options: Options) -> Result<()> {
             seconds,
             rate,
         }) => insert::insert(&url, batch, seconds, rate).await,
-        None => whole(&options.run).await,
+        None => run_and_report(&options.run).await,
     }
 }
 
-async fn whole(options: &RunOptions) -> Result<()> {
+async fn run_and_report(options: &RunOptions) -> Result<()> {
     let limit = getrlimit(Resource::Nofile);
     setrlimit(
         Resource::Nofile,
@@ -65,7 +65,7 @@ async fn whole(options: &RunOptions) -> Result<()> {
     )?;
     let directory = Directory::make()?;
     let chosen = options.chosen();
-    let archives = [
+    let per_engine = [
         Scenario::Archive,
         Scenario::Room,
         Scenario::Federation,
@@ -74,8 +74,8 @@ async fn whole(options: &RunOptions) -> Result<()> {
         Scenario::Import,
         Scenario::Pubsub,
     ];
-    let on_postgres = options.engine.contains(&Engine::Postgres)
-        && archives.iter().any(|archives| chosen.contains(archives))
+    let needs_postgres = options.engine.contains(&Engine::Postgres)
+        && per_engine.iter().any(|scenario| chosen.contains(scenario))
         || chosen.contains(&Scenario::Cluster)
         || chosen.contains(&Scenario::ArchiveMove)
         || chosen.contains(&Scenario::Talk) && options.talk.talk_setups != [Setup::Sqlite]
@@ -83,7 +83,7 @@ async fn whole(options: &RunOptions) -> Result<()> {
     let eider = options.kinds().contains(&Kind::Eider);
     let site = Site {
         certificate: Certificate::make(&directory.0, HOST)?,
-        postgres: if on_postgres {
+        postgres: if needs_postgres {
             Some(Postgres::start(&directory.0).await.context("PostgreSQL")?)
         } else {
             None
@@ -109,10 +109,10 @@ async fn whole(options: &RunOptions) -> Result<()> {
         report.ejabberd_version = ejabberd_version(&site)?;
     }
     let interrupted = tokio::select! {
-        outcome = all(&site, options, &mut report) => { outcome?; false }
+        outcome = run_rounds(&site, options, &mut report) => { outcome?; false }
         _ = tokio::signal::ctrl_c() => true,
     };
-    report.keep_middles();
+    report.keep_medians();
     if options.json {
         println!("{}", report.json()?);
     } else {
@@ -122,7 +122,7 @@ async fn whole(options: &RunOptions) -> Result<()> {
     Ok(())
 }
 
-async fn all(site: &Site, options: &RunOptions, report: &mut Report) -> Result<()> {
+async fn run_rounds(site: &Site, options: &RunOptions, report: &mut Report) -> Result<()> {
     for _ in 0..options.rounds {
         for scenario in options.chosen() {
             let mut run = Run {

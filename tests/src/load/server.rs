@@ -25,6 +25,7 @@ use super::connection::Endpoint;
 use super::postgres::Postgres;
 use super::process::{self, Guard};
 use super::scram::KeyCache;
+use super::stats::CpuTime;
 use super::transport::Way;
 use crate::harness::postgres::new_directory;
 use crate::harness::{free_port, http_get, log_tail};
@@ -61,7 +62,6 @@ impl Kind {
         matches!(self, Self::Prosody | Self::Ejabberd)
     }
 
-    /// Its name.
     pub fn name(self) -> &'static str {
         match self {
             Self::Eider => "eider",
@@ -82,7 +82,6 @@ pub enum Engine {
 }
 
 impl Engine {
-    /// Its name.
     pub fn name(self) -> &'static str {
         match self {
             Self::Sqlite => "sqlite",
@@ -143,13 +142,12 @@ impl Rosters {
 pub struct Plan {
     /// Accounts `u0`, `u1` and so on.
     pub accounts: u32,
-    /// Their rosters.
     pub rosters: Rosters,
     /// What happens to messages.
     pub archive: Archive,
     /// Where Eider keeps everything, and rivals their archive.
     pub engine: Engine,
-    /// Its host. If that is an IP address, the server federates there on the standard port.
+    /// The XMPP domain. If that is an IP address, the server federates there on the standard port.
     pub host: &'static str,
 }
 
@@ -221,9 +219,9 @@ pub struct Ports {
 struct Prepared {
     command: Command,
     /// The root process of its database.
-    database: Option<u32>,
+    database_pid: Option<u32>,
     /// A file that appears once the server has created its accounts at startup.
-    marker: Option<PathBuf>,
+    ready_marker: Option<PathBuf>,
 }
 
 /// A running server.
@@ -231,7 +229,7 @@ pub struct Server {
     pub kind: Kind,
     pub ports: Ports,
     /// From starting the process until it answered a stream header.
-    pub ready: Duration,
+    pub startup_time: Duration,
     guard: Option<Guard>,
     prepared: Prepared,
     directory: PathBuf,
@@ -239,7 +237,7 @@ pub struct Server {
 }
 
 impl Server {
-    /// Makes a directory with configuration and accounts, starts the server and waits until it answers.
+    /// Creates a directory with configuration and accounts, starts the server and waits until it answers.
     pub async fn start(kind: Kind, site: &Site, plan: &Plan) -> Result<Self> {
         Self::start_as(kind, site, plan, None).await
     }
@@ -277,11 +275,10 @@ impl Server {
             endpoint,
             keys: site.keys.clone(),
         };
-        let ready = Duration::ZERO;
         let mut server = Self {
             kind,
             ports,
-            ready,
+            startup_time: Duration::ZERO,
             guard: None,
             prepared,
             directory,
@@ -337,7 +334,7 @@ impl Server {
         Ok(())
     }
 
-    /// Whether the process has ended, by itself or by a signal.
+    /// Whether the process has exited or was killed.
     pub fn has_ended(&mut self) -> bool {
         self.guard
             .as_mut()
@@ -370,17 +367,22 @@ impl Server {
         let begun = Instant::now();
         let mut guard = Guard::spawn(self.kind.name(), &mut self.prepared.command)?;
         // Another process might be answering on the port, and would get the clients' messages.
-        while !(answers(&self.clients.endpoint).await
+        while !(answers_stream_header(&self.clients.endpoint).await
             && process::listens(guard.pid(), self.ports.starttls))
         {
-            if let Err(error) = guard.check().and_then(|()| within(begun)) {
+            if let Err(error) = guard.check().and_then(|()| check_startup_timeout(begun)) {
                 return Err(error.context(log_tail(&self.directory.join("output.log"))));
             }
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
-        self.ready = begun.elapsed();
-        while self.prepared.marker.as_ref().is_some_and(|m| !m.exists()) {
-            guard.check().and_then(|()| within(begun))?;
+        self.startup_time = begun.elapsed();
+        while self
+            .prepared
+            .ready_marker
+            .as_ref()
+            .is_some_and(|m| !m.exists())
+        {
+            guard.check().and_then(|()| check_startup_timeout(begun))?;
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
         self.guard = Some(guard);
@@ -408,12 +410,16 @@ impl Server {
     }
 
     /// CPU time so far: of the server's process tree, and of its database's.
-    pub fn cpu(&self) -> (Duration, Duration) {
+    pub fn cpu(&self) -> CpuTime {
         let server = self.guard.as_ref().map(|g| process::cpu(g.pid()));
-        (
-            server.unwrap_or_default(),
-            self.prepared.database.map(process::cpu).unwrap_or_default(),
-        )
+        CpuTime {
+            server: server.unwrap_or_default(),
+            database: self
+                .prepared
+                .database_pid
+                .map(process::cpu)
+                .unwrap_or_default(),
+        }
     }
 
     /// Resident memory of the server's process tree, in KiB.
@@ -475,7 +481,7 @@ impl Drop for Server {
     }
 }
 
-fn within(begun: Instant) -> Result<()> {
+fn check_startup_timeout(begun: Instant) -> Result<()> {
     anyhow::ensure!(
         begun.elapsed() < Duration::from_secs(60),
         "no answer within 60 s"
@@ -484,24 +490,24 @@ fn within(begun: Instant) -> Result<()> {
 }
 
 /// Whether a stream header is answered with features.
-async fn answers(Endpoint { address, host, .. }: &Endpoint) -> bool {
-    let ask = async {
+async fn answers_stream_header(Endpoint { address, host, .. }: &Endpoint) -> bool {
+    let probe = async {
         let mut tcp = TcpStream::connect(address).await?;
         let header = format!(
             "<?xml version='1.0'?><stream:stream to='{host}' version='1.0' xmlns='jabber:client' \
              xmlns:stream='http://etherx.jabber.org/streams'>"
         );
         tcp.write_all(header.as_bytes()).await?;
-        let (mut seen, mut buffer) = (Vec::new(), [0; 2048]);
-        while !super::wire::contains(&seen, "<starttls") {
+        let (mut received, mut buffer) = (Vec::new(), [0; 2048]);
+        while !super::wire::contains(&received, "<starttls") {
             match tcp.read(&mut buffer).await? {
                 0 => bail!("closed"),
-                n => seen.extend_from_slice(&buffer[..n]),
+                n => received.extend_from_slice(&buffer[..n]),
             }
         }
         anyhow::Ok(())
     };
-    tokio::time::timeout(Duration::from_secs(2), ask)
+    tokio::time::timeout(Duration::from_secs(2), probe)
         .await
         .is_ok_and(|r| r.is_ok())
 }

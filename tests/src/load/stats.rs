@@ -2,6 +2,13 @@
 
 use std::time::Duration;
 
+/// The CPU time that has been used so far.
+#[derive(Debug, Clone, Copy)]
+pub struct CpuTime {
+    pub server: Duration,
+    pub database: Duration,
+}
+
 /// Latencies in nanoseconds.
 #[derive(Debug, Default, Clone)]
 pub struct Latencies(Vec<u64>);

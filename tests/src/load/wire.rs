@@ -19,37 +19,38 @@ pub enum Event {
 /// owner of the buffer reports with [`Scanner::consumed`] what it has dropped from the front.
 #[derive(Debug, Default)]
 pub struct Scanner {
+    /// The number of open elements below the stream header.
     depth: u32,
-    start: usize,
-    at: usize,
+    element_start: usize,
+    position: usize,
 }
 
 impl Scanner {
     /// The next event in `buffer`, or `None` until more bytes have come.
     pub fn next(&mut self, buffer: &[u8]) -> Option<Event> {
         loop {
-            let open = self.at + memchr(b'<', buffer.get(self.at..)?)?;
-            self.at = open;
+            let open = self.position + memchr(b'<', buffer.get(self.position..)?)?;
+            self.position = open;
             let end = tag_end(buffer, open + 1)?;
             let tag = &buffer[open..=end];
-            self.at = end + 1;
+            self.position = end + 1;
             match tag.get(1) {
                 Some(b'?') => {}
                 Some(b'/') if self.depth == 0 => return Some(Event::Close),
                 Some(b'/') => {
                     self.depth -= 1;
                     if self.depth == 0 {
-                        return Some(Event::Element(self.start..self.at));
+                        return Some(Event::Element(self.element_start..self.position));
                     }
                 }
                 _ if tag.starts_with(b"<stream:stream") => return Some(Event::Open),
                 _ => {
                     if self.depth == 0 {
-                        self.start = open;
+                        self.element_start = open;
                     }
                     if tag.ends_with(b"/>") {
                         if self.depth == 0 {
-                            return Some(Event::Element(open..self.at));
+                            return Some(Event::Element(open..self.position));
                         }
                     } else {
                         self.depth += 1;
@@ -60,14 +61,18 @@ impl Scanner {
     }
 
     /// How many bytes at the front of the buffer are no longer needed.
-    pub fn done(&self) -> usize {
-        if self.depth == 0 { self.at } else { self.start }
+    pub fn consumable(&self) -> usize {
+        if self.depth == 0 {
+            self.position
+        } else {
+            self.element_start
+        }
     }
 
     /// Records that `bytes` were dropped from the front of the buffer.
     pub fn consumed(&mut self, bytes: usize) {
-        self.at -= bytes;
-        self.start = self.start.saturating_sub(bytes);
+        self.position -= bytes;
+        self.element_start = self.element_start.saturating_sub(bytes);
     }
 }
 
@@ -133,9 +138,9 @@ mod tests {
                     events.push(format!("{event:?}"));
                 }
             }
-            let done = scanner.done();
-            buffer.drain(..done);
-            scanner.consumed(done);
+            let consumable = scanner.consumable();
+            buffer.drain(..consumable);
+            scanner.consumed(consumable);
         }
         assert_eq!(
             events,

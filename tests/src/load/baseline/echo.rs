@@ -61,13 +61,13 @@ async fn relay(listener: TcpListener, acceptor: TlsAcceptor, size: usize) -> Res
         // The connection that checks whether the port is open sends no handshake.
         group.extend(acceptor.accept(tcp).await);
         if group.len() == size {
-            tokio::spawn(pass_on(std::mem::take(&mut group)));
+            tokio::spawn(relay_group(std::mem::take(&mut group)));
         }
     }
 }
 
 /// Copies between the two clients of a pair, or from the first client of a larger group to all others.
-async fn pass_on(mut group: Vec<server::TlsStream<TcpStream>>) -> Result<()> {
+async fn relay_group(mut group: Vec<server::TlsStream<TcpStream>>) -> Result<()> {
     let (first, others) = group.split_first_mut().context("the group is empty")?;
     if let [second] = &mut *others {
         tokio::io::copy_bidirectional(first, second).await?;
@@ -141,7 +141,7 @@ impl Echo {
             .context("the run's directory is not UTF-8")?;
         let guard = Guard::spawn(
             "echo",
-            super::part(&["echo", &port.to_string(), directory])?.args(flags),
+            super::helper_command(&["echo", &port.to_string(), directory])?.args(flags),
         )?;
         let address = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), port);
         let begun = Instant::now();

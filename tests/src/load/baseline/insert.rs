@@ -33,7 +33,7 @@ pub async fn insert(url: &str, batch: u32, seconds: u32, rate: u32) -> Result<()
     let (begun, mut messages) = (Instant::now(), 0_u64);
     let limit = Duration::from_secs(seconds.into());
     while begun.elapsed() < limit {
-        bound(messages, batch).execute(&mut connection).await?;
+        statement(messages, batch).execute(&mut connection).await?;
         messages += u64::from(batch);
         if rate > 0 {
             let due = Duration::from_secs_f64(messages as f64 / f64::from(rate));
@@ -52,7 +52,7 @@ pub async fn insert(url: &str, batch: u32, seconds: u32, rate: u32) -> Result<()
 }
 
 /// One statement with the rows of `batch` messages: a compact row for each side, as Eider's own statement has them.
-fn bound<'q>(first: u64, batch: u32) -> Query<'q, Database, PgArguments> {
+fn statement<'q>(first: u64, batch: u32) -> Query<'q, Database, PgArguments> {
     let (mut owners, mut positions, mut stanzas) = (Vec::new(), Vec::new(), Vec::new());
     let (mut peers, mut resources, mut words) = (Vec::new(), Vec::new(), Vec::new());
     for n in (first..).take(batch as usize) {
@@ -100,11 +100,11 @@ pub async fn measure(
     let url = postgres.database("bare").await?;
     // Opening the storage creates the tables.
     drop(eider_storage::open(&Config::Postgres(PostgresConfig::new(&url))).await?);
-    let whole = batch.round().max(1.0);
+    let whole_batch = batch.round().max(1.0);
     let arguments = [
         "insert",
         &url,
-        &whole.to_string(),
+        &whole_batch.to_string(),
         &seconds.to_string(),
         &rate.to_string(),
     ]
@@ -112,7 +112,7 @@ pub async fn measure(
     let before = process::cpu(postgres.pid()?);
     let output = tokio::task::spawn_blocking(move || {
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-        super::part(&arguments)?
+        super::helper_command(&arguments)?
             .stderr(std::process::Stdio::inherit())
             .output()
             .context("inserting bare")
@@ -127,7 +127,7 @@ pub async fn measure(
             done.messages,
         )),
         per_second: Some(done.messages as f64 / done.seconds),
-        batch: Some(whole),
+        batch: Some(whole_batch),
         ..Row::new(scenario, "bare insert").note("the same rows, binary UNNEST, same batch size")
     })
 }

@@ -3,7 +3,7 @@
 
 use anyhow::Result;
 
-use super::chat::{Pace, one};
+use super::chat::{Pace, chat_row};
 use super::{Run, failed};
 use crate::load::baseline::{commit, insert};
 use crate::load::report::Row;
@@ -28,10 +28,10 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     Ok(())
 }
 
-async fn both_engines(run: &mut Run<'_>, pace: Pace, rivals: bool) -> Result<()> {
+async fn both_engines(run: &mut Run<'_>, pace: Pace, with_rivals: bool) -> Result<()> {
     for engine in run.options.engine.clone() {
         for kind in run.options.kinds() {
-            if kind.is_rival() && (!rivals || engine != Engine::Postgres) {
+            if kind.is_rival() && (!with_rivals || engine != Engine::Postgres) {
                 continue;
             }
             let plan = Plan {
@@ -41,12 +41,12 @@ async fn both_engines(run: &mut Run<'_>, pace: Pace, rivals: bool) -> Result<()>
             };
             let scenario = format!("archived chat, {}, {}", engine.name(), pace.name());
             let row = Row::new(&scenario, kind.name());
-            match one(run, kind, &plan, pace, row).await {
+            match chat_row(run, kind, &plan, pace, row).await {
                 Ok(row) => {
                     let batch = row.batch;
                     run.report.add(row);
                     if let (Some(batch), Engine::Postgres) = (batch, engine) {
-                        bare(run, &scenario, batch, pace).await?;
+                        add_baseline(run, &scenario, batch, pace).await?;
                     }
                 }
                 Err(error) => failed(&scenario, kind.name(), &error),
@@ -56,7 +56,7 @@ async fn both_engines(run: &mut Run<'_>, pace: Pace, rivals: bool) -> Result<()>
     Ok(())
 }
 
-async fn bare(run: &mut Run<'_>, scenario: &str, batch: f64, pace: Pace) -> Result<()> {
+async fn add_baseline(run: &mut Run<'_>, scenario: &str, batch: f64, pace: Pace) -> Result<()> {
     let rate = pace.rate().unwrap_or(0);
     let row = insert::measure(run.site, scenario, batch, run.options.seconds, rate).await?;
     run.report.add(row);

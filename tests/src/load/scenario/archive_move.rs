@@ -6,10 +6,10 @@ use anyhow::{Context, Result, ensure};
 use tokio::time::{Instant, sleep};
 
 use super::chat::{Chat, Pace};
-use super::import::{BASELINE_WINDOWS, LOGIN_TIMEOUT, p99, spawn, timed};
+use super::import::{BASELINE_WINDOWS, LOGIN_TIMEOUT, spawn_eider, wait_timed, window_p99};
 use super::{Run, failed};
 use crate::harness::archives::{PROGRESS, UNFINISHED};
-use crate::load::client::Wishes;
+use crate::load::client::Features;
 use crate::load::postgres::Postgres;
 use crate::load::process;
 use crate::load::report::Row;
@@ -59,20 +59,21 @@ async fn one_size(run: &mut Run<'_>, rows: u32) -> Result<f64> {
     let (main, archive) = (site.postgres()?, Postgres::start(&site.directory).await?);
     let url = archive.database(ARCHIVE).await?;
     let mut server = Server::start(Kind::Eider, site, &plan).await?;
-    let each = rows / plan.accounts;
-    ensure!(each > 1, "{rows} rows are too few for so many pairs");
-    fill(main, each).await?;
+    let rows_each = rows / plan.accounts;
+    ensure!(rows_each > 1, "{rows} rows are too few for so many pairs");
+    fill(main, rows_each).await?;
 
     let clients = server.clients();
-    let connections = clients.login_all(0..2 * options.pairs, 8, Wishes::ALL, LOGIN_TIMEOUT);
+    let connections = clients.login_all(0..2 * options.pairs, 8, Features::ALL, LOGIN_TIMEOUT);
     let pace = Pace::Rate(*options.rate.first().context("no rate")?);
     let mut chat = Chat::begin(&clients, 0, connections.await?, pace)?;
-    sleep(options.timing().0).await;
-    let (quiet, mut before) = (Written::by(main).await?, Vec::new());
+    sleep(options.warm_up_time()).await;
+    let (baseline, mut before) = (WriteTotals::read(main).await?, Vec::new());
     for _ in 0..BASELINE_WINDOWS {
-        before.push(p99(&mut chat, &mut server).await?);
+        before.push(window_p99(&mut chat, &mut server).await?);
     }
-    let (archive_start, start) = (Written::by(&archive).await?, Written::by(main).await?);
+    let archive_start = WriteTotals::read(&archive).await?;
+    let move_start = WriteTotals::read(main).await?;
 
     let pid = server.pid().context("the server has exited")?;
     process::reset_peak(pid)?;
@@ -82,8 +83,8 @@ async fn one_size(run: &mut Run<'_>, rows: u32) -> Result<f64> {
     let seconds = began.elapsed().as_secs_f64();
     let peak = process::peak_kib(pid).context("the server has exited")?;
     drop(chat);
-    let chatted = start.at.elapsed().as_secs_f64();
-    let moved = count_moved(main, &archive, plan.accounts, each).await?;
+    let chat_seconds = move_start.at.elapsed().as_secs_f64();
+    let moved = count_moved(main, &archive, plan.accounts, rows_each).await?;
 
     let mut add = |name: &str, value: f64, unit: &'static str| report(run, rows, name, value, unit);
     add("rate", moved / seconds, "rows/s");
@@ -100,11 +101,13 @@ async fn one_size(run: &mut Run<'_>, rows: u32) -> Result<f64> {
     // Autovacuum would do this later, so it is part of the cost.
     main.ask_in(MAIN, "VACUUM archive_2026_01").await?;
     archive.ask_in(ARCHIVE, "VACUUM archive").await?;
-    let (end, archive_end) = (Written::by(main).await?, Written::by(&archive).await?);
-    let chat_share = chatted / (start.at - quiet.at).as_secs_f64();
+    let end = WriteTotals::read(main).await?;
+    let archive_end = WriteTotals::read(&archive).await?;
+    // The chat's own writes are estimated from the baseline windows, and subtracted.
+    let chat_share = chat_seconds / (move_start.at - baseline.at).as_secs_f64();
     for (index, kind) in ["WAL", "table writes"].into_iter().enumerate() {
-        let of_chat = (start.bytes[index] - quiet.bytes[index]) * chat_share;
-        let bytes = end.bytes[index] - start.bytes[index] - of_chat;
+        let of_chat = (move_start.bytes[index] - baseline.bytes[index]) * chat_share;
+        let bytes = end.bytes[index] - move_start.bytes[index] - of_chat;
         add(&format!("main database's {kind}"), bytes / moved, "B/row");
         let bytes = archive_end.bytes[index] - archive_start.bytes[index];
         let name = format!("archive database's {kind}");
@@ -118,7 +121,7 @@ async fn one_size(run: &mut Run<'_>, rows: u32) -> Result<f64> {
 
 /// Gives each account delivered messages from January 2026. Every round of messages has its own order of accounts, so that an
 /// account's rows are scattered as on a real service, and the mover gains nothing from reading neighbours.
-async fn fill(main: &Postgres, each: u32) -> Result<()> {
+async fn fill(main: &Postgres, rows_each: u32) -> Result<()> {
     // Otherwise the server would compute the spans beside the chat.
     let began = Instant::now();
     let closed = "SELECT closed_below::bigint FROM archive_months";
@@ -132,15 +135,15 @@ async fn fill(main: &Postgres, each: u32) -> Result<()> {
          INSERT INTO archive_2026_01 (owner, pos, month, at, flags, kind, peer, own_bytes, words)
          SELECT owner, n, 24312, 1767225600000000 + n, 1, 1, peer, stanza::bytea, text
          FROM (SELECT n, 'friend' || n % 10 || '@localhost' AS peer, 'at meet place' || n || ' shall today we' AS text
-         FROM generate_series(1, {each}) n) m,
+         FROM generate_series(1, {rows_each}) n) m,
          format('<message xmlns=\"jabber:client\" from=\"%s\" id=\"%s\"><body>%s</body></message>',
          peer, repeat(md5(n::text), 3), text) stanza,
          LATERAL (SELECT owner FROM archive_owner ORDER BY hashint8extended(owner, n)) o;
          ALTER TABLE archive_2026_01 ENABLE TRIGGER USER;
-         INSERT INTO archive_span SELECT owner, 1, {each}, 1767225600000000, 24312, peer FROM archive_owner,
+         INSERT INTO archive_span SELECT owner, 1, {rows_each}, 1767225600000000, 24312, peer FROM archive_owner,
          (SELECT 'friend' || n || '@localhost' FROM generate_series(0, 9) n UNION SELECT '') p (peer);
          INSERT INTO archive_words SELECT owner, -1, 0, '' FROM archive_owner;
-         UPDATE archive_owner SET acked_up_to = {each}"
+         UPDATE archive_owner SET acked_up_to = {rows_each}"
     );
     // Statistics of the tables that are still empty would give them sequential scans until the next autovacuum.
     let vacuum = "VACUUM (FREEZE, ANALYZE) archive_2026_01, archive_span, archive_owner";
@@ -155,7 +158,9 @@ async fn add_archive_database(run: &Run<'_>, server: &Server, url: &str) -> Resu
     let file = server.directory().join("eider.toml");
     let more = format!("move_grace_hours = 0\n[[storage.archives]]\nname = 'one'\ndsn = '{url}'\n");
     std::fs::write(&file, std::fs::read_to_string(&file)? + &more)?;
-    timed(spawn(run, server, &["reload"])?).await.map(drop)
+    wait_timed(spawn_eider(run, server, &["reload"])?)
+        .await
+        .map(drop)
 }
 
 /// Returns the p99 of each window.
@@ -165,25 +170,30 @@ async fn chat_until_moved(
     server: &mut Server,
 ) -> Result<Vec<f64>> {
     let sql = format!("SELECT CASE WHEN {UNFINISHED} = 0 THEN -1 ELSE {PROGRESS} END::bigint");
-    let (mut windows, mut progress, mut changed) = (Vec::new(), 0, 0);
+    let (mut windows, mut progress, mut last_progress_window) = (Vec::new(), 0, 0);
     while progress >= 0 {
-        windows.push(p99(chat, server).await?);
+        windows.push(window_p99(chat, server).await?);
         let now = main.ask_in(MAIN, &sql).await?;
         if now != progress {
-            (progress, changed) = (now, windows.len());
+            (progress, last_progress_window) = (now, windows.len());
         }
-        let is_moving = windows.len() - changed < STALLED_WINDOWS;
+        let is_moving = windows.len() - last_progress_window < STALLED_WINDOWS;
         ensure!(is_moving, "the mover has stalled");
     }
     Ok(windows)
 }
 
 /// Fails unless each row is in one database, and at most each account's newest one has stayed.
-async fn count_moved(main: &Postgres, archive: &Postgres, accounts: u32, each: u32) -> Result<f64> {
+async fn count_moved(
+    main: &Postgres,
+    archive: &Postgres,
+    accounts: u32,
+    rows_each: u32,
+) -> Result<f64> {
     let count = "SELECT count(*) FROM archive WHERE month = 24312";
     let stayed = main.ask_in(MAIN, count).await?;
     let moved = archive.ask_in(ARCHIVE, count).await?;
-    let all = i64::from(accounts) * i64::from(each);
+    let all = i64::from(accounts) * i64::from(rows_each);
     ensure!(
         stayed <= i64::from(accounts) && moved + stayed == all,
         "of {all} rows, {moved} have moved and {stayed} have stayed"
@@ -192,15 +202,15 @@ async fn count_moved(main: &Postgres, archive: &Postgres, accounts: u32, each: u
 }
 
 /// The totals of a PostgreSQL server.
-struct Written {
+struct WriteTotals {
     at: Instant,
     /// The bytes of WAL, and those written to the files of tables and indexes. The kernel may merge some of the latter.
     bytes: [f64; 2],
 }
 
-impl Written {
+impl WriteTotals {
     /// Reads them after a checkpoint, so that they include all changed pages.
-    async fn by(server: &Postgres) -> Result<Self> {
+    async fn read(server: &Postgres) -> Result<Self> {
         server.ask("CHECKPOINT").await?;
         // Statistics are published with a delay.
         sleep(Duration::from_secs(1)).await;

@@ -10,9 +10,9 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 
 use super::{Run, failed};
-use crate::load::client::{Clients, Wishes};
+use crate::load::client::{Clients, Features};
 use crate::load::connection::Connection;
-use crate::load::measure::{Meter, Recorder, Subject, Workers, stretch, window};
+use crate::load::measure::{Meter, Recorder, Subject, Workers, measure_for, window};
 use crate::load::pacer::{Pacer, Schedule};
 use crate::load::report::Row;
 use crate::load::server::{Archive, Kind, Plan, Server};
@@ -21,8 +21,7 @@ use crate::load::wire::{contains, text_after};
 /// The message text. In the body it follows the scheduled send time.
 const TEXT: &str = "Shall we meet at the harbour at seven, or is that too late for you?";
 
-/// How long logins may take.
-const PATIENCE: Duration = Duration::from_secs(120);
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How messages are sent.
 #[derive(Debug, Clone, Copy)]
@@ -81,7 +80,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
                     _ => (kind.name(), "no archive"),
                 };
                 let row = Row::new(format!("chat, {}", pace.name()), server).note(note);
-                match one(run, kind, &plan, pace, row).await {
+                match chat_row(run, kind, &plan, pace, row).await {
                     Ok(row) => run.report.add(row),
                     Err(error) => failed("chat", server, &error),
                 }
@@ -92,11 +91,11 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
 }
 
 /// One row of chat.
-pub async fn one(run: &Run<'_>, kind: Kind, plan: &Plan, pace: Pace, row: Row) -> Result<Row> {
+pub async fn chat_row(run: &Run<'_>, kind: Kind, plan: &Plan, pace: Pace, row: Row) -> Result<Row> {
     let mut server = Server::start(kind, run.site, plan).await?;
     let clients = server.clients();
     let connections = clients
-        .login_all(0..plan.accounts, 8, Wishes::ALL, PATIENCE)
+        .login_all(0..plan.accounts, 8, Features::ALL, LOGIN_TIMEOUT)
         .await?;
     let mut subject = Subject::Server(&mut server);
     let chat = Chat::begin(&clients, 0, connections, pace)?;
@@ -132,14 +131,15 @@ impl Chat {
         let mut workers = Workers::new();
         let mut connections = connections.into_iter();
         for slot in 0..pairs {
-            let (Some((_, from)), Some((jid, to))) = (connections.next(), connections.next())
+            let (Some((_, from)), Some((recipient_jid, to))) =
+                (connections.next(), connections.next())
             else {
                 bail!("no pair")
             };
             let pair = Pair {
                 from,
                 to,
-                jid,
+                recipient_jid,
                 pace,
                 pacer: pacer.clone(),
                 slot,
@@ -157,14 +157,14 @@ impl Chat {
     }
 
     /// Measures for `time`, and leaves the chat running.
-    pub async fn stretch(
+    pub async fn measure_for(
         &mut self,
         subject: &mut Subject<'_>,
         time: Duration,
         row: Row,
     ) -> Result<Row> {
-        let row = stretch(subject, time, &self.meter, &mut self.workers, row).await?;
-        Ok(told_if_slow(row, self.pace))
+        let row = measure_for(subject, time, &self.meter, &mut self.workers, row).await?;
+        Ok(mark_if_slow(row, self.pace))
     }
 
     /// Measures a window after a warm-up, and ends the chat.
@@ -175,13 +175,13 @@ impl Chat {
         row: Row,
     ) -> Result<Row> {
         let row = window(subject, timing, &self.meter, self.workers, row).await?;
-        Ok(told_if_slow(row, self.pace))
+        Ok(mark_if_slow(row, self.pace))
     }
 }
 
 /// Marks a row whose rate was not reached, because its latencies grow with the length of the
 /// window.
-fn told_if_slow(row: Row, pace: Pace) -> Row {
+fn mark_if_slow(row: Row, pace: Pace) -> Row {
     let reached = row.per_second.unwrap_or_default();
     match pace.rate() {
         Some(rate) if reached < 0.95 * f64::from(rate) => {
@@ -192,10 +192,11 @@ fn told_if_slow(row: Row, pace: Pace) -> Row {
     }
 }
 
+/// A sender and its recipient. Each body starts with the time at which it was due, which gives the latency on arrival.
 struct Pair {
     from: Connection,
     to: Connection,
-    jid: String,
+    recipient_jid: String,
     pace: Pace,
     pacer: Pacer,
     slot: usize,
@@ -207,7 +208,7 @@ impl Pair {
     async fn run(mut self, recorder: Recorder) -> Result<Infallible> {
         loop {
             self.send();
-            self.progress().await?;
+            self.wait_for_work().await?;
             let (pacer, mut bounced) = (&self.pacer, None);
             let arrived = &mut self.arrived;
             self.to.drain(|stanza| {
@@ -215,7 +216,7 @@ impl Pair {
                     text_after(stanza, "<body").and_then(|b| b.split(' ').next()?.parse().ok());
                 if let Some(due) = due {
                     *arrived += 1;
-                    recorder.done(pacer.now().saturating_sub(due));
+                    recorder.record(pacer.now().saturating_sub(due));
                 }
             })?;
             self.from.drain(|stanza| {
@@ -231,18 +232,18 @@ impl Pair {
 
     /// Queues every message whose time has come.
     fn send(&mut self) {
-        let wanted = match self.pace {
+        let target_sent = match self.pace {
             Pace::Closed(window) => self.arrived + u64::from(window),
             _ => self.pacer.slots[self.slot].due(),
         };
-        while self.sent < wanted {
+        while self.sent < target_sent {
             let due = match self.pace {
                 Pace::Closed(_) => self.pacer.now(),
                 _ => self.pacer.due_at(self.slot, self.sent),
             };
             let stanza = format!(
                 "<message to='{}' type='chat' id='m{}'><body>{due} {TEXT}</body></message>",
-                self.jid, self.sent
+                self.recipient_jid, self.sent
             );
             self.from.push_stanza(&stanza);
             self.sent += 1;
@@ -250,18 +251,18 @@ impl Pair {
     }
 
     /// Waits until data has arrived or a message is due.
-    async fn progress(&mut self) -> Result<()> {
+    async fn wait_for_work(&mut self) -> Result<()> {
         poll_fn(|context| {
-            let mut moved = false;
+            let mut is_ready = false;
             for connection in [&mut self.from, &mut self.to] {
                 if let Poll::Ready(outcome) = connection.poll_progress(context) {
                     outcome?;
-                    moved = true;
+                    is_ready = true;
                 }
             }
             let due = self.pacer.slots[self.slot].poll_due(context);
-            moved |= self.pace.rate().is_some() && due > self.sent;
-            if moved {
+            is_ready |= self.pace.rate().is_some() && due > self.sent;
+            if is_ready {
                 Poll::Ready(Ok(()))
             } else {
                 Poll::Pending

@@ -14,9 +14,9 @@ use super::chat::{Chat, Pace};
 use super::{Run, failed, fanout, room};
 use crate::load::baseline::echo::Echo;
 use crate::load::baseline::insert;
-use crate::load::client::{Wishes, login_each};
+use crate::load::client::{Features, login_each};
 use crate::load::connection::{Connection, connect};
-use crate::load::measure::{Meter, Subject, Workers, stretch};
+use crate::load::measure::{Meter, Subject, Workers, measure_for};
 use crate::load::report::Row;
 use crate::load::server::Kind;
 
@@ -101,7 +101,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
         for &load in &options.rows {
             let (name, mut batch) = (load.name(management), None);
             for kind in run.options.kinds() {
-                match one(run, kind, load, management).await {
+                match run_row(run, kind, load, management).await {
                     Ok(row) => {
                         if kind == Kind::Eider {
                             batch = row.batch;
@@ -139,19 +139,31 @@ impl Traffic {
 
     fn room(occupants: Vec<Connection>) -> Result<Self> {
         let (meter, mut workers) = (Arc::<Meter>::default(), Workers::new());
-        fanout::begin(&mut workers, &meter, occupants, room::TALK)?;
+        fanout::begin(&mut workers, &meter, occupants, room::BROADCAST)?;
         Ok(Self::Room(meter, workers))
     }
 
-    async fn stretch(&mut self, mut subject: Subject<'_>, time: Duration, row: Row) -> Result<Row> {
+    async fn measure_for(
+        &mut self,
+        mut subject: Subject<'_>,
+        time: Duration,
+        row: Row,
+    ) -> Result<Row> {
         match self {
-            Self::Chat(chat) => chat.stretch(&mut subject, time, row).await,
-            Self::Room(meter, workers) => stretch(&mut subject, time, meter, workers, row).await,
+            Self::Chat(chat) => chat.measure_for(&mut subject, time, row).await,
+            Self::Room(meter, workers) => {
+                measure_for(&mut subject, time, meter, workers, row).await
+            }
         }
     }
 }
 
-async fn one(run: &Run<'_>, kind: Kind, load: Load, management: StreamManagement) -> Result<Row> {
+async fn run_row(
+    run: &Run<'_>,
+    kind: Kind,
+    load: Load,
+    management: StreamManagement,
+) -> Result<Row> {
     let mut places = match load {
         Load::Room => deployment::occupants(OCCUPANTS),
         _ => deployment::pairs(run.options.pairs),
@@ -160,11 +172,11 @@ async fn one(run: &Run<'_>, kind: Kind, load: Load, management: StreamManagement
         places = places.into_iter().map(Place::at_home).collect();
     }
     let (mut cluster, accounts) = Deployment::start(run.site, kind, &places).await?;
-    let wishes = Wishes {
+    let enable = Features {
         management: management == StreamManagement::On,
         carbons: true,
     };
-    let mut clients = login_each(&accounts, wishes, room::PATIENCE).await?;
+    let mut clients = login_each(&accounts, enable, room::SETUP_TIMEOUT).await?;
     for (_, connection) in &mut clients {
         // Phones and browsers request an acknowledgement for each message, to show that it was sent.
         connection.stanzas_per_request = 1;
@@ -172,13 +184,13 @@ async fn one(run: &Run<'_>, kind: Kind, load: Load, management: StreamManagement
     let mut traffic = Traffic::begin(clients, load.pace(run)).await?;
     let (warm_up, time) = run.options.timing();
     traffic
-        .stretch(cluster.subject(), warm_up, Row::default())
+        .measure_for(cluster.subject(), warm_up, Row::default())
         .await?;
     let (processes, database) = (cluster.processes(), cluster.database(run.site)?);
     eprintln!("measuring processes {processes} on {database}");
     let before = cluster.counters(run.site).await?;
     let row = Row::new(load.name(management), kind.name());
-    let row = traffic.stretch(cluster.subject(), time, row).await?;
+    let row = traffic.measure_for(cluster.subject(), time, row).await?;
     let after = cluster.counters(run.site).await?;
     with_counters(row, &before, &after, load.deliveries())
 }
@@ -219,10 +231,10 @@ async fn relayed(run: &Run<'_>, name: &str, pace: Option<Pace>) -> Result<Row> {
     };
     let (warm_up, time) = run.options.timing();
     traffic
-        .stretch(Subject::Echo(&relay), warm_up, Row::default())
+        .measure_for(Subject::Echo(&relay), warm_up, Row::default())
         .await?;
     let row = Row::new(name, RELAY).note("one tokio-rustls process, no XML, no acknowledgements");
-    traffic.stretch(Subject::Echo(&relay), time, row).await
+    traffic.measure_for(Subject::Echo(&relay), time, row).await
 }
 
 /// Adds the rows of the relay, of the inserts with `batch` messages per commit, and of both together.

@@ -12,7 +12,7 @@ use tokio::time::{Instant, interval_at, sleep};
 use super::chat::{Chat, Pace};
 use super::{Run, failed};
 use crate::load::browser::Browser;
-use crate::load::client::Wishes;
+use crate::load::client::Features;
 use crate::load::measure::{Subject, Workers};
 use crate::load::report::Row;
 use crate::load::server::{Engine, Kind, Plan, Server};
@@ -69,7 +69,7 @@ async fn chat(run: &mut Run<'_>, pace: Pace) -> Result<()> {
         consoles.push(Browser::log_in(run.site, &server).await?);
     }
     let (prometheus, clients) = (Browser::anonymous(&server), server.clients());
-    let connections = clients.login_all(0..plan.accounts, 8, Wishes::ALL, LOGIN_TIMEOUT);
+    let connections = clients.login_all(0..plan.accounts, 8, Features::ALL, LOGIN_TIMEOUT);
     let mut chat = Chat::begin(&clients, 0, connections.await?, pace)?;
     let (warmup, time) = run.options.timing();
     sleep(warmup).await;
@@ -96,7 +96,7 @@ async fn chat(run: &mut Run<'_>, pace: Pace) -> Result<()> {
         let name = if is_watched { "with" } else { "without" };
         let row = Row::new(format!("chat, {}, {name} consoles", pace.name()), "eider");
         let row = chat
-            .stretch(&mut Subject::Server(&mut server), time, row)
+            .measure_for(&mut Subject::Server(&mut server), time, row)
             .await?;
         if let Some(ended) = watchers.try_join_next() {
             let Err(error) = ended?;

@@ -22,7 +22,7 @@ use super::{Run, failed};
 use crate::load::postgres::SETTINGS;
 use crate::load::report::Row;
 use crate::load::server::Kind;
-use crate::load::stats::{Latencies, per_op_us};
+use crate::load::stats::{CpuTime, Latencies, per_op_us};
 
 /// The groups whose clients act at the same time.
 const GROUPS: u32 = 4;
@@ -64,9 +64,9 @@ struct Cost {
 }
 
 impl Cost {
-    fn add(&mut self, before: (Duration, Duration), after: (Duration, Duration), count: u64) {
-        self.server += after.0.saturating_sub(before.0);
-        self.database += after.1.saturating_sub(before.1);
+    fn add(&mut self, before: CpuTime, after: CpuTime, count: u64) {
+        self.server += after.server.saturating_sub(before.server);
+        self.database += after.database.saturating_sub(before.database);
         self.count += count;
     }
 
@@ -81,6 +81,7 @@ impl Cost {
     }
 }
 
+/// A service under comparison, with its costs in the order of [`Action::ALL`].
 struct Measured {
     name: &'static str,
     service: Service,
@@ -219,22 +220,22 @@ async fn start_services(run: &Run<'_>, setup: Setup) -> Result<Vec<Measured>> {
 async fn compare(run: &mut Run<'_>, setup: Setup) -> Result<()> {
     let options = &run.options.day;
     let mut all = start_services(run, setup).await?;
-    for one in &mut all {
-        one.try_round(options, WARM_UP).await?;
-        one.costs = Default::default();
+    for entry in &mut all {
+        entry.try_round(options, WARM_UP).await?;
+        entry.costs = Default::default();
     }
     for _ in 0..options.day_rounds {
-        for one in &mut all {
-            one.try_round(options, options.day_repeats).await?;
+        for entry in &mut all {
+            entry.try_round(options, options.day_repeats).await?;
         }
     }
     for (index, (action, name)) in Action::ALL.into_iter().enumerate() {
-        for one in all.iter_mut().filter(|one| one.costs[index].count > 0) {
-            let mut row = one.costs[index].row(setup, name, one.name);
+        for entry in all.iter_mut().filter(|entry| entry.costs[index].count > 0) {
+            let mut row = entry.costs[index].row(setup, name, entry.name);
             if action == Action::RareSearch {
-                let each = row.cpu_us().unwrap_or_default() * 1e3
-                    / f64::from(one.service.history.messages);
-                row = row.value(each, "ns/message");
+                let ns_per_message = row.cpu_us().unwrap_or_default() * 1e3
+                    / f64::from(entry.service.history.messages);
+                row = row.value(ns_per_message, "ns/message");
             }
             run.report.add(row);
         }
@@ -243,8 +244,8 @@ async fn compare(run: &mut Run<'_>, setup: Setup) -> Result<()> {
         return Ok(());
     }
     let mut rows = Vec::<Row>::new();
-    for one in all.iter_mut().filter(|one| one.service.is_eider()) {
-        rows.extend(one.background_rows(setup).await?);
+    for entry in all.iter_mut().filter(|entry| entry.service.is_eider()) {
+        rows.extend(entry.background_rows(setup).await?);
     }
     rows.sort_by_key(|row| row.scenario.clone());
     rows.into_iter().for_each(|row| run.report.add(row));

@@ -7,53 +7,53 @@ use anyhow::Result;
 use tokio::sync::watch;
 use tokio::task::{JoinSet, block_in_place};
 
-use super::storm::{come_back, gather, stay};
+use super::storm::{await_reconnects, reconnect, stay_connected};
 use super::{Run, failed};
-use crate::load::client::{Clients, Wishes};
+use crate::load::client::{Clients, Features};
 use crate::load::report::Row;
 use crate::load::server::{Members, Plan};
 
-/// How long logins may take.
-const PATIENCE: Duration = Duration::from_secs(300);
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Measures the time until all clients are back, and checks that the other members survive.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
-    if let Err(error) = one(run).await {
+    if let Err(error) = kill_home(run).await {
         failed("death", "eider", &error);
     }
     Ok(())
 }
 
-async fn one(run: &mut Run<'_>) -> Result<()> {
+async fn kill_home(run: &mut Run<'_>) -> Result<()> {
     let count = run.options.death_clients;
     let members = Members::start(run.site, &Plan::accounts(count)).await?;
-    let (_cut, cutting) = watch::channel(false);
+    let (_cut, is_cut) = watch::channel(false);
     let mut returning = JoinSet::new();
     let running = members.cluster.running();
     for (member, range) in Members::shares(count) {
         // A client tries its member again before it turns to the others.
         let others = running.iter().copied().filter(|other| *other != member);
-        let doors = std::iter::once(member).chain(others);
-        let doors: Arc<[Clients]> = doors.map(|member| members.clients_at(member)).collect();
-        let connections = doors[0].login_all(range.clone(), 32, Wishes::ALL, PATIENCE);
+        let endpoints = std::iter::once(member).chain(others);
+        let endpoints: Arc<[Clients]> =
+            endpoints.map(|member| members.clients_at(member)).collect();
+        let connections = endpoints[0].login_all(range.clone(), 32, Features::ALL, LOGIN_TIMEOUT);
         for (index, connection) in range.zip(connections.await?) {
-            let (doors, cutting) = (doors.clone(), cutting.clone());
+            let (endpoints, is_cut) = (endpoints.clone(), is_cut.clone());
             returning.spawn(async move {
-                let old = stay(connection, cutting).await;
-                come_back(&doors, index, old).await
+                let old = stay_connected(connection, is_cut).await;
+                reconnect(&endpoints, index, old).await
             });
         }
     }
     let home = &members.cluster.members[members.home];
-    let ended = members.ended();
+    let exits = members.self_exits();
     block_in_place(|| home.kill());
-    let (begun, cpu) = (Instant::now(), members.cpu().0);
-    let back = gather(returning, count, begun).await;
-    let cpu = members.cpu().0.saturating_sub(cpu);
+    let (begun, cpu) = (Instant::now(), members.cpu().server);
+    let reconnects = await_reconnects(returning, count, begun).await;
+    let cpu = members.cpu().server.saturating_sub(cpu);
     run.report
-        .add(back.row("back after the death of the home", "eider", count, cpu));
-    let ended = f64::from(members.ended() - ended);
+        .add(reconnects.row("back after the death of the home", "eider", count, cpu));
+    let exits = f64::from(members.self_exits() - exits);
     run.report
-        .add(Row::new("others that lost their lease meanwhile", "eider").value(ended, "members"));
+        .add(Row::new("others that lost their lease meanwhile", "eider").value(exits, "members"));
     Ok(())
 }

@@ -16,11 +16,11 @@ use crate::load::wire::contains;
 
 /// The stanzas that are broadcast.
 #[derive(Clone, Copy)]
-pub struct Talk {
+pub struct Broadcast {
     /// The stanza of each round.
-    pub says: fn(u64) -> String,
+    pub stanza_for: fn(u64) -> String,
     /// Recognises such a stanza at a recipient.
-    pub hears: fn(&[u8]) -> bool,
+    pub is_delivery: fn(&[u8]) -> bool,
 }
 
 /// Starts broadcasts from the first client to the others. Each delivery is one operation, and the
@@ -29,61 +29,72 @@ pub fn begin(
     workers: &mut Workers,
     meter: &Arc<Meter>,
     connections: Vec<Connection>,
-    talk: Talk,
+    broadcast: Broadcast,
 ) -> Result<()> {
-    begin_saying(workers, meter, connections, talk.says, talk.hears)
+    begin_with(
+        workers,
+        meter,
+        connections,
+        broadcast.stanza_for,
+        broadcast.is_delivery,
+    )
 }
 
 /// Like [`begin`], for stanzas that depend on more than the round.
-pub fn begin_saying(
+pub fn begin_with(
     workers: &mut Workers,
     meter: &Arc<Meter>,
     connections: Vec<Connection>,
-    says: impl Fn(u64) -> String + Send + 'static,
-    hears: fn(&[u8]) -> bool,
+    stanza_for: impl Fn(u64) -> String + Send + 'static,
+    is_delivery: fn(&[u8]) -> bool,
 ) -> Result<()> {
-    let group = Arc::new(Group::default());
+    let progress = Arc::new(Progress::default());
     let mut connections = connections.into_iter();
-    let speaker = connections.next().context("no sender")?;
-    let others = connections.len() as u64;
-    workers.spawn(speak(
-        speaker,
-        group.clone(),
-        others,
-        says,
+    let sender = connections.next().context("no sender")?;
+    let recipients = connections.len() as u64;
+    workers.spawn(send_rounds(
+        sender,
+        progress.clone(),
+        recipients,
+        stanza_for,
         meter.recorder(),
     ));
-    for listener in connections {
-        workers.spawn(listen(listener, group.clone(), hears, meter.recorder()));
+    for recipient in connections {
+        workers.spawn(receive(
+            recipient,
+            progress.clone(),
+            is_delivery,
+            meter.recorder(),
+        ));
     }
     Ok(())
 }
 
 #[derive(Default)]
-struct Group {
+struct Progress {
     delivered: AtomicU64,
     waker: AtomicWaker,
 }
 
-async fn speak(
-    mut speaker: Connection,
-    group: Arc<Group>,
-    others: u64,
-    says: impl Fn(u64) -> String,
+async fn send_rounds(
+    mut sender: Connection,
+    progress: Arc<Progress>,
+    recipients: u64,
+    stanza_for: impl Fn(u64) -> String,
     recorder: Recorder,
 ) -> Result<Infallible> {
     let mut round = 0;
     loop {
-        recorder.turn().await;
+        recorder.wait_while_paused().await;
         round += 1;
-        speaker.push_stanza(&says(round));
+        sender.push_stanza(&stanza_for(round));
         let begun = Instant::now();
         poll_fn(|context| {
-            group.waker.register(context.waker());
-            while let Poll::Ready(outcome) = speaker.poll_progress(context) {
+            progress.waker.register(context.waker());
+            while let Poll::Ready(outcome) = sender.poll_progress(context) {
                 outcome?;
                 let mut refused = None;
-                speaker.drain(|stanza| {
+                sender.drain(|stanza| {
                     if contains(stanza, "type='error'") {
                         refused = Some(String::from_utf8_lossy(stanza).into_owned());
                     }
@@ -92,7 +103,7 @@ async fn speak(
                     return Poll::Ready(Err(anyhow!("refused: {refused}")));
                 }
             }
-            if group.delivered.load(Ordering::Acquire) < round * others {
+            if progress.delivered.load(Ordering::Acquire) < round * recipients {
                 return Poll::Pending;
             }
             Poll::Ready(Ok(()))
@@ -102,20 +113,20 @@ async fn speak(
     }
 }
 
-async fn listen(
-    mut listener: Connection,
-    group: Arc<Group>,
-    hears: fn(&[u8]) -> bool,
+async fn receive(
+    mut recipient: Connection,
+    progress: Arc<Progress>,
+    is_delivery: fn(&[u8]) -> bool,
     recorder: Recorder,
 ) -> Result<Infallible> {
     loop {
         let mut delivered = 0;
-        listener.drain(|stanza| delivered += u64::from(hears(stanza)))?;
+        recipient.drain(|stanza| delivered += u64::from(is_delivery(stanza)))?;
         if delivered > 0 {
             recorder.count(delivered);
-            group.delivered.fetch_add(delivered, Ordering::AcqRel);
-            group.waker.wake();
+            progress.delivered.fetch_add(delivered, Ordering::AcqRel);
+            progress.waker.wake();
         }
-        poll_fn(|context| listener.poll_progress(context)).await?;
+        poll_fn(|context| recipient.poll_progress(context)).await?;
     }
 }

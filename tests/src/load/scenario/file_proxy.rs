@@ -11,7 +11,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::Run;
 use crate::harness::{Bytestream, ReverseProxy, free_port};
-use crate::load::client::Wishes;
+use crate::load::client::Features;
 use crate::load::process;
 use crate::load::report::Row;
 use crate::load::server::{HOST, Kind, Plan, Server};
@@ -30,7 +30,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     let port = free_port()?;
     let section = format!("[file_proxy]\nenabled = true\naddress = '127.0.0.1'\nport = {port}\n");
     server.configure(&section).await?;
-    let mut client = server.clients().login(0, Wishes::LOGIN).await?;
+    let mut client = server.clients().login(0, Features::LOGIN).await?;
     let requester = format!("{}/load", server.clients().jid(0));
     let behind = TcpListener::bind((Ipv4Addr::LOCALHOST, free_port()?)).await?;
     let (haproxy, front) = ReverseProxy::haproxy_plain(behind.local_addr()?)?;

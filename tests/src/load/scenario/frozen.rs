@@ -8,7 +8,7 @@ use tokio::time::{sleep, timeout};
 
 use super::{Run, failed};
 use crate::harness::{Cluster, Server};
-use crate::load::client::{Wishes, shown};
+use crate::load::client::{Features, shown};
 use crate::load::connection::Connection;
 use crate::load::report::Row;
 use crate::load::server::{Archive, Members, Plan};
@@ -24,19 +24,19 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The row with the seconds until a frozen member with this role is declared dead.
-fn noticed(role: &str) -> String {
+fn detection_row_name(role: &str) -> String {
     format!("a frozen {role} is noticed")
 }
 
 /// Freezes one member in each role, and lets it rejoin before the next.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
-    if let Err(error) = all(run).await {
+    if let Err(error) = freeze_each_role(run).await {
         failed("frozen", "eider", &error);
     }
     Ok(())
 }
 
-async fn all(run: &mut Run<'_>) -> Result<()> {
+async fn freeze_each_role(run: &mut Run<'_>) -> Result<()> {
     let plan = Plan {
         archive: Archive::On,
         ..Plan::accounts(ACCOUNTS)
@@ -48,19 +48,22 @@ async fn all(run: &mut Run<'_>) -> Result<()> {
         let leader = timeout(TIMEOUT, leader(cluster)).await??;
         let ordinary = (0..3).find(|member| ![leader, keeper].contains(member));
         let frozen = [ordinary.context("no ordinary member")?, leader, keeper][nth];
-        let (known, accepted) = timeout(TIMEOUT, freeze(&members, frozen)).await??;
+        let (detected, acknowledged) = timeout(TIMEOUT, freeze(&members, frozen)).await??;
         let note = match frozen == leader && frozen == keeper {
             true => "the leader is also the keeper",
             false => "",
         };
-        let held_up = format!("a message to an account of a frozen {role} waits");
-        for (name, time) in [(noticed(role), known), (held_up, accepted)] {
+        let wait_row_name = format!("a message to an account of a frozen {role} waits");
+        for (name, time) in [
+            (detection_row_name(role), detected),
+            (wait_row_name, acknowledged),
+        ] {
             let row = Row::new(name, "eider").value(time.as_secs_f64(), "s");
             run.report.add(row.note(note));
         }
         timeout(TIMEOUT, thaw(cluster, frozen)).await??;
     }
-    let others = f64::from(members.ended()) - ROLES.len() as f64;
+    let others = f64::from(members.self_exits()) - ROLES.len() as f64;
     let row = Row::new(BYSTANDERS, "eider").value(others, "members");
     run.report.add(row);
     Ok(())
@@ -88,22 +91,22 @@ async fn freeze(members: &Members, frozen: usize) -> Result<(Duration, Duration)
         found.context("a member is the home of no account")
     };
     let (from, to) = (account_of(witness)?, &jids[account_of(frozen)?]);
-    let mut sender = clients.login(u32::try_from(from)?, Wishes::ALL).await?;
+    let mut sender = clients.login(u32::try_from(from)?, Features::ALL).await?;
     let witness = &members.cluster.members[witness];
     let before = deaths(witness);
     members.cluster.members[frozen].freeze(true)?;
     let began = Instant::now();
-    let known = async {
+    let detected = async {
         while deaths(witness) == before {
             sleep(POLL_INTERVAL).await;
         }
         began.elapsed()
     };
-    let accepted = async { send(&mut sender, to).await.map(|()| began.elapsed()) };
-    let (known, accepted) = tokio::join!(known, accepted);
-    let accepted = accepted?;
+    let acknowledged = async { send(&mut sender, to).await.map(|()| began.elapsed()) };
+    let (detected, acknowledged) = tokio::join!(detected, acknowledged);
+    let acknowledged = acknowledged?;
     sender.close().await?;
-    Ok((known, accepted))
+    Ok((detected, acknowledged))
 }
 
 fn deaths(witness: &Server) -> usize {
@@ -137,9 +140,9 @@ async fn send(sender: &mut Connection, to: &str) -> Result<()> {
 /// Lets the member find out that it is dead, and waits until its next run has its slots.
 async fn thaw(cluster: &Cluster, frozen: usize) -> Result<()> {
     let member = &cluster.members[frozen];
-    let ended = member.ended_itself();
+    let exits = member.ended_itself();
     member.freeze(false)?;
-    while member.ended_itself() == ended {
+    while member.ended_itself() == exits {
         sleep(POLL_INTERVAL).await;
     }
     block_in_place(|| {

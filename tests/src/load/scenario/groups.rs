@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::{Run, failed};
 use crate::harness;
-use crate::load::client::Wishes;
+use crate::load::client::Features;
 use crate::load::report::Row;
 use crate::load::server::{HOST, Kind, Plan, ROOMS, Rosters, Server};
 use crate::load::wire::contains;
@@ -24,7 +24,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
         if !matches!(kind, Kind::Eider | Kind::Ejabberd) {
             continue;
         }
-        let outcome = timeout(TIME_LIMIT, one(run, kind))
+        let outcome = timeout(TIME_LIMIT, add_rows(run, kind))
             .await
             .context("not done within an hour");
         if let Err(error) | Ok(Err(error)) = outcome {
@@ -34,7 +34,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     Ok(())
 }
 
-async fn one(run: &mut Run<'_>, kind: Kind) -> Result<()> {
+async fn add_rows(run: &mut Run<'_>, kind: Kind) -> Result<()> {
     let size = run.options.group_members;
     let plan = Plan {
         rosters: Rosters::Shared,
@@ -48,9 +48,9 @@ async fn one(run: &mut Run<'_>, kind: Kind) -> Result<()> {
         let row = Row::new(format!("create a group of {size}: {RATIO}"), "eider");
         run.report.add(row.value(full / tenth, "times"));
     }
-    let (before, begun) = (server.cpu().0, Instant::now());
-    morning(&server, size).await?;
-    let cpu = server.cpu().0.saturating_sub(before).as_secs_f64();
+    let (before, begun) = (server.cpu().server, Instant::now());
+    log_in_all(&server, size).await?;
+    let cpu = server.cpu().server.saturating_sub(before).as_secs_f64();
     let note = format!("{cpu:.1} s of CPU; {} MiB", server.resident_kib() / 1024);
     let row = Row::new(format!("a group of {size} logs in"), kind.name());
     run.report
@@ -62,13 +62,13 @@ async fn one(run: &mut Run<'_>, kind: Kind) -> Result<()> {
 async fn create(run: &mut Run<'_>, server: &Server, size: u32) -> Result<f64> {
     let clients = server.clients();
     let members = Vec::from_iter((0..size).map(|index| clients.jid(index))).join(" ");
-    let (before, begun) = (server.cpu().0, Instant::now());
+    let (before, begun) = (server.cpu().server, Instant::now());
     let mut arguments = format!("add staff@{HOST} {members} --room staff@{ROOMS}");
     while pending(run, server, &arguments)? > 0 {
         arguments = "list".to_owned();
         sleep(POLL_INTERVAL).await;
     }
-    let cpu = server.cpu().0.saturating_sub(before).as_secs_f64();
+    let cpu = server.cpu().server.saturating_sub(before).as_secs_f64();
     let row = Row::new(format!("create a group of {size}"), "eider");
     let row = row.value(begun.elapsed().as_secs_f64(), "s");
     run.report.add(row.note(format!("{cpu:.2} s of CPU")));
@@ -92,15 +92,15 @@ fn pending(run: &Run<'_>, server: &Server, arguments: &str) -> Result<u64> {
 }
 
 /// Everybody logs in, reads the roster and sends presence. It ends when a last presence has reached them all.
-async fn morning(server: &Server, size: u32) -> Result<()> {
+async fn log_in_all(server: &Server, size: u32) -> Result<()> {
     let clients = server.clients();
     let mut all = clients
-        .login_all(0..size, 16, Wishes::ALL, TIME_LIMIT)
+        .login_all(0..size, 16, Features::ALL, TIME_LIMIT)
         .await?;
     let ping = format!("<iq type='get' id='p' to='{HOST}'><ping xmlns='urn:xmpp:ping'/></iq>");
-    try_join_all(all.iter_mut().map(|one| one.ask(&ping))).await?;
+    try_join_all(all.iter_mut().map(|client| client.ask(&ping))).await?;
     all[0].push_stanza("<presence><status>Good morning</status></presence>");
     let is_greeting = |stanza: &[u8]| contains(stanza, "Good morning");
-    try_join_all(all.iter_mut().map(|one| one.wait_for(is_greeting))).await?;
+    try_join_all(all.iter_mut().map(|client| client.wait_for(is_greeting))).await?;
     Ok(())
 }

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use tokio::task::JoinSet;
 
 use super::Run;
-use crate::load::client::{Clients, Wishes, shown};
+use crate::load::client::{Clients, Features, shown};
 use crate::load::connection::Management;
 use crate::load::report::Row;
 use crate::load::server::{Kind, Plan, Server};
@@ -33,7 +33,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     server.restart().await?;
     let clients = server.clients_by(Way::DirectTls);
     // The first login allocates what all sessions share.
-    clients.login(0, Wishes::ALL).await?.close().await?;
+    clients.login(0, Features::ALL).await?.close().await?;
     let before = server.resident_kib();
 
     let sample = fill(&clients, count, run.options.at_once.max(1)).await?;
@@ -95,7 +95,7 @@ async fn fill(clients: &Clients, count: u32, at_once: u32) -> Result<Vec<Sleeper
 
 /// Logs in, enables push, acknowledges everything, and drops the connection.
 async fn hibernate(clients: &Clients, account: u32) -> Result<Management> {
-    let mut connection = clients.login(account, Wishes::ALL).await?;
+    let mut connection = clients.login(account, Features::ALL).await?;
     // No message is sent, so the server never contacts the app server. The node has the length of an Apple device token.
     connection.push_stanza(&format!(
         "<iq type='set' id='push'><enable xmlns='urn:xmpp:push:0' jid='push.invalid' node='{account:064x}'>\

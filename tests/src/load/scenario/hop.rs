@@ -9,15 +9,14 @@ use tokio::task::JoinSet;
 use super::chat::{Chat, Pace};
 use super::idle::pump;
 use super::{Run, failed};
-use crate::load::client::Wishes;
+use crate::load::client::Features;
 use crate::load::measure::Subject;
 use crate::load::report::Row;
 use crate::load::server::{Archive, Members, Plan};
 
 /// The name of the baseline.
 const AT_HOME: &str = "at the home";
-/// How long logins may take.
-const PATIENCE: Duration = Duration::from_secs(300);
+const LOGIN_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Chat with and without an archive, then idle clients.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
@@ -56,7 +55,7 @@ async fn chat(run: &mut Run<'_>, archive: Archive, what: &str) -> Result<()> {
             let clients = members.clients_at(member);
             let range = first..first + accounts;
             first = range.end;
-            let connections = clients.login_all(range.clone(), 8, Wishes::ALL, PATIENCE);
+            let connections = clients.login_all(range.clone(), 8, Features::ALL, LOGIN_TIMEOUT);
             let chat = Chat::begin(&clients, range.start, connections.await?, pace)?;
             let row = Row::new(format!("{what} over a hop, {}", pace.name()), name);
             let mut subject = Subject::Members(&members);
@@ -74,11 +73,11 @@ async fn idle(run: &mut Run<'_>) -> Result<()> {
     for (nth, (member, name)) in (0..).zip(places(&members)) {
         let clients = members.clients_at(member);
         // The first login causes one-time allocations, and is not counted.
-        let first = clients.login(nth * count, Wishes::ALL).await?;
+        let first = clients.login(nth * count, Features::ALL).await?;
         first.close().await?;
         let before = settled_kib(run, &members).await;
         let range = nth * count..(nth + 1) * count;
-        let connections = clients.login_all(range, 16, Wishes::ALL, PATIENCE);
+        let connections = clients.login_all(range, 16, Features::ALL, LOGIN_TIMEOUT);
         for connection in connections.await? {
             pumps.spawn(pump(connection));
         }

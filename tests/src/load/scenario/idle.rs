@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 
 use super::{Run, failed};
 use crate::load::baseline::echo::{Echo, EchoClient};
-use crate::load::client::Wishes;
+use crate::load::client::Features;
 use crate::load::connection::Connection;
 use crate::load::report::Row;
 use crate::load::server::{Kind, Plan, Server};
@@ -85,15 +85,15 @@ pub async fn fill(
     pumps: &mut JoinSet<()>,
 ) -> Result<(Server, u64)> {
     let server = Server::start(kind, run.site, &Plan::accounts(count)).await?;
-    let patience = Duration::from_secs(300);
+    let login_timeout = Duration::from_secs(300);
     // The first login causes one-time allocations, and is not counted.
     let clients = server.clients_by(way);
-    let first = clients.login(0, Wishes::ALL).await?;
+    let first = clients.login(0, Features::ALL).await?;
     first.close().await?;
     tokio::time::sleep(Duration::from_secs(1)).await;
     let before_kib = server.resident_kib();
     let connections = clients
-        .login_all(0..count, 16, Wishes::ALL, patience)
+        .login_all(0..count, 16, Features::ALL, login_timeout)
         .await?;
     for connection in connections {
         pumps.spawn(pump(connection));

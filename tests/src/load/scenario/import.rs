@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 use super::chat::{Chat, Pace};
 use super::{Run, failed};
 use crate::harness;
-use crate::load::client::Wishes;
+use crate::load::client::Features;
 use crate::load::measure::Subject;
 use crate::load::process;
 use crate::load::report::Row;
@@ -41,10 +41,10 @@ const KEYS: &str =
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     let options = run.options;
     for engine in &options.engine {
-        if let Err(error) = stopped(run, *engine).await {
+        if let Err(error) = into_stopped_server(run, *engine).await {
             failed("import", engine.name(), &error);
         }
-        if let Err(error) = running(run, *engine).await {
+        if let Err(error) = into_running_server(run, *engine).await {
             failed("chat beside an import", engine.name(), &error);
         }
     }
@@ -60,24 +60,22 @@ fn report(run: &mut Run<'_>, engine: Engine, name: &str, value: f64, unit: &'sta
     run.report.add(Row::new(name, "eider").value(value, unit));
 }
 
-async fn stopped(run: &mut Run<'_>, engine: Engine) -> Result<()> {
-    let (plan, messages) = (
-        Plan {
-            engine,
-            ..Plan::accounts(1)
-        },
-        run.options.import_messages,
-    );
+async fn into_stopped_server(run: &mut Run<'_>, engine: Engine) -> Result<()> {
+    let plan = Plan {
+        engine,
+        ..Plan::accounts(1)
+    };
+    let messages = run.options.import_messages;
     let mut small = Server::start(Kind::Eider, run.site, &plan).await?;
     small.stop().await?;
     write_source(small.directory(), messages / 10)?;
-    let (_, tenth) = timed(spawn(run, &small, &IMPORT)?).await?;
+    let (_, tenth) = wait_timed(spawn_eider(run, &small, &IMPORT)?).await?;
     drop(small);
 
     let mut server = Server::start(Kind::Eider, run.site, &plan).await?;
     server.stop().await?;
     write_source(server.directory(), messages)?;
-    let (import, memory) = timed(spawn(run, &server, &IMPORT)?).await?;
+    let (import, memory) = wait_timed(spawn_eider(run, &server, &IMPORT)?).await?;
     let storage = match engine {
         Engine::Sqlite => "engine = 'sqlite'".to_owned(),
         Engine::Postgres => format!(
@@ -88,7 +86,7 @@ async fn stopped(run: &mut Run<'_>, engine: Engine) -> Result<()> {
     let target =
         format!("data_directory = 'copy'\n[[hosts]]\nname = '{HOST}'\n[storage]\n{storage}\n");
     std::fs::write(server.directory().join("copy.toml"), target)?;
-    let (copy, _) = timed(spawn(
+    let (copy, _) = wait_timed(spawn_eider(
         run,
         &server,
         &["storage", "copy", "--to", "copy.toml"],
@@ -108,7 +106,7 @@ async fn stopped(run: &mut Run<'_>, engine: Engine) -> Result<()> {
     Ok(())
 }
 
-async fn running(run: &mut Run<'_>, engine: Engine) -> Result<()> {
+async fn into_running_server(run: &mut Run<'_>, engine: Engine) -> Result<()> {
     let plan = Plan {
         engine,
         archive: Archive::On,
@@ -117,19 +115,19 @@ async fn running(run: &mut Run<'_>, engine: Engine) -> Result<()> {
     let mut server = Server::start(Kind::Eider, run.site, &plan).await?;
     write_source(server.directory(), run.options.import_messages)?;
     let clients = server.clients();
-    let connections = clients.login_all(0..plan.accounts, 8, Wishes::ALL, LOGIN_TIMEOUT);
+    let connections = clients.login_all(0..plan.accounts, 8, Features::ALL, LOGIN_TIMEOUT);
     let mut chat = Chat::begin(&clients, 0, connections.await?, Pace::Rate(CHAT_RATE))?;
-    sleep(run.options.timing().0).await;
+    sleep(run.options.warm_up_time()).await;
     // Before the import, because the database does maintenance after it.
     let (mut without, mut with) = (Vec::new(), Vec::new());
     for _ in 0..BASELINE_WINDOWS {
-        without.push(p99(&mut chat, &mut server).await?);
+        without.push(window_p99(&mut chat, &mut server).await?);
     }
-    let mut import = spawn(run, &server, &IMPORT)?;
+    let mut import = spawn_eider(run, &server, &IMPORT)?;
     while with.is_empty() || import.try_wait()?.is_none() {
-        with.push(p99(&mut chat, &mut server).await?);
+        with.push(window_p99(&mut chat, &mut server).await?);
     }
-    timed(import).await?;
+    wait_timed(import).await?;
     let [without, with] = [("without", without), ("with", with)].map(|(name, mut all)| {
         all.sort_by(f64::total_cmp);
         let (median, highest) = (all[all.len() / 2], all[all.len() - 1]);
@@ -142,14 +140,14 @@ async fn running(run: &mut Run<'_>, engine: Engine) -> Result<()> {
     Ok(())
 }
 
-pub(super) async fn p99(chat: &mut Chat, server: &mut Server) -> Result<f64> {
+pub(super) async fn window_p99(chat: &mut Chat, server: &mut Server) -> Result<f64> {
     let row = chat
-        .stretch(&mut Subject::Server(server), WINDOW, Row::default())
+        .measure_for(&mut Subject::Server(server), WINDOW, Row::default())
         .await?;
     row.p99_ms.context("no message has arrived")
 }
 
-pub(super) fn spawn(run: &Run<'_>, server: &Server, arguments: &[&str]) -> Result<Child> {
+pub(super) fn spawn_eider(run: &Run<'_>, server: &Server, arguments: &[&str]) -> Result<Child> {
     let mut command = harness::isolated(&run.site.eider);
     command.args(["--config", "eider.toml"]).args(arguments);
     Ok(command
@@ -159,7 +157,7 @@ pub(super) fn spawn(run: &Run<'_>, server: &Server, arguments: &[&str]) -> Resul
 }
 
 /// Waits for a command that must succeed. Returns its seconds and its peak resident memory in KiB.
-pub(super) async fn timed(mut child: Child) -> Result<(f64, f64)> {
+pub(super) async fn wait_timed(mut child: Child) -> Result<(f64, f64)> {
     let (began, mut peak) = (Instant::now(), 0.0);
     loop {
         if let Some(status) = child.try_wait()? {

@@ -6,7 +6,7 @@ use std::time::Instant;
 use anyhow::Result;
 
 use super::{Run, failed};
-use crate::load::client::{Clients, Wishes};
+use crate::load::client::{Clients, Features};
 use crate::load::measure::{Meter, Recorder, Subject, Workers, window};
 use crate::load::report::Row;
 use crate::load::server::{Kind, Plan, Server};
@@ -18,7 +18,7 @@ pub(super) const ACCOUNTS: u32 = 2000;
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     for kind in run.options.kinds() {
         for way in [Way::StartTls, Way::DirectTls] {
-            match one(run, kind, way).await {
+            match login_row(run, kind, way).await {
                 Ok(row) => run.report.add(row),
                 Err(error) => failed("login", kind.name(), &error),
             }
@@ -27,7 +27,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     Ok(())
 }
 
-pub(super) async fn one(run: &Run<'_>, kind: Kind, way: Way) -> Result<Row> {
+pub(super) async fn login_row(run: &Run<'_>, kind: Kind, way: Way) -> Result<Row> {
     let mut server = Server::start(kind, run.site, &Plan::accounts(ACCOUNTS)).await?;
     let clients = server.clients_by(way);
     let meter = Arc::new(Meter::default());
@@ -62,10 +62,10 @@ async fn log_in_and_out(
     let mut account = first;
     loop {
         let begun = Instant::now();
-        let connection = clients.login(account % ACCOUNTS, Wishes::LOGIN).await?;
+        let connection = clients.login(account % ACCOUNTS, Features::LOGIN).await?;
         let took = begun.elapsed();
         connection.close().await?;
-        recorder.done(u64::try_from(took.as_nanos())?);
+        recorder.record(u64::try_from(took.as_nanos())?);
         account += step;
     }
 }

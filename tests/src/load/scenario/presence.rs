@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use anyhow::Result;
 
-use super::fanout::{self, Talk};
+use super::fanout::{self, Broadcast};
 use super::{Run, failed};
-use crate::load::client::Wishes;
+use crate::load::client::Features;
 use crate::load::measure::{Meter, Subject, Workers, window};
 use crate::load::report::Row;
 use crate::load::server::{Kind, Plan, Rosters, Server};
@@ -19,12 +19,12 @@ const CONTACTS: u32 = 20;
 const GROUPS: u32 = 10;
 
 /// Sends a different presence in each round.
-pub const TALK: Talk = Talk {
-    says: |round| {
+pub const BROADCAST: Broadcast = Broadcast {
+    stanza_for: |round| {
         let show = if round % 2 == 0 { "away" } else { "dnd" };
         format!("<presence><show>{show}</show><status>round {round}</status></presence>")
     },
-    hears: |stanza| contains(stanza, "<status>round"),
+    is_delivery: |stanza| contains(stanza, "<status>round"),
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,7 +37,7 @@ pub enum Size {
 
 pub async fn measure(run: &mut Run<'_>, size: Size) -> Result<()> {
     for kind in run.options.kinds() {
-        match one(run, kind, size).await {
+        match presence_row(run, kind, size).await {
             Ok(row) => run.report.add(row),
             Err(error) => failed("presence", kind.name(), &error),
         }
@@ -45,7 +45,7 @@ pub async fn measure(run: &mut Run<'_>, size: Size) -> Result<()> {
     Ok(())
 }
 
-async fn one(run: &Run<'_>, kind: Kind, size: Size) -> Result<Row> {
+async fn presence_row(run: &Run<'_>, kind: Kind, size: Size) -> Result<Row> {
     let (contacts, groups, rosters) = match size {
         Size::Small => (CONTACTS, GROUPS, Rosters::Groups(CONTACTS)),
         Size::Large => (run.options.contacts, 1, Rosters::Star),
@@ -56,16 +56,16 @@ async fn one(run: &Run<'_>, kind: Kind, size: Size) -> Result<Row> {
     };
     let mut server = Server::start(kind, run.site, &plan).await?;
     let clients = server.clients();
-    let patience = Duration::from_secs(300);
+    let login_timeout = Duration::from_secs(300);
     let connections = clients
-        .login_all(0..plan.accounts, 16, Wishes::ALL, patience)
+        .login_all(0..plan.accounts, 16, Features::ALL, login_timeout)
         .await?;
     let meter = Arc::new(Meter::default());
     let mut workers = Workers::new();
     let mut connections = connections.into_iter();
     for _ in 0..groups {
         let group = connections.by_ref().take(contacts as usize + 1);
-        fanout::begin(&mut workers, &meter, group.collect(), TALK)?;
+        fanout::begin(&mut workers, &meter, group.collect(), BROADCAST)?;
     }
     let row = Row::new(
         format!("presence delivery, roster of {contacts}"),

@@ -8,10 +8,10 @@ use anyhow::{Context, Result};
 use eider_storage::PubsubRelation;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
-use super::fanout::{self, Talk};
+use super::fanout::{self, Broadcast};
 use super::{Run, failed, homes, room, sizes};
 use crate::harness::require_root;
-use crate::load::client::{Clients, Wishes};
+use crate::load::client::{Clients, Features};
 use crate::load::connection::Connection;
 use crate::load::measure::{Meter, Subject, Workers, window};
 use crate::load::report::Row;
@@ -20,33 +20,31 @@ use crate::load::stats::per_op_us;
 use crate::load::wire::contains;
 
 /// The number of subscribers for all servers. Rivals take too long to subscribe more.
-const USUAL: u32 = 1_000;
+const USUAL_SIZE: u32 = 1_000;
 /// The most subscribers that are all connected.
 const CONNECTED_MAX: u32 = 10_000;
 /// The memory measurement uses this many times as many subscribers.
-const MANY: u32 = 10;
+const SCALE: u32 = 10;
 /// Items published before memory is read.
-const NOTICES: u64 = 5;
+const PUBLICATIONS: u64 = 5;
 /// The number of concurrent database writes.
 const AT_ONCE: usize = 64;
-/// The pubsub node.
 const NODE: &str = "news";
 
-/// The name of the row for notifying online subscribers. With `owed`, notifications are stored for offline ones.
-fn notice(subscribers: u32, owed: bool) -> String {
-    let suffix = if owed { ", owed" } else { "" };
+/// The name of the row for notifying online subscribers.
+fn notify_row_name(subscribers: u32, is_stored: bool) -> String {
+    let suffix = if is_stored { ", owed" } else { "" };
     format!("notice to {subscribers} subscribers{suffix}")
 }
 
-/// The name of the row for the memory after notifying this many subscribers.
-fn told(subscribers: u32) -> String {
+fn memory_row_name(subscribers: u32) -> String {
     format!("memory with {subscribers} subscribers")
 }
 
 /// Publishes items, each of which replaces the previous one.
-const TALK: Talk = Talk {
-    says: |round| publication(NODE, round),
-    hears: is_notice,
+const BROADCAST: Broadcast = Broadcast {
+    stanza_for: |round| publication(NODE, round),
+    is_delivery: is_notification,
 };
 
 /// The request that publishes the item of a round.
@@ -68,7 +66,7 @@ pub fn subscription(node: &str, jid: &str) -> String {
 }
 
 /// Whether a stanza announces a published item.
-pub fn is_notice(stanza: &[u8]) -> bool {
+pub fn is_notification(stanza: &[u8]) -> bool {
     contains(stanza, "<title")
 }
 
@@ -88,26 +86,26 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
             Err(error) => failed("room", kind.name(), &error),
         }
     }
-    for (subscribers, owed) in [(USUAL, false), (USUAL, true), (many, false)] {
+    for (subscribers, is_stored) in [(USUAL_SIZE, false), (USUAL_SIZE, true), (many, false)] {
         for kind in run.options.kinds() {
-            if is_rival(kind) && (subscribers, owed) != (USUAL, false) {
+            if kind.is_rival() && (subscribers, is_stored) != (USUAL_SIZE, false) {
                 continue;
             }
-            match notices(run, kind, subscribers, owed).await {
+            match notify_row(run, kind, subscribers, is_stored).await {
                 Ok(row) => run.report.add(row),
                 Err(error) => failed("pubsub", kind.name(), &error),
             }
         }
     }
     if run.options.kinds().contains(&Kind::Eider) {
-        if let Err(error) = growth(run, Engine::Sqlite, many * MANY).await {
+        if let Err(error) = growth(run, Engine::Sqlite, many * SCALE).await {
             failed("pubsub", "eider", &error);
         }
-        let carried = match require_root("control groups") {
+        let throughput = match require_root("control groups") {
             Ok(()) => homes::nodes::measure(run).await,
             refused => refused,
         };
-        if let Err(error) = carried {
+        if let Err(error) = throughput {
             failed("pubsub on limited members", "eider", &error);
         }
     }
@@ -116,7 +114,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
 
 /// Adds the rows of a node with a tenth of these subscribers and with all of them, and their ratio.
 async fn growth(run: &mut Run<'_>, engine: Engine, subscribers: u32) -> Result<()> {
-    let tenth = memory(run, engine, subscribers / MANY).await?;
+    let tenth = memory(run, engine, subscribers / SCALE).await?;
     let all = memory(run, engine, subscribers).await?;
     let ratio = |of: fn(&Row) -> Option<f64>| of(&all).zip(of(&tenth)).map(|(a, b)| a / b);
     let cpu = ratio(Row::cpu_us).context("no CPU time")?;
@@ -134,37 +132,42 @@ async fn growth(run: &mut Run<'_>, engine: Engine, subscribers: u32) -> Result<(
     Ok(())
 }
 
-fn is_rival(kind: Kind) -> bool {
-    matches!(kind, Kind::Prosody | Kind::Ejabberd)
-}
-
 /// Measures notifications with all subscribers online.
-async fn notices(run: &Run<'_>, kind: Kind, subscribers: u32, owed: bool) -> Result<Row> {
+async fn notify_row(run: &Run<'_>, kind: Kind, subscribers: u32, is_stored: bool) -> Result<Row> {
     let plan = Plan {
-        archive: if owed { Archive::Owed } else { Archive::Off },
+        archive: if is_stored {
+            Archive::Owed
+        } else {
+            Archive::Off
+        },
         ..Plan::accounts(subscribers + 1)
     };
-    let (mut server, mut connections) = room::begin(run, kind, &plan).await?;
-    make(connections.first_mut().context("no client")?, NODE, owed).await?;
+    let (mut server, mut connections) = room::start_all(run, kind, &plan).await?;
+    create_node(
+        connections.first_mut().context("no client")?,
+        NODE,
+        is_stored,
+    )
+    .await?;
     let connections = subscribe(connections, &server.clients()).await?;
     let (meter, mut workers) = (Arc::<Meter>::default(), Workers::new());
-    fanout::begin(&mut workers, &meter, connections, TALK)?;
-    let row = Row::new(notice(subscribers, owed), kind.name());
+    fanout::begin(&mut workers, &meter, connections, BROADCAST)?;
+    let row = Row::new(notify_row_name(subscribers, is_stored), kind.name());
     let row = row.note("latency: until the last subscriber has it");
     let mut subject = Subject::Server(&mut server);
     window(&mut subject, run.options.timing(), &meter, workers, row).await
 }
 
-/// Creates a pubsub node.
-pub async fn make(owner: &mut Connection, node: &str, owed: bool) -> Result<()> {
-    let kind = if owed { "normal" } else { "headline" };
-    let make = format!(
+/// Creates a pubsub node. Its notifications are `normal` messages if they are to be stored, and otherwise headlines.
+pub async fn create_node(owner: &mut Connection, node: &str, is_stored: bool) -> Result<()> {
+    let kind = if is_stored { "normal" } else { "headline" };
+    let request = format!(
         "<iq type='set' to='{PUBSUB}' id='make'><pubsub xmlns='http://jabber.org/protocol/pubsub'>\
          <create node='{node}'/><configure><x xmlns='jabber:x:data' type='submit'>\
          <field var='FORM_TYPE' type='hidden'><value>http://jabber.org/protocol/pubsub#node_config</value></field>\
          <field var='pubsub#notification_type'><value>{kind}</value></field></x></configure></pubsub></iq>"
     );
-    owner.ask(&make).await
+    owner.ask(&request).await
 }
 
 /// All but the first, the owner, subscribe.
@@ -193,8 +196,8 @@ async fn memory(run: &Run<'_>, engine: Engine, subscribers: u32) -> Result<Row> 
     };
     let mut server = Server::start(Kind::Eider, run.site, &plan).await?;
     let clients = server.clients();
-    let mut owner = clients.login(0, Wishes::ALL).await?;
-    make(&mut owner, NODE, false).await?;
+    let mut owner = clients.login(0, Features::ALL).await?;
+    create_node(&mut owner, NODE, false).await?;
     owner.close().await?;
     // Insert the subscribers directly, because logging them in would take too long.
     server.kill();
@@ -202,26 +205,28 @@ async fn memory(run: &Run<'_>, engine: Engine, subscribers: u32) -> Result<Row> 
     fill(run, &server, &plan, subscribers, &last).await?;
     server.launch().await?;
     let mut connections = clients
-        .login_all(0..2, 2, Wishes::ALL, room::PATIENCE)
+        .login_all(0..2, 2, Features::ALL, room::SETUP_TIMEOUT)
         .await?;
     let mut subscriber = connections.pop().context("no client")?;
     let mut owner = connections.pop().context("no client")?;
     let (before, begun) = (server.cpu(), Instant::now());
-    for round in 0..NOTICES {
+    for round in 0..PUBLICATIONS {
         owner.ask(&publication(NODE, round)).await?;
-        subscriber.wait_for(is_notice).await?;
+        subscriber.wait_for(is_notification).await?;
     }
     server.check()?;
-    let (after, seconds) = (server.cpu(), begun.elapsed().as_secs_f64() / NOTICES as f64);
+    let after = server.cpu();
+    let seconds = begun.elapsed().as_secs_f64() / PUBLICATIONS as f64;
     let mib = server.resident_kib() as f64 / 1024.0;
-    let notices = NOTICES * u64::from(subscribers);
-    let is_apart = engine == Engine::Postgres;
-    let name = told(subscribers) + if is_apart { ", postgres" } else { "" };
+    let count = PUBLICATIONS * u64::from(subscribers);
+    let is_postgres = engine == Engine::Postgres;
+    let name = memory_row_name(subscribers) + if is_postgres { ", postgres" } else { "" };
     let note =
         format!("{seconds:.2} s until the last has an item; all others are away; CPU for each");
     Ok(Row {
-        server_us: Some(per_op_us(after.0.saturating_sub(before.0), notices)),
-        database_us: is_apart.then(|| per_op_us(after.1.saturating_sub(before.1), notices)),
+        server_us: Some(per_op_us(after.server.saturating_sub(before.server), count)),
+        database_us: is_postgres
+            .then(|| per_op_us(after.database.saturating_sub(before.database), count)),
         ..Row::new(name, "eider").value(mib, "MiB").note(note)
     })
 }
@@ -242,9 +247,9 @@ async fn fill(run: &Run<'_>, server: &Server, plan: &Plan, count: u32, last: &st
     let storage = server.storage(run.site, plan).await?;
     let node = storage.pubsub_node(PUBSUB, NODE).await?;
     let node = node.context("no pubsub node")?.id;
-    let away = (1..count).map(|index| format!("away{index}@{HOST}"));
+    let offline = (1..count).map(|index| format!("away{index}@{HOST}"));
     let storage = &storage;
-    stream::iter(away.chain([last.to_owned()]))
+    stream::iter(offline.chain([last.to_owned()]))
         .map(|jid| async move {
             let relation = PubsubRelation {
                 node: NODE.to_owned(),

@@ -33,17 +33,17 @@ fn with_rooms(row: &str) -> String {
 
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     for kind in run.options.kinds() {
-        if let Err(error) = one(run, kind).await {
+        if let Err(error) = add_rows(run, kind).await {
             failed("ready", kind.name(), &error);
         }
     }
     Ok(())
 }
 
-async fn one(run: &mut Run<'_>, kind: Kind) -> Result<()> {
+async fn add_rows(run: &mut Run<'_>, kind: Kind) -> Result<()> {
     let plan = Plan::accounts(10);
     let mut server = Server::start(kind, run.site, &plan).await?;
-    let first = server.ready.as_secs_f64() * 1e3;
+    let first = server.startup_time.as_secs_f64() * 1e3;
     let note = format!("median of {STARTS}; the first start, which makes its files: {first:.0} ms");
     let (ready, resident) = starts(&mut server).await?;
     let row = |name: String, value, unit| Row::new(name, kind.name()).value(value, unit);
@@ -69,7 +69,7 @@ async fn starts(server: &mut Server) -> Result<(f64, f64)> {
     let mut times = Vec::new();
     for _ in 0..STARTS {
         server.restart().await?;
-        times.push(server.ready.as_secs_f64() * 1e3);
+        times.push(server.startup_time.as_secs_f64() * 1e3);
     }
     times.sort_by(f64::total_cmp);
     tokio::time::sleep(Duration::from_secs(3)).await;

@@ -39,7 +39,7 @@ struct Phone {
 
 /// Measures both kinds of login, each with a server of its own.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
-    let mut scram = login::one(run, Kind::Eider, Way::DirectTls).await?;
+    let mut scram = login::login_row(run, Kind::Eider, Way::DirectTls).await?;
     SCRAM.clone_into(&mut scram.scenario);
     run.report.add(scram);
 
@@ -128,7 +128,7 @@ async fn reconnect(
                 flights == 1,
                 "account {account} needed {flights} round trips"
             );
-            recorder.done(u64::try_from(begun.elapsed().as_nanos())?);
+            recorder.record(u64::try_from(begun.elapsed().as_nanos())?);
         }
     }
 }

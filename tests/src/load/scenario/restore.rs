@@ -25,14 +25,14 @@ const BATCH: u32 = 1_000;
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     let options = run.options;
     for engine in &options.engine {
-        if let Err(error) = one(run, *engine).await {
+        if let Err(error) = add_rows(run, *engine).await {
             failed("restore", engine.name(), &error);
         }
     }
     Ok(())
 }
 
-async fn one(run: &mut Run<'_>, engine: Engine) -> Result<()> {
+async fn add_rows(run: &mut Run<'_>, engine: Engine) -> Result<()> {
     let messages = run.options.backup_messages;
     let plan = Plan {
         engine,

@@ -47,7 +47,7 @@ pub async fn measure(run: &mut Run<'_>, subject: Subject) -> Result<()> {
     let mut both = Vec::new();
     for size in [size / 10, size] {
         let label = format!("{size} {unit}");
-        let phases = timeout(limit, one(run, subject, size, &label)).await;
+        let phases = timeout(limit, run_size(run, subject, size, &label)).await;
         let phases = phases.with_context(|| format!("{label}: not done after {limit:?}"))?;
         both.push(phases.context(label)?);
     }
@@ -59,15 +59,20 @@ pub async fn measure(run: &mut Run<'_>, subject: Subject) -> Result<()> {
             full.cpu.div_duration_f64(tenth.cpu),
             full.resident_kib as f64 / tenth.resident_kib as f64,
         );
-        let each = |phase: &Phase| per_op_us(phase.cpu, phase.operations);
+        let cpu_each = |phase: &Phase| per_op_us(phase.cpu, phase.operations);
         let row = Row::new(format!("{size} {unit}, {}: {RATIO}", full.name), "eider");
-        let row = row.value(each(full) / each(tenth), "times");
+        let row = row.value(cpu_each(full) / cpu_each(tenth), "times");
         run.report.add(row.note(note));
     }
     Ok(())
 }
 
-async fn one(run: &mut Run<'_>, subject: Subject, size: u32, label: &str) -> Result<Vec<Phase>> {
+async fn run_size(
+    run: &mut Run<'_>,
+    subject: Subject,
+    size: u32,
+    label: &str,
+) -> Result<Vec<Phase>> {
     let plan = Plan {
         rosters: Rosters::Groups(1),
         archive: Archive::On,
@@ -93,8 +98,8 @@ async fn one(run: &mut Run<'_>, subject: Subject, size: u32, label: &str) -> Res
         Subject::Occupants => occupants::run(&mut trial, size).await?,
         Subject::Rooms => rooms::run(&mut trial, size).await?,
     }
-    let ended = members.ended();
-    anyhow::ensure!(ended == 0, "members exited by themselves {ended} times");
+    let exits = members.self_exits();
+    anyhow::ensure!(exits == 0, "members exited by themselves {exits} times");
     Ok(trial.phases)
 }
 
@@ -128,8 +133,8 @@ impl Trial<'_> {
         let (before, begun) = (self.members.cpu(), Instant::now());
         let outcome = work.await.context(name)?;
         let (time, after) = (begun.elapsed(), self.members.cpu());
-        let server = after.0.saturating_sub(before.0);
-        let database = after.1.saturating_sub(before.1);
+        let server = after.server.saturating_sub(before.server);
+        let database = after.database.saturating_sub(before.database);
         let phase = Phase {
             name,
             operations: operations.into(),
@@ -158,11 +163,12 @@ impl Trial<'_> {
         let members = self.members;
         settled(members, sessions).await?;
         block_in_place(|| members.cluster.members[member].kill());
-        let what = (
+        let title = (
             "failover",
             "sessions, until all are served and mirrored again",
         );
-        self.phase(what, sessions, settled(members, sessions)).await
+        self.phase(title, sessions, settled(members, sessions))
+            .await
     }
 }
 
@@ -195,7 +201,7 @@ fn add_accounts(members: &Members, count: u32) -> Result<()> {
 }
 
 /// Clients for direct TLS at one of the running members, as a load balancer would choose it for this account.
-fn door(members: &Members, account: u32) -> Clients {
+fn clients_of(members: &Members, account: u32) -> Clients {
     let running = members.cluster.running();
     let member = running[account as usize % running.len()];
     let mut clients = members.clients_at(member);

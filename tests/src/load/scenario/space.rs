@@ -67,7 +67,7 @@ async fn fill(run: &mut Run<'_>, kind: Kind, binary: &Path) -> Result<Filled> {
     let mut service = Service::start(run.site, binary, &traffic).await?;
     let mut database = Database::connect(&service.cluster.dsn).await?;
     service.log_in(&traffic).await?;
-    service.idle(run.options.timing().0).await?;
+    service.idle(run.options.warm_up_time()).await?;
     // A new search index grows by its pending list and by the common words, which it does only once.
     service.send(&mut traffic, Content::Plain, count).await?;
     database.flush_search_indexes().await?;
@@ -77,8 +77,17 @@ async fn fill(run: &mut Run<'_>, kind: Kind, binary: &Path) -> Result<Filled> {
         if content == Content::Omemo {
             omemo_since = database.now().await?;
         }
-        let phase = (kind, content);
-        stored.push(one(run, phase, &mut service, &mut database, &mut traffic).await?);
+        stored.push(
+            add_rows(
+                run,
+                kind,
+                content,
+                &mut service,
+                &mut database,
+                &mut traffic,
+            )
+            .await?,
+        );
     }
     // The first change to a page after a checkpoint logs the whole page. Few of these messages share an account's pages.
     database.execute("CHECKPOINT").await?;
@@ -98,15 +107,16 @@ async fn fill(run: &mut Run<'_>, kind: Kind, binary: &Path) -> Result<Filled> {
 }
 
 /// Sends messages of one content and reports what each has cost. Returns its bytes in tables and indexes.
-async fn one(
+async fn add_rows(
     run: &mut Run<'_>,
-    (kind, content): (Kind, Content),
+    kind: Kind,
+    content: Content,
     service: &mut Service,
     database: &mut Database,
     traffic: &mut Traffic,
 ) -> Result<f64> {
     let count = run.options.space_messages;
-    let each = |bytes: i64| bytes as f64 / f64::from(count);
+    let per_message = |bytes: i64| bytes as f64 / f64::from(count);
     let row = |name: &str| Row::new(format!("{}: {name}", content.name()), kind.name());
     let (sizes, wal) = (database.sizes().await?, database.wal().await?);
     let (commits, cpu, began) = (database.commits().await?, service.cpu(), Instant::now());
@@ -116,9 +126,9 @@ async fn one(
     database.flush_search_indexes().await?;
     let (cpu_after, wal) = (service.cpu(), database.wal().await? - wal);
     database.execute("VACUUM ANALYZE").await?;
-    let database_us = per_op_us(cpu_after.1 - cpu.1, count.into());
+    let database_us = per_op_us(cpu_after.database - cpu.database, count.into());
     let commit = Row {
-        server_us: Some(per_op_us(cpu_after.0 - cpu.0, count.into())),
+        server_us: Some(per_op_us(cpu_after.server - cpu.server, count.into())),
         database_us: Some(database_us),
         per_second: Some(f64::from(count) / seconds),
         batch: Some(f64::from(count) / commits as f64),
@@ -128,15 +138,15 @@ async fn one(
     let (mut heap, mut indexes) = (0.0, 0.0);
     for (table, after) in database.sizes().await? {
         let before = sizes.get(&table).copied().unwrap_or_default();
-        let grown = (
-            each(after.heap - before.heap),
-            each(after.indexes - before.indexes),
-        );
-        (heap, indexes) = (heap + grown.0, indexes + grown.1);
-        if (grown.0 + grown.1).abs() >= 1.0 {
-            let note = format!("heap {:.0}, indexes {:.0}", grown.0, grown.1);
+        let table_heap = per_message(after.heap - before.heap);
+        let table_indexes = per_message(after.indexes - before.indexes);
+        heap += table_heap;
+        indexes += table_indexes;
+        if (table_heap + table_indexes).abs() >= 1.0 {
+            let note = format!("heap {table_heap:.0}, indexes {table_indexes:.0}");
             let row = row(&format!("table {table}")).note(note);
-            run.report.add(row.value(grown.0 + grown.1, "bytes"));
+            run.report
+                .add(row.value(table_heap + table_indexes, "bytes"));
         }
     }
     for (name, bytes) in [
@@ -144,7 +154,7 @@ async fn one(
         ("heap", heap),
         ("indexes", indexes),
         ("stored", heap + indexes),
-        ("WAL", each(wal)),
+        ("WAL", per_message(wal)),
     ] {
         run.report.add(row(name).value(bytes, "bytes"));
     }

@@ -11,9 +11,9 @@ use anyhow::{Context, Result, bail};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::{Run, failed, room};
-use crate::load::client::{Wishes, login_each};
+use crate::load::client::{Features, login_each};
 use crate::load::connection::Connection;
-use crate::load::measure::{Meter, Recorder, Subject, Workers, stretch};
+use crate::load::measure::{Meter, Recorder, Subject, Workers, measure_for};
 use crate::load::pacer::Pacer;
 use crate::load::process::bytes_through;
 use crate::load::report::Row;
@@ -35,7 +35,7 @@ type Measured = (Row, f64);
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     let mut both = Vec::new();
     for is_together in [false, true] {
-        match variant(run, is_together).await {
+        match measure_variant(run, is_together).await {
             Ok(phases) => both.push(phases),
             Err(error) => failed("tenants", "eider", &error),
         }
@@ -60,7 +60,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     Ok(())
 }
 
-async fn variant(run: &Run<'_>, is_together: bool) -> Result<Vec<Measured>> {
+async fn measure_variant(run: &Run<'_>, is_together: bool) -> Result<Vec<Measured>> {
     // Leak the names, because `Plan::host` is a `&'static str`.
     let name = |number| -> &'static str { format!("tenant{number}.test").leak() };
     let hosts: Vec<_> = (0..run.options.tenants).map(name).collect();
@@ -101,14 +101,14 @@ async fn variant(run: &Run<'_>, is_together: bool) -> Result<Vec<Measured>> {
         let place = if at_home { ", at home" } else { "" };
         let name = format!("{} hosts of {USERS}{place}: {phase}", hosts.len());
         let row = Row::new(name, if is_together { "together" } else { "spread" });
-        stretch(&mut subject, warm_up, &meter, &mut workers, row.clone()).await?;
+        measure_for(&mut subject, warm_up, &meter, &mut workers, row.clone()).await?;
         let before = bytes_through(port)?;
-        let row = stretch(&mut subject, time, &meter, &mut workers, row).await?;
+        let row = measure_for(&mut subject, time, &meter, &mut workers, row).await?;
         let messages = row.per_second.unwrap_or_default() * time.as_secs_f64();
         let bytes = bytes_through(port)?.saturating_sub(before) as f64 / messages.max(1.0);
         phases.push((row.value(bytes, "bytes between members"), bytes));
         in_room.store(true, Ordering::Relaxed);
-        warm_up = run.options.timing().0;
+        warm_up = run.options.warm_up_time();
     }
     workers.shutdown().await;
     Ok(phases)
@@ -127,12 +127,12 @@ async fn enter(members: &Members, host: &str, at_home: bool) -> Result<Vec<Conne
         false => (0..names.len()).map(|user| user % MEMBERS).collect(),
     };
     let accounts: Vec<_> = places.into_iter().map(clients_at).zip(0..USERS).collect();
-    let users = login_each(&accounts, Wishes::ALL, room::PATIENCE).await?;
+    let users = login_each(&accounts, Features::ALL, room::SETUP_TIMEOUT).await?;
     let mut connections: Vec<_> = users.into_iter().map(|(_, one)| one).collect();
     // The presence of all occupants would take longer than the measurement, and is no part of it.
     let address = format!("team@conference.{host}");
-    room::make(&mut connections[0], &address, &room::ROLES[..1]).await?;
-    Ok(room::gather(connections, &address, 1).await?.0)
+    room::create(&mut connections[0], &address, &room::ROLES[..1]).await?;
+    Ok(room::join_all(connections, &address, 1).await?.0)
 }
 
 struct User {
@@ -148,8 +148,9 @@ struct User {
 impl User {
     /// Sends by the schedule. A chat message counts when it arrives, and a room message when its sender gets it back.
     async fn run(mut self, recorder: Recorder) -> Result<Infallible> {
-        let own = format!("{}/{}", self.room(), self.index);
-        let own = [format!("{own}'"), format!("{own}\"")];
+        let own_occupant = format!("{}/{}", self.room(), self.index);
+        // With the closing quote, so that nick 1 does not match nick 10.
+        let own_occupant = [format!("{own_occupant}'"), format!("{own_occupant}\"")];
         let mut turns = 0;
         loop {
             while turns < self.pacer.slots[self.slot].due() {
@@ -171,9 +172,9 @@ impl User {
                     bounced = Some(String::from_utf8_lossy(stanza).into_owned());
                 } else if let Some(due) = due
                     && (!contains(stanza, "groupchat")
-                        || own.iter().any(|own| contains(stanza, own)))
+                        || own_occupant.iter().any(|jid| contains(stanza, jid)))
                 {
-                    recorder.done(pacer.now().saturating_sub(due));
+                    recorder.record(pacer.now().saturating_sub(due));
                 }
             })?;
             if let Some(bounced) = bounced {

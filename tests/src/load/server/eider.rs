@@ -139,7 +139,7 @@ fn credentials() -> Credentials {
 }
 
 #[expect(clippy::disallowed_methods, reason = "the accounts are made now")]
-async fn account(
+async fn create_account(
     storage: Arc<dyn Storage>,
     credentials: Arc<Credentials>,
     plan: Plan,
@@ -173,7 +173,12 @@ pub async fn fill(storage: Arc<dyn Storage>, plan: &Plan) -> Result<()> {
         {
             done??;
         }
-        pending.spawn(account(storage.clone(), credentials.clone(), *plan, index));
+        pending.spawn(create_account(
+            storage.clone(),
+            credentials.clone(),
+            *plan,
+            index,
+        ));
     }
     while let Some(done) = pending.join_next().await {
         done??;
@@ -183,7 +188,7 @@ pub async fn fill(storage: Arc<dyn Storage>, plan: &Plan) -> Result<()> {
 
 pub(super) async fn prepare(
     site: &Site,
-    program: &Path,
+    binary: &Path,
     plan: &Plan,
     directory: &Path,
     ports: Ports,
@@ -196,11 +201,11 @@ pub(super) async fn prepare(
     if let Err(error) = fill(storage, plan).await {
         bail!("making accounts: {error:#}");
     }
-    let database = match plan.engine {
+    let database_pid = match plan.engine {
         Engine::Sqlite => None,
         Engine::Postgres => Some(site.postgres()?.pid()?),
     };
-    let mut command = harness::isolated(program);
+    let mut command = harness::isolated(binary);
     command
         .arg("--config")
         .arg(&config)
@@ -208,7 +213,7 @@ pub(super) async fn prepare(
         .current_dir(directory);
     Ok(Prepared {
         command,
-        database,
-        marker: None,
+        database_pid,
+        ready_marker: None,
     })
 }

@@ -116,16 +116,16 @@ fn records(plan: &Plan, installation: &Installation) -> Result<String> {
         )?;
     }
     for index in 0..plan.accounts {
-        let us = format!("<<\"{}\">>,<<\"{}\">>", localpart(index), plan.host);
-        writeln!(text, "{{passwd,{{{us}{hash}}},{scram}}}.")?;
+        let user_and_host = format!("<<\"{}\">>,<<\"{}\">>", localpart(index), plan.host);
+        writeln!(text, "{{passwd,{{{user_and_host}{hash}}},{scram}}}.")?;
         if plan.rosters == Rosters::Shared {
-            writeln!(text, "{{sr_user,{{{us}}},{group}}}.")?;
+            writeln!(text, "{{sr_user,{{{user_and_host}}},{group}}}.")?;
         }
         for contact in plan.rosters.contacts(index, plan.accounts) {
             let jid = format!("{{<<\"{}\">>,<<\"{HOST}\">>,<<>>}}", localpart(contact));
             writeln!(
                 text,
-                "{{roster,{{{us},{jid}}},{{{us}}},{jid},<<>>,both,{approved}none,[],<<>>,[]}}."
+                "{{roster,{{{user_and_host},{jid}}},{{{user_and_host}}},{jid},<<>>,both,{approved}none,[],<<>>,[]}}."
             )?;
         }
     }
@@ -144,32 +144,33 @@ pub(super) async fn prepare(
     std::fs::write(&config, configuration(site, plan, ports)?)?;
     let accounts = directory.join("accounts.term");
     // A node that joins a cluster gets the accounts and the database from the first node.
-    let joins = node.and_then(Node::join);
-    let terms = match joins {
+    let join_expression = node.and_then(Node::join);
+    let terms = match join_expression {
         Some(_) => String::new(),
         None => records(plan, &installation)?,
     };
     std::fs::write(&accounts, terms)?;
-    let mut database = None;
+    let mut database_pid = None;
     if plan.archive == Archive::On {
         let postgres = site.postgres()?;
-        if joins.is_none() {
+        if join_expression.is_none() {
             let name = plan.database(Kind::Ejabberd);
             let schema = installation.root.join("usr/share/ejabberd/sql/pg.sql");
             postgres.database(&name).await?;
             postgres.run_file(&name, &schema).await?;
         }
-        database = Some(postgres.pid()?);
+        database_pid = Some(postgres.pid()?);
     }
-    let first = joins.as_deref().unwrap_or("ok");
-    let (mut command, marker) = installation.command(directory, &config, &accounts, first);
+    let before_load = join_expression.as_deref().unwrap_or("ok");
+    let (mut command, ready_marker) =
+        installation.command(directory, &config, &accounts, before_load);
     if let Some(node) = node {
         node.distribute(&mut command, directory)?;
     }
     Ok(Prepared {
         command,
-        database,
-        marker: Some(marker),
+        database_pid,
+        ready_marker: Some(ready_marker),
     })
 }
 
@@ -235,21 +236,21 @@ impl Installation {
         command
     }
 
-    /// As [`command`]. `first` is an Erlang expression that is evaluated before the records are loaded.
+    /// As [`command`]. `before_load` is an Erlang expression that is evaluated before the records are loaded.
     fn command(
         &self,
         directory: &Path,
         config: &Path,
         records: &Path,
-        first: &str,
+        before_load: &str,
     ) -> (Command, PathBuf) {
-        // Mnesia's tables are there only once ejabberd has started: the accounts follow at once, and
+        // Mnesia's tables are there only once ejabberd has started: the accounts are loaded right after that, and
         // clients wait for the marker.
-        let marker = directory.join("accounts.done");
+        let ready_marker = directory.join("accounts.done");
         let load = format!(
-            "{first}, {{ok, T}} = file:consult(\"{}\"), [mnesia:dirty_write(R) || R <- T], ok = file:write_file(\"{}\", <<>>).",
+            "{before_load}, {{ok, T}} = file:consult(\"{}\"), [mnesia:dirty_write(R) || R <- T], ok = file:write_file(\"{}\", <<>>).",
             records.display(),
-            marker.display()
+            ready_marker.display()
         );
         let mut command = self.erl();
         command.args(["-noinput", "+K", "true", "+P", "250000"]);
@@ -267,6 +268,6 @@ impl Installation {
             .env("ERL_CRASH_DUMP", "/dev/null")
             .env("ERL_MAX_PORTS", "32000")
             .env("ERL_LIBS", LIBRARIES);
-        (command, marker)
+        (command, ready_marker)
     }
 }

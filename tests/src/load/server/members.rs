@@ -3,7 +3,6 @@
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{Context, Result};
 use eider_storage::{Config, PostgresConfig, StoredHostState};
@@ -17,10 +16,11 @@ use crate::load::connection::Endpoint;
 use crate::load::postgres::SETTINGS;
 use crate::load::process;
 use crate::load::receivers::Receivers;
+use crate::load::stats::CpuTime;
 use crate::load::transport::Way;
 
-/// The initial number of members, which tolerates one failure.
-const RUNNING: u8 = 3;
+/// Three members tolerate one failure.
+const MEMBERS: u8 = 3;
 
 /// The overrides for the harness's configuration. `options` belong to the section `cluster`.
 fn configuration(plan: &Plan, options: &str) -> String {
@@ -33,7 +33,7 @@ fn plan_of_binary(site: &Site, plan: &Plan, binary: &Path) -> Result<Cluster> {
     let cluster = block_in_place(|| {
         let database = Arc::new(Postgres::start(&SETTINGS)?);
         rustix::fs::syncfs(std::fs::File::open(&site.directory)?)?;
-        Cluster::plan(database, RUNNING, &configuration(plan, ""))
+        Cluster::plan(database, MEMBERS, &configuration(plan, ""))
     })?;
     for member in &cluster.members {
         member.use_binary(binary);
@@ -54,7 +54,7 @@ async fn fill(cluster: &Cluster, plan: &Plan) -> Result<()> {
 /// The members of a cluster under load, and their database.
 pub struct Members {
     pub cluster: Cluster,
-    /// Which of them served the accounts at first.
+    /// The index of the member that served the accounts at first.
     pub home: usize,
     clients: Clients,
 }
@@ -62,12 +62,12 @@ pub struct Members {
 impl Members {
     /// Starts a cluster in which one member serves all accounts of `plan`.
     pub async fn start(site: &Site, plan: &Plan) -> Result<Self> {
-        Self::begin(site, plan, RUNNING, "spread = false\nmirrors = false").await
+        Self::start_with(site, plan, MEMBERS, "spread = false\nmirrors = false").await
     }
 
     /// Starts `count` members, each with its share of the accounts.
     pub async fn spread(site: &Site, plan: &Plan, count: u8, mirrors: bool) -> Result<Self> {
-        let members = Self::begin(site, plan, count, &format!("mirrors = {mirrors}")).await?;
+        let members = Self::start_with(site, plan, count, &format!("mirrors = {mirrors}")).await?;
         block_in_place(|| members.cluster.spread())?;
         Ok(members)
     }
@@ -105,7 +105,7 @@ impl Members {
     ) -> Result<Self> {
         let cluster = block_in_place(|| {
             let database = Arc::new(Postgres::start(&SETTINGS)?);
-            Cluster::plan(database, RUNNING, &configuration(plan, ""))
+            Cluster::plan(database, MEMBERS, &configuration(plan, ""))
         })?;
         let mut config = PostgresConfig::new(&cluster.dsn);
         config.synchronous_commit = Some("off".to_owned());
@@ -123,7 +123,9 @@ impl Members {
 
     /// For each member, the numbers below `count` of the accounts whose home it is. The accounts need not exist.
     pub async fn accounts_by_home(&self, count: u32) -> Result<Vec<Vec<u32>>> {
-        let names: Vec<_> = (0..count).map(|one| self.clients.jid(one)).collect();
+        let names: Vec<_> = (0..count)
+            .map(|account| self.clients.jid(account))
+            .collect();
         let mut by_home = vec![Vec::new(); self.cluster.running().len()];
         for (account, home) in (0..count).zip(self.homes_of(&names).await?) {
             by_home[home].push(account);
@@ -138,8 +140,8 @@ impl Members {
             ids.push(self.cluster.status(member).await?["member"].clone());
         }
         let mut homes = Vec::new();
-        for some in names.chunks(500) {
-            for home in self.cluster.homes_of(some).await? {
+        for chunk in names.chunks(500) {
+            for home in self.cluster.homes_of(chunk).await? {
                 homes.push(ids.iter().position(|id| *id == *home).context("no home")?);
             }
         }
@@ -159,7 +161,7 @@ impl Members {
         Ok(bytes)
     }
 
-    async fn begin(site: &Site, plan: &Plan, running: u8, options: &str) -> Result<Self> {
+    async fn start_with(site: &Site, plan: &Plan, running: u8, options: &str) -> Result<Self> {
         let extra = configuration(plan, options);
         let cluster = block_in_place(|| {
             let database = Arc::new(Postgres::start(&["max_connections=300"])?);
@@ -170,7 +172,7 @@ impl Members {
     }
 
     fn run_spread(site: &Site, cluster: Cluster) -> Result<Self> {
-        let members = Self::run(site, cluster, RUNNING)?;
+        let members = Self::run(site, cluster, MEMBERS)?;
         block_in_place(|| members.cluster.spread())?;
         Ok(members)
     }
@@ -208,12 +210,12 @@ impl Members {
 
     /// Divides the accounts among the initial members, keeping pairs together.
     pub fn shares(accounts: u32) -> impl Iterator<Item = (usize, Range<u32>)> {
-        let first = move |member: u8| accounts / 2 * u32::from(member) / u32::from(RUNNING) * 2;
-        (0..RUNNING).map(move |member| (member.into(), first(member)..first(member + 1)))
+        let first = move |member: u8| accounts / 2 * u32::from(member) / u32::from(MEMBERS) * 2;
+        (0..MEMBERS).map(move |member| (member.into(), first(member)..first(member + 1)))
     }
 
     /// How often members have exited to restart, for example after losing their lease.
-    pub fn ended(&self) -> u32 {
+    pub fn self_exits(&self) -> u32 {
         let members = self.cluster.members.iter();
         members.map(|member| member.ended_itself()).sum()
     }
@@ -225,12 +227,12 @@ impl Members {
     }
 
     /// CPU time so far: of the members that run, and of their database.
-    pub fn cpu(&self) -> (Duration, Duration) {
+    pub fn cpu(&self) -> CpuTime {
         let database = self.cluster.database.process_id();
-        (
-            self.processes().map(process::cpu).sum(),
-            database.map(process::cpu).unwrap_or_default(),
-        )
+        CpuTime {
+            server: self.processes().map(process::cpu).sum(),
+            database: database.map(process::cpu).unwrap_or_default(),
+        }
     }
 
     /// Resident memory of the members that run, in KiB.

@@ -4,12 +4,12 @@ use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
 use anyhow::{Context, Result};
 
 use super::{Kind, Plan, Server, Site};
 use crate::harness::free_port;
+use crate::load::stats::CpuTime;
 
 /// One node's place in the cluster.
 #[derive(Clone, Copy)]
@@ -73,8 +73,11 @@ impl Nodes {
     }
 
     /// CPU time so far: of all nodes, and of their database.
-    pub fn cpu(&self) -> (Duration, Duration) {
+    pub fn cpu(&self) -> CpuTime {
         let all: Vec<_> = self.servers.iter().map(Server::cpu).collect();
-        (all.iter().map(|cpu| cpu.0).sum(), all[0].1)
+        CpuTime {
+            server: all.iter().map(|cpu| cpu.server).sum(),
+            database: all[0].database,
+        }
     }
 }

@@ -112,16 +112,16 @@ pub(super) async fn prepare(
     let config = directory.join(prosody::CONFIG_FILE);
     std::fs::write(&config, configuration(site, plan, directory, ports)?)?;
     accounts(plan, directory)?;
-    let mut database = None;
+    let mut database_pid = None;
     if plan.archive == Archive::On {
         site.postgres()?
             .database(&plan.database(Kind::Prosody))
             .await?;
-        database = Some(site.postgres()?.pid()?);
+        database_pid = Some(site.postgres()?.pid()?);
     }
     Ok(Prepared {
         command: prosody::command(directory),
-        database,
-        marker: None,
+        database_pid,
+        ready_marker: None,
     })
 }

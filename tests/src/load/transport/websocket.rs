@@ -27,7 +27,7 @@ const BUFFER_BYTES: usize = 4 * 1024;
 pub struct WebSocket {
     socket: WebSocketStream<TlsStream<TcpStream>>,
     /// The unread rest of the last message.
-    rest: Bytes,
+    unread: Bytes,
 }
 
 impl WebSocket {
@@ -39,13 +39,13 @@ impl WebSocket {
         headers.insert("Sec-WebSocket-Protocol", protocol);
         let config = WebSocketConfig::default().read_buffer_size(BUFFER_BYTES);
         let (socket, _) = client_async_with_config(request, tls, Some(config)).await?;
-        let rest = Bytes::new();
-        Ok(Self { socket, rest })
+        let unread = Bytes::new();
+        Ok(Self { socket, unread })
     }
 }
 
 /// Converts a WebSocket message to the bytes of an XML stream.
-fn read(message: Bytes) -> Bytes {
+fn to_stream_bytes(message: Bytes) -> Bytes {
     match message.get(..5) {
         // The client needs only the features that follow.
         Some(b"<open") => Bytes::new(),
@@ -55,7 +55,7 @@ fn read(message: Bytes) -> Bytes {
 }
 
 /// The message for the first element or header in `bytes`, and the number of bytes consumed.
-fn written(bytes: &[u8]) -> Option<(String, usize)> {
+fn first_message(bytes: &[u8]) -> Option<(String, usize)> {
     let mut scanner = Scanner::default();
     let message = match scanner.next(bytes)? {
         Event::Open => {
@@ -65,10 +65,10 @@ fn written(bytes: &[u8]) -> Option<(String, usize)> {
         Event::Element(range) => alone(std::str::from_utf8(&bytes[range]).ok()?),
         Event::Close => format!("<close xmlns='{FRAMING}'/>"),
     };
-    Some((message, scanner.done()))
+    Some((message, scanner.consumable()))
 }
 
-fn broken(error: Error) -> io::Error {
+fn to_io_error(error: Error) -> io::Error {
     match error {
         Error::Io(error) => error,
         other => io::Error::other(other),
@@ -81,17 +81,17 @@ impl AsyncRead for WebSocket {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        while self.rest.is_empty() {
+        while self.unread.is_empty() {
             match ready!(self.socket.poll_next_unpin(context)) {
                 None | Some(Ok(Message::Close(_))) => return Poll::Ready(Ok(())),
-                Some(Ok(Message::Text(text))) => self.rest = read(text.into()),
+                Some(Ok(Message::Text(text))) => self.unread = to_stream_bytes(text.into()),
                 Some(Ok(_)) => {}
-                Some(Err(error)) => return Poll::Ready(Err(broken(error))),
+                Some(Err(error)) => return Poll::Ready(Err(to_io_error(error))),
             }
         }
-        let length = self.rest.len().min(buffer.remaining());
-        buffer.put_slice(&self.rest[..length]);
-        self.rest.advance(length);
+        let length = self.unread.len().min(buffer.remaining());
+        buffer.put_slice(&self.unread[..length]);
+        self.unread.advance(length);
         Poll::Ready(Ok(()))
     }
 }
@@ -103,22 +103,22 @@ impl AsyncWrite for WebSocket {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        ready!(self.socket.poll_ready_unpin(context)).map_err(broken)?;
-        let Some((message, length)) = written(bytes) else {
+        ready!(self.socket.poll_ready_unpin(context)).map_err(to_io_error)?;
+        let Some((message, length)) = first_message(bytes) else {
             return Poll::Ready(Err(io::ErrorKind::InvalidInput.into()));
         };
         let sent = self.socket.start_send_unpin(Message::text(message));
-        Poll::Ready(sent.map(|()| length).map_err(broken))
+        Poll::Ready(sent.map(|()| length).map_err(to_io_error))
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.socket.poll_flush_unpin(context).map_err(broken)
+        self.socket.poll_flush_unpin(context).map_err(to_io_error)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         match ready!(self.socket.poll_close_unpin(context)) {
             Ok(()) | Err(Error::ConnectionClosed) => Poll::Ready(Ok(())),
-            Err(error) => Poll::Ready(Err(broken(error))),
+            Err(error) => Poll::Ready(Err(to_io_error(error))),
         }
     }
 }

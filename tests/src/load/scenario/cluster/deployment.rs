@@ -43,9 +43,9 @@ pub fn pairs(count: u32) -> Vec<Place> {
 /// The places of a room's occupants: all nine combinations in turn. The first occupant, who speaks, has the most common
 /// case: its socket, its home and the room's home are on different members.
 pub fn occupants(count: u32) -> Vec<Place> {
-    let place = |one: usize| Place {
-        socket: (one + 1) % 3,
-        home: (one / 3 + 2) % 3,
+    let place = |occupant: usize| Place {
+        socket: (occupant + 1) % 3,
+        home: (occupant / 3 + 2) % 3,
     };
     (0..count as usize).map(place).collect()
 }
@@ -93,15 +93,18 @@ impl Deployment {
         };
         let members = Members::of_binary(site, &plan, binary)?;
         // Places are counted from the room's home, so that its speaker is placed alike in every run.
-        let first = members.homes_of(&[format!("r0@{ROOMS}")]).await?[0];
+        let room_home = members.homes_of(&[format!("r0@{ROOMS}")]).await?[0];
         let mut unused = members.accounts_by_home(2 * plan.accounts + 100).await?;
         let mut accounts = Vec::new();
         for place in places {
-            let account = unused[(first + place.home) % 3].pop();
+            let account = unused[(room_home + place.home) % 3].pop();
             let account = account.context("a member is the home of too few accounts")?;
-            accounts.push((members.clients_at((first + place.socket) % 3), account));
+            accounts.push((members.clients_at((room_home + place.socket) % 3), account));
         }
-        let names: Vec<_> = accounts.iter().map(|(_, one)| localpart(*one)).collect();
+        let names: Vec<_> = accounts
+            .iter()
+            .map(|(_, account)| localpart(*account))
+            .collect();
         members.cluster.members[0]
             .add_accounts(&names, PASSWORD)
             .await?;
@@ -135,7 +138,7 @@ impl Deployment {
     pub async fn counters(&self, site: &Site) -> Result<Counters> {
         let port = match self {
             Self::Eider(members) => {
-                ensure!(members.ended() == 0, "a member has lost its lease");
+                ensure!(members.self_exits() == 0, "a member has lost its lease");
                 members.cluster.port
             }
             Self::Ejabberd(nodes) => nodes.port,

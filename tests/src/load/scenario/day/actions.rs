@@ -2,8 +2,8 @@
 
 use anyhow::{Context, Result, ensure};
 
-use super::history::{GROUP, History, jid, room};
-use crate::load::client::{Clients, Wishes, shown};
+use super::history::{GROUP_SIZE, History, jid, room};
+use crate::load::client::{Clients, Features, shown};
 use crate::load::connection::{Connection, Management};
 use crate::load::receivers::enable_push;
 use crate::load::scenario::space::traffic::word;
@@ -11,7 +11,7 @@ use crate::load::server::HOST;
 use crate::load::wire::{attribute, contains};
 
 /// Messages in a page of an archive.
-const PAGE: usize = 20;
+const PAGE_SIZE: usize = 20;
 /// How far users scroll back before they return to the newest page.
 const SCROLLED_PAGES: u32 = 3;
 pub(super) const BODY: &str =
@@ -105,7 +105,7 @@ async fn log_out(mut client: Connection) -> Result<()> {
 }
 
 async fn join(client: &mut Connection, room: &str, nick: &str) -> Result<()> {
-    client.push_stanza(&format!("<presence to='{room}/{nick}'><x xmlns='{MUC}'><history maxstanzas='{PAGE}'/></x></presence>"));
+    client.push_stanza(&format!("<presence to='{room}/{nick}'><x xmlns='{MUC}'><history maxstanzas='{PAGE_SIZE}'/></x></presence>"));
     expect(client, "<subject").await.map(drop)
 }
 
@@ -130,7 +130,7 @@ async fn query(
     client.push_stanza(&mam_query(
         archive,
         field,
-        &format!("<max>{PAGE}</max>{paging}"),
+        &format!("<max>{PAGE_SIZE}</max>{paging}"),
     ));
     let mut ids = Vec::new();
     loop {
@@ -155,13 +155,14 @@ pub struct Group {
     contact: Connection,
     newcomer: Connection,
     spammer: Connection,
+    /// The state with which the sleeping phone resumes.
     phone: Management,
     /// The newest message that the offline account has seen.
     caught_up_to: String,
     /// The oldest message of the page on the user's screen.
     scrolled_to: String,
-    /// The middle of the history.
-    date: String,
+    /// The time in the middle of the history.
+    middle_date: String,
 }
 
 fn member_of(members: &[Clients], account: u32) -> &Clients {
@@ -175,8 +176,8 @@ impl Group {
         number: u32,
         has_push: bool,
     ) -> Result<Group> {
-        let log_in = |account: u32| member_of(members, account).login(account, Wishes::ALL);
-        let (first, room) = (number * GROUP, room(number));
+        let log_in = |account: u32| member_of(members, account).login(account, Features::ALL);
+        let (first, room) = (number * GROUP_SIZE, room(number));
         let (mut user, mut contact) = (log_in(first).await?, log_in(first + 1).await?);
         join(&mut user, &room, "user").await?;
         // On ejabberd, the first join has created the room.
@@ -210,7 +211,7 @@ impl Group {
             phone: phone.management.take().context("no stream management")?,
             caught_up_to: newest.context("the history is too small")?,
             scrolled_to: String::new(),
-            date: eider_xmpp::datetime::format_seconds(middle.0),
+            middle_date: eider_xmpp::datetime::format_seconds(middle.0),
         })
     }
 
@@ -236,7 +237,7 @@ impl Group {
     }
 
     async fn resume(&self) -> Result<Connection> {
-        let account = self.number * GROUP + 2;
+        let account = self.number * GROUP_SIZE + 2;
         let (phone, is_resumed) = member_of(&self.members, account)
             .resume(account, &self.phone)
             .await?;
@@ -246,7 +247,7 @@ impl Group {
 
     /// Plays an action, and waits for its effect. `turn` counts its repetitions from 0.
     pub(super) async fn act(&mut self, action: Action, turn: u32) -> Result<()> {
-        let (first, room) = (self.number * GROUP, room(self.number));
+        let (first, room) = (self.number * GROUP_SIZE, room(self.number));
         let contact = jid(first + 1);
         let id = format!("m{}", eider_base::clock::timestamp().0);
         match action {
@@ -302,7 +303,7 @@ impl Group {
     }
 
     async fn read_archive(&mut self, action: Action, turn: u32) -> Result<()> {
-        let (first, room) = (self.number * GROUP, room(self.number));
+        let (first, room) = (self.number * GROUP_SIZE, room(self.number));
         let (user, contact, common) = (jid(first), jid(first + 1), word(1));
         if turn.is_multiple_of(SCROLLED_PAGES) {
             self.scrolled_to.clear();
@@ -313,19 +314,23 @@ impl Group {
             Action::ScrollRoom => (room, None, earlier.as_str()),
             Action::Search => (user, Some((FULL_TEXT, common.as_str())), "<before/>"),
             Action::RareSearch => (user, Some((FULL_TEXT, "quixotic")), "<before/>"),
-            _ => (room, Some(("start", self.date.as_str())), ""),
+            _ => (room, Some(("start", self.middle_date.as_str())), ""),
         };
         let mut page = query(&mut self.user, &archive, field, paging).await?;
         if action == Action::RareSearch {
             return Ok(());
         }
-        ensure!(page.len() == PAGE, "the page has {} messages", page.len());
+        ensure!(
+            page.len() == PAGE_SIZE,
+            "the page has {} messages",
+            page.len()
+        );
         self.scrolled_to = page.swap_remove(0);
         Ok(())
     }
 
     async fn wake_phone(&mut self, id: &str) -> Result<()> {
-        send(&mut self.user, &jid(self.number * GROUP + 2), id, BODY).await?;
+        send(&mut self.user, &jid(self.number * GROUP_SIZE + 2), id, BODY).await?;
         ping(&mut self.user).await?;
         let mut phone = self.resume().await?;
         expect(&mut phone, id).await?;
@@ -335,11 +340,11 @@ impl Group {
     }
 
     async fn catch_up(&mut self, id: &str) -> Result<()> {
-        let account = self.number * GROUP + 3;
+        let account = self.number * GROUP_SIZE + 3;
         send(&mut self.user, &jid(account), id, BODY).await?;
         ping(&mut self.user).await?;
         let mut client = member_of(&self.members, account)
-            .login(account, Wishes::ALL)
+            .login(account, Features::ALL)
             .await?;
         let after = format!("<after>{}</after>", self.caught_up_to);
         let newest = query(&mut client, &jid(account), None, &after).await?.pop();

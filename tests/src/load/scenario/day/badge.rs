@@ -10,7 +10,7 @@ use tokio::time::{sleep, timeout};
 use super::history::jid;
 use super::{Cost, History, Service, Setup, TIMEOUT, WARM_UP};
 use crate::harness::{WEBHOOK_SECRET, Webhook};
-use crate::load::client::Wishes;
+use crate::load::client::Features;
 use crate::load::postgres::SETTINGS;
 use crate::load::scenario::{Run, failed};
 use crate::load::server::{HOST, ROOMS};
@@ -82,7 +82,9 @@ impl Product {
     }
 
     async fn register_phone(&self, member: u32) -> Result<()> {
-        let mut phone = self.service.clients[0].login(member, Wishes::LOGIN).await?;
+        let mut phone = self.service.clients[0]
+            .login(member, Features::LOGIN)
+            .await?;
         let enable = format!(
             "<iq type='set' id='e'><enable xmlns='urn:xmpp:push:0' jid='{HOST}' node='phone'>\
              <x xmlns='jabber:x:data' type='submit'><field var='service'><value>webhook</value></field>\

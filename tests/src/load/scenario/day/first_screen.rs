@@ -5,7 +5,7 @@ use anyhow::{Context, Result, ensure};
 use super::actions::{BODY, MUC, expect, mam_query, ping, send};
 use super::history::{APP_ROOMS, app_contact, app_room, jid};
 use super::{Cost, History, Service, Setup, TIMEOUT, WARM_UP};
-use crate::load::client::{Wishes, shown};
+use crate::load::client::{Features, shown};
 use crate::load::connection::Connection;
 use crate::load::postgres::SETTINGS;
 use crate::load::scenario::{Run, failed};
@@ -64,8 +64,8 @@ async fn separate_requests(client: &mut Connection) -> Result<()> {
 async fn visit(service: &Service) -> Result<[Cost; 3]> {
     let (clients, mut costs) = (&service.clients[0], <[Cost; 3]>::default());
     let (mut user, mut contact) = (
-        clients.login(0, Wishes::ALL).await?,
-        clients.login(1, Wishes::ALL).await?,
+        clients.login(0, Features::ALL).await?,
+        clients.login(1, Features::ALL).await?,
     );
     for _ in 0..WARM_UP {
         inbox(&mut contact).await?;

@@ -20,7 +20,7 @@ use crate::load::scenario::space::traffic::{text, zipf};
 use crate::load::server::{Archive, Engine, HOST, Plan, ROOMS, Rosters, add_accounts};
 
 /// The size of a group of contacts. The last account of each active group has been removed.
-pub const GROUP: u32 = 10;
+pub const GROUP_SIZE: u32 = 10;
 pub const APP_ROOMS: u32 = 100;
 const MONTH_US: i64 = 2_629_800_000_000;
 const COMMIT_MESSAGES: usize = 500;
@@ -64,27 +64,27 @@ pub fn app_room(number: u32) -> String {
 }
 
 /// A number below `end`, by Zipf's law.
-fn uneven(random: &mut Random, end: u32) -> u32 {
+fn zipf_below(random: &mut Random, end: u32) -> u32 {
     zipf(random, f64::from(end + 1)) as u32 - 1
 }
 
 impl History {
     pub(super) fn plan(self) -> Plan {
         Plan {
-            rosters: Rosters::Groups(GROUP - 1),
+            rosters: Rosters::Groups(GROUP_SIZE - 1),
             archive: Archive::On,
             engine: Engine::Postgres,
-            ..Plan::accounts(5 * self.active_groups * GROUP)
+            ..Plan::accounts(5 * self.active_groups * GROUP_SIZE)
         }
     }
 
     /// A self-registered account that writes to this group. The next account is a spammer.
     pub(super) fn newcomer(self, group: u32) -> u32 {
-        (self.active_groups + group) * GROUP
+        (self.active_groups + group) * GROUP_SIZE
     }
 
     fn removed(self) -> impl Iterator<Item = String> {
-        (1..=self.active_groups).map(|group| jid(group * GROUP - 1))
+        (1..=self.active_groups).map(|group| jid(group * GROUP_SIZE - 1))
     }
 
     /// A message in one of account 0's additional conversations. It has written every third itself.
@@ -130,9 +130,14 @@ impl History {
         if self.app_chats > 0 && random.below(10) > 0 {
             return self.app_message(random, at);
         }
-        let (group, member) = (uneven(random, self.active_groups), uneven(random, GROUP));
-        let (sender, id, percent) = (group * GROUP + member, random.number(), random.below(100));
-        let words = (percent < 75).then(|| text(random));
+        let group = zipf_below(random, self.active_groups);
+        let member = zipf_below(random, GROUP_SIZE);
+        let sender = group * GROUP_SIZE + member;
+        let id = random.number();
+        let roll = random.below(100);
+        // Of 100 messages, 75 have a body and the others are receipts. 39 go to the group's room, and one to an idle account,
+        // where it stays undelivered.
+        let words = (roll < 75).then(|| text(random));
         let content = match &words {
             Some(words) => {
                 format!("<body>{words}</body><markable xmlns='urn:xmpp:chat-markers:0'/>")
@@ -142,13 +147,13 @@ impl History {
                 random.number()
             ),
         };
-        let (from, is_undelivered) = (jid(sender), percent == 0);
+        let (from, is_undelivered) = (jid(sender), roll == 0);
         let flags = |outgoing: bool| RowFlags {
             archived: true,
             debt: is_undelivered && !outgoing,
             outgoing,
         };
-        let nick = (1..40).contains(&percent).then(|| localpart(sender));
+        let nick = (1..40).contains(&roll).then(|| localpart(sender));
         let (attributes, rows) = if let Some(nick) = &nick {
             (
                 format!("type='groupchat' from='{}/{nick}'", room(group)),
@@ -156,9 +161,9 @@ impl History {
             )
         } else {
             let to = jid(if is_undelivered {
-                sender + 2 * self.active_groups * GROUP
+                sender + 2 * self.active_groups * GROUP_SIZE
             } else {
-                group * GROUP + (member + 1 + uneven(random, GROUP - 1)) % GROUP
+                group * GROUP_SIZE + (member + 1 + zipf_below(random, GROUP_SIZE - 1)) % GROUP_SIZE
             });
             let attributes = format!("type='chat' from='{from}/load' to='{to}'");
             (
@@ -208,7 +213,7 @@ impl History {
             persistent: true,
         };
         let mut rooms = Vec::from_iter(
-            (0..plan.accounts / GROUP).map(|group| (room(group), jid(group * GROUP))),
+            (0..plan.accounts / GROUP_SIZE).map(|group| (room(group), jid(group * GROUP_SIZE))),
         );
         if self.app_chats > 0 {
             rooms.extend((0..APP_ROOMS).map(|number| (app_room(number), jid(0))));
@@ -243,17 +248,17 @@ impl History {
         };
         let (mut commit, mut month) = (empty(), None::<String>);
         for message in self.generate(now) {
-            let its_month = Some(eider_xmpp::datetime::format(message.at.0)[..7].to_owned());
+            let message_month = Some(eider_xmpp::datetime::format(message.at.0)[..7].to_owned());
             if !commit.is_empty()
-                && (its_month != month || commit.messages.len() == COMMIT_MESSAGES)
+                && (message_month != month || commit.messages.len() == COMMIT_MESSAGES)
             {
                 storage
                     .archive_commit(std::mem::replace(&mut commit, empty()))
                     .await?;
             }
-            if its_month != month {
+            if message_month != month {
                 storage.prepare_ahead(message.at).await?;
-                month = its_month;
+                month = message_month;
             }
             for (owner, peer, flags) in message.rows {
                 commit.rows.push(OwnerRow {
@@ -279,7 +284,7 @@ impl History {
         }
         storage.archive_commit(std::mem::take(&mut commit)).await?;
         storage.prepare_ahead(now).await?;
-        for account in 0..self.active_groups * GROUP {
+        for account in 0..self.active_groups * GROUP_SIZE {
             let owner = owners[&jid(account)];
             let acked_up_to = storage.archive_last_position(owner).await?;
             commit.watermarks.push((

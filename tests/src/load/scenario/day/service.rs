@@ -18,6 +18,7 @@ use crate::load::connection::Endpoint;
 use crate::load::postgres::ask;
 use crate::load::receivers::Receivers;
 use crate::load::server::{HOST, Nodes, Site};
+use crate::load::stats::CpuTime;
 use crate::load::transport::Way;
 use crate::load::{certs, process};
 
@@ -99,7 +100,7 @@ impl Service {
         binary: Option<&Path>,
     ) -> Result<Service> {
         let mut service = Service::new(history).await?;
-        block_in_place(|| service.plan(setup, &configuration(), settings))?;
+        block_in_place(|| service.prepare_servers(setup, &configuration(), settings))?;
         service.fill().await?;
         let tls = certs::client_config()?;
         for server in &service.servers {
@@ -149,7 +150,7 @@ impl Service {
         Ok(service)
     }
 
-    fn plan(&mut self, setup: Setup, config: &str, settings: &[&str]) -> Result<()> {
+    fn prepare_servers(&mut self, setup: Setup, config: &str, settings: &[&str]) -> Result<()> {
         if setup == Setup::Cluster {
             let cluster = Cluster::plan(Arc::new(Postgres::start(settings)?), 3, config)?;
             self.servers.clone_from(&cluster.members);
@@ -238,26 +239,26 @@ impl Service {
     }
 
     /// CPU time so far: of the servers, and of their database.
-    pub(super) fn cpu(&self) -> (Duration, Duration) {
+    pub(super) fn cpu(&self) -> CpuTime {
         self.nodes
             .as_ref()
             .map_or_else(|| self.cpu_by(process::cpu), Nodes::cpu)
     }
 
-    /// The same for Eider, for a time so short that no process exits.
-    pub(super) fn exact_cpu(&self) -> (Duration, Duration) {
+    /// Like [`Self::cpu`], but more precise. It works only for Eider, and only while no process exits.
+    pub(super) fn exact_cpu(&self) -> CpuTime {
         self.cpu_by(process::cpu_of_running)
     }
 
-    fn cpu_by(&self, read: fn(u32) -> Duration) -> (Duration, Duration) {
+    fn cpu_by(&self, read: fn(u32) -> Duration) -> CpuTime {
         let servers = self.servers.iter().filter_map(|server| server.process_id());
         let database = self
             .database
             .as_ref()
             .and_then(|(postgres, _)| postgres.process_id());
-        (
-            servers.map(read).sum(),
-            database.map(read).unwrap_or_default(),
-        )
+        CpuTime {
+            server: servers.map(read).sum(),
+            database: database.map(read).unwrap_or_default(),
+        }
     }
 }

@@ -9,7 +9,7 @@ use tokio::task::{JoinSet, block_in_place};
 
 use super::super::idle::pump;
 use super::super::{Run, failed, room};
-use super::{Homes, connections, status};
+use super::{Homes, connections, presence_delivery};
 use crate::load::connection::Connection;
 use crate::load::process;
 use crate::load::report::Row;
@@ -23,7 +23,7 @@ const MIRROR: &str = "memory per mirror of an idle session";
 const RECORD: &str = "memory per session record, after a death";
 const RECORDS: u32 = 500_000;
 /// The time for the successors to load the session records.
-const READ: Duration = Duration::from_secs(15);
+const LOAD_TIME: Duration = Duration::from_secs(15);
 /// The number of offline users. Each of the `SENDERS` writes to each of them.
 const OFFLINE: u32 = 2_000;
 const SENDERS: u32 = 50;
@@ -35,7 +35,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     let name = format!("presence delivery between homes, roster of {contacts}");
     let rows = [
         large_room(run).await,
-        status(run, (contacts, true), Row::new(name, "eider")).await,
+        presence_delivery(run, contacts, true, Row::new(name, "eider")).await,
         offline(run).await,
         mirrors(run).await,
         records(run).await,
@@ -57,12 +57,17 @@ async fn large_room(run: &Run<'_>) -> Result<Row> {
     };
     let homes = Homes::start(run, &plan, 3, true).await?;
     // Spread the connections as a load balancer would.
-    let everywhere: Vec<_> = (0..occupants).map(|one| (one as usize % 3, one)).collect();
+    let everywhere: Vec<_> = (0..occupants)
+        .map(|account| (account as usize % 3, account))
+        .collect();
     let clients = connections(homes.log_in_all(&everywhere).await?);
     let (clients, _) = room::enter(clients, 0, &room::ROLES[..1], 1).await?;
-    let row = Row::new(room::delivery(occupants, ", sockets everywhere"), "eider");
-    let mut talking = homes.talk(clients, room::TALK)?;
-    talking.measure(run.options.timing(), row).await
+    let row = Row::new(
+        room::delivery_row_name(occupants, ", sockets everywhere"),
+        "eider",
+    );
+    let mut broadcasting = homes.broadcast(clients, room::BROADCAST)?;
+    broadcasting.measure(run.options.timing(), row).await
 }
 
 async fn offline(run: &Run<'_>) -> Result<Row> {
@@ -71,29 +76,29 @@ async fn offline(run: &Run<'_>) -> Result<Row> {
         ..Plan::accounts(OFFLINE + SENDERS)
     };
     let homes = Homes::start(run, &plan, 3, true).await?;
-    let senders = (OFFLINE..plan.accounts).map(|one| (one as usize % 3, one));
+    let senders = (OFFLINE..plan.accounts).map(|account| (account as usize % 3, account));
     let senders = connections(homes.log_in_all(&senders.collect::<Vec<_>>()).await?);
     let (members, clients) = (&homes.members, homes.members.clients_at(0));
-    let to: Vec<String> = (0..OFFLINE).map(|one| clients.jid(one)).collect();
+    let to: Vec<String> = (0..OFFLINE).map(|account| clients.jid(account)).collect();
     let (began, before, resident) = (Instant::now(), members.cpu(), members.resident_kib());
-    try_join_all(senders.into_iter().map(|sender| write(sender, &to))).await?;
+    try_join_all(senders.into_iter().map(|sender| send_to_each(sender, &to))).await?;
     let (time, after, count) = (began.elapsed(), members.cpu(), u64::from(OFFLINE * SENDERS));
-    let more = members.resident_kib().saturating_sub(resident) / 1024;
+    let grown_mib = members.resident_kib().saturating_sub(resident) / 1024;
     let row = Row::new(format!("{count} messages to who is offline"), "eider");
     Ok(Row {
-        server_us: Some(per_op_us(after.0 - before.0, count)),
-        database_us: Some(per_op_us(after.1 - before.1, count)),
+        server_us: Some(per_op_us(after.server - before.server, count)),
+        database_us: Some(per_op_us(after.database - before.database, count)),
         per_second: Some(count as f64 / time.as_secs_f64()),
         ..row.note(format!(
-            "none refused; all members have grown by {more} MiB"
+            "none refused; all members have grown by {grown_mib} MiB"
         ))
     })
 }
 
 /// Sends a message to each recipient, and waits until the server has handled all.
-async fn write(mut sender: Connection, to: &[String]) -> Result<()> {
-    for some in to.chunks(WINDOW) {
-        for jid in some {
+async fn send_to_each(mut sender: Connection, to: &[String]) -> Result<()> {
+    for chunk in to.chunks(WINDOW) {
+        for jid in chunk {
             sender.push_stanza(&format!(
                 "<message to='{jid}' type='chat' id='m'><body>Shall we meet at the harbour?</body></message>"
             ));
@@ -113,26 +118,30 @@ async fn mirrors(run: &Run<'_>) -> Result<Row> {
     let (mut pumps, half) = (JoinSet::new(), run.options.idle_clients as usize / 2);
     let plan = Plan::accounts(run.options.idle_clients * 7 / 2);
     let mut homes = Homes::start(run, &plan, 3, true).await?;
-    let mut taken = Vec::new();
+    // After each half: the memory of the sessions' home, and that of the other members together.
+    let mut samples_kib = Vec::new();
     for _ in 0..2 {
         for connection in connections(homes.log_in(std::iter::repeat_n(0, half)).await?) {
             pumps.spawn(pump(connection));
         }
         tokio::time::sleep(Duration::from_secs(run.options.idle_seconds.into())).await;
-        let all: Vec<u64> = homes
+        let by_member: Vec<u64> = homes
             .members
             .processes()
             .map(process::resident_kib)
             .collect();
-        taken.push([all[0], all[1..].iter().sum()]);
+        samples_kib.push([by_member[0], by_member[1..].iter().sum()]);
     }
-    let each = |at: usize| (taken[1][at] as f64 - taken[0][at] as f64) / half as f64;
+    let [per_session, per_mirror] =
+        [0, 1].map(|at| (samples_kib[1][at] as f64 - samples_kib[0][at] as f64) / half as f64);
     ensure!(
-        each(1) > 0.0,
+        per_mirror > 0.0,
         "the mirrors use no measurable memory: too few idle clients"
     );
-    let note = format!("the session itself takes {:.1}", each(0));
-    Ok(Row::new(MIRROR, "eider").value(each(1), "KiB").note(note))
+    let note = format!("the session itself takes {:.1}", per_session);
+    Ok(Row::new(MIRROR, "eider")
+        .value(per_mirror, "KiB")
+        .note(note))
 }
 
 /// Records are stored in the database. A successor holds those of a dead member until their resumption time is over.
@@ -157,7 +166,7 @@ async fn records(run: &Run<'_>) -> Result<Row> {
     };
     let before = resident();
     cluster.members[2].kill();
-    tokio::time::sleep(READ).await;
+    tokio::time::sleep(LOAD_TIME).await;
     let grown = resident()
         .into_iter()
         .zip(before)

@@ -1,10 +1,10 @@
-//! How many more pubsub notifications three members carry than one, if each has the same share of a core.
+//! How many more pubsub notifications three members deliver than one, if each has the same share of a core.
 
 use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
 
-use super::{Homes, SHARE, connections};
+use super::{CORE_SHARE, Homes, connections};
 use crate::load::measure::{Meter, Subject, Workers, window};
 use crate::load::report::Row;
 use crate::load::scenario::{Run, fanout, pubsub};
@@ -18,14 +18,14 @@ const NODES: usize = 4;
 /// Subscribers of each node, in equal parts at all homes.
 const SUBSCRIBERS: usize = 300;
 
-fn carried(members: u8) -> String {
-    format!("notices, {members} members with {SHARE} of a core each")
+fn throughput_row_name(members: u8) -> String {
+    format!("notices, {members} members with {CORE_SHARE} of a core each")
 }
 
 /// Adds the rate of each cluster.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     for members in MEMBERS {
-        let row = carry(run, members).await?;
+        let row = measure_throughput(run, members).await?;
         run.report.add(row);
     }
     Ok(())
@@ -47,7 +47,7 @@ async fn nodes(members: &Members, count: usize) -> Result<Vec<(String, usize)>> 
     Ok(chosen)
 }
 
-async fn carry(run: &Run<'_>, count: u8) -> Result<Row> {
+async fn measure_throughput(run: &Run<'_>, count: u8) -> Result<Row> {
     let members = usize::from(count);
     let plan = Plan::accounts((2 * members * NODES * SUBSCRIBERS) as u32);
     let mut homes = Homes::start(run, &plan, count, false).await?;
@@ -56,20 +56,26 @@ async fn carry(run: &Run<'_>, count: u8) -> Result<Row> {
         // The publisher comes first. Its home is not the node's, unless there is only one.
         let mut clients = homes.log_in(home + 1..=home + 1 + SUBSCRIBERS).await?;
         let (_, owner) = clients.first_mut().context("no client")?;
-        pubsub::make(owner, &node, false).await?;
+        pubsub::create_node(owner, &node, false).await?;
         for (jid, connection) in &mut clients[1..] {
             connection.ask(&pubsub::subscription(&node, jid)).await?;
         }
         groups.push((node, connections(clients)));
     }
-    let _shares = Shares::limit(homes.members.processes(), SHARE)?;
+    let _shares = Shares::limit(homes.members.processes(), CORE_SHARE)?;
     let (meter, mut workers) = (Arc::<Meter>::default(), Workers::new());
     for (node, clients) in groups {
-        let says = move |round| pubsub::publication(&node, round);
-        fanout::begin_saying(&mut workers, &meter, clients, says, pubsub::is_notice)?;
+        let stanza_for = move |round| pubsub::publication(&node, round);
+        fanout::begin_with(
+            &mut workers,
+            &meter,
+            clients,
+            stanza_for,
+            pubsub::is_notification,
+        )?;
     }
     let note = format!("{NODES} nodes for each member, with {SUBSCRIBERS} subscribers each");
-    let row = Row::new(carried(count), "eider").note(note);
+    let row = Row::new(throughput_row_name(count), "eider").note(note);
     let mut subject = Subject::Members(&homes.members);
     window(&mut subject, run.options.timing(), &meter, workers, row).await
 }

@@ -17,7 +17,7 @@ const AT_ONCE: usize = 256;
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Runs the work of many clients, and returns their results in order.
-pub async fn each<T, F>(work: impl Iterator<Item = F>) -> Result<Vec<T>>
+pub async fn run_all<T, F>(work: impl Iterator<Item = F>) -> Result<Vec<T>>
 where
     T: Send + 'static,
     F: Future<Output = Result<T>> + Send + 'static,
@@ -68,7 +68,7 @@ pub async fn ping(connection: &mut Connection) -> Result<()> {
 
 /// Joins a room.
 pub async fn join(connection: &mut Connection, room: &str, nick: u32) -> Result<()> {
-    connection.push_stanza(&room::join(room, nick));
+    connection.push_stanza(&room::join_presence(room, nick));
     let last = connection.wait_for(|stanza| room::is_subject(stanza) || is_failure(stanza));
     let last = last.await?;
     ensure!(!is_failure(&last), "joining {room}: {}", shown(&last));

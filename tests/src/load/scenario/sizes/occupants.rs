@@ -4,9 +4,9 @@
 use anyhow::{Context, Result};
 
 use super::super::room;
-use super::clients::{disconnect, each, fetch, join, message, read, resume};
-use super::{Trial, add_accounts, door};
-use crate::load::client::Wishes;
+use super::clients::{disconnect, fetch, join, message, read, resume, run_all};
+use super::{Trial, add_accounts, clients_of};
+use crate::load::client::Features;
 use crate::load::connection::Connection;
 use crate::load::server::ROOMS;
 
@@ -17,25 +17,25 @@ const MESSAGES: u32 = 20;
 pub async fn run(trial: &mut Trial<'_>, size: u32) -> Result<()> {
     let (members, room) = (trial.members, format!("r0@{ROOMS}"));
     add_accounts(members, size)?;
-    let mut owner = door(members, 0).login(0, Wishes::ALL).await?;
-    room::make(&mut owner, &room, &room::ROLES[..1]).await?;
+    let mut owner = clients_of(members, 0).login(0, Features::ALL).await?;
+    room::create(&mut owner, &room, &room::ROLES[..1]).await?;
     // A tenth is disconnected, so that 20,000 open files are enough for the others.
     let (away, connected) = (1..size / 10, size / 10..size);
     let visits = away.clone().map(|account| {
-        let (clients, room) = (door(members, account), room.clone());
+        let (clients, room) = (clients_of(members, account), room.clone());
         async move {
-            let mut connection = clients.login(account, Wishes::ALL).await?;
+            let mut connection = clients.login(account, Features::ALL).await?;
             join(&mut connection, &room, account).await?;
             disconnect(connection).await
         }
     });
-    let mut states = each(visits).await?;
+    let mut resumable = run_all(visits).await?;
 
     let logins = connected.clone().map(|account| {
-        let clients = door(members, account);
-        async move { clients.login(account, Wishes::ALL).await }
+        let clients = clients_of(members, account);
+        async move { clients.login(account, Features::ALL).await }
     });
-    let joins = connected.clone().zip(each(logins).await?);
+    let joins = connected.clone().zip(run_all(logins).await?);
     let joins = joins.map(|(nick, mut connection)| {
         let room = room.clone();
         async move {
@@ -44,37 +44,38 @@ pub async fn run(trial: &mut Trial<'_>, size: u32) -> Result<()> {
                 .map(|()| connection)
         }
     });
-    let what = ("join", "joins; only moderators' presence is broadcast");
-    let inside = trial
-        .phase(what, connected.end - connected.start, each(joins))
+    let title = ("join", "joins; only moderators' presence is broadcast");
+    let occupants = trial
+        .phase(title, connected.end - connected.start, run_all(joins))
         .await?;
 
-    let what = (
+    let title = (
         "delivery",
         "deliveries; a tenth of the occupants is disconnected",
     );
-    let talking = talk(&mut owner, &room, inside);
-    let inside = trial.phase(what, MESSAGES * size, talking).await?;
-    states.extend(each(inside.into_iter().map(disconnect)).await?);
+    let talking = talk(&mut owner, &room, occupants);
+    let occupants = trial.phase(title, MESSAGES * size, talking).await?;
+    resumable.extend(run_all(occupants.into_iter().map(disconnect)).await?);
     let owner = disconnect(owner).await?;
 
     let homes = members.homes_of(std::slice::from_ref(&room)).await?;
     trial.kill(*homes.first().context("no home")?, size).await?;
-    let fetches = (1..size).zip(states).map(|(account, old)| {
+    let fetches = (1..size).zip(resumable).map(|(account, old)| {
         let first = if away.contains(&account) { 0 } else { MESSAGES };
-        fetch(door(members, account), account, old, first..MESSAGES + 1)
+        let missed = first..MESSAGES + 1;
+        fetch(clients_of(members, account), account, old, missed)
     });
     let returning = async {
-        let mut owner = resume(&door(members, 0), 0, &owner).await?;
+        let mut owner = resume(&clients_of(members, 0), 0, &owner).await?;
         owner.push_stanza(&message(&room, "groupchat", MESSAGES));
         read(&mut owner, MESSAGES..MESSAGES + 1).await?;
-        each(fetches).await
+        run_all(fetches).await
     };
-    let what = (
+    let title = (
         "resume",
         "occupants, each still inside and with every message",
     );
-    trial.phase(what, size, returning).await.map(drop)
+    trial.phase(title, size, returning).await.map(drop)
 }
 
 /// The owner sends the messages one after the other, and the others read them.
@@ -92,5 +93,5 @@ async fn talk(
             .await
             .map(|()| connection)
     });
-    each(reads).await
+    run_all(reads).await
 }

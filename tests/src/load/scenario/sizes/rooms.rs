@@ -4,9 +4,9 @@ use anyhow::Result;
 use tokio::task::block_in_place;
 
 use super::super::room;
-use super::clients::{disconnect, each, join, message, read, resume};
-use super::{Trial, add_accounts, door, fill};
-use crate::load::client::Wishes;
+use super::clients::{disconnect, join, message, read, resume, run_all};
+use super::{Trial, add_accounts, clients_of, fill};
+use crate::load::client::Features;
 use crate::load::connection::Connection;
 use crate::load::server::{HOST, Members, ROOMS};
 
@@ -24,13 +24,13 @@ pub async fn run(trial: &mut Trial<'_>, size: u32) -> Result<()> {
     let (members, clients) = (trial.members, (size / USED_STEP).div_ceil(PER_CLIENT));
     add_accounts(members, clients.max(CREATED))?;
     add_rooms(members, size).await?;
-    let what = ("list", "pages of service discovery");
-    trial.phase(what, PAGES, list(members, size)).await?;
+    let title = ("list", "pages of service discovery");
+    trial.phase(title, PAGES, list(members, size)).await?;
     let creations = (0..CREATED).map(|account| {
-        let clients = door(members, account);
+        let clients = clients_of(members, account);
         async move {
-            let mut connection = clients.login(account, Wishes::LOGIN).await?;
-            room::make(
+            let mut connection = clients.login(account, Features::LOGIN).await?;
+            room::create(
                 &mut connection,
                 &format!("new{account}@{ROOMS}"),
                 &room::ROLES,
@@ -39,49 +39,47 @@ pub async fn run(trial: &mut Trial<'_>, size: u32) -> Result<()> {
             connection.close().await
         }
     });
-    let what = ("create", "temporary rooms, each with a login");
-    trial.phase(what, CREATED, each(creations)).await?;
+    let title = ("create", "temporary rooms, each with a login");
+    trial.phase(title, CREATED, run_all(creations)).await?;
 
     let visits = (0..clients).map(|account| {
-        let clients = door(members, account);
+        let clients = clients_of(members, account);
         async move {
-            let mut connection = clients.login(account, Wishes::ALL).await?;
+            let mut connection = clients.login(account, Features::ALL).await?;
             for room in rooms_of(account) {
                 join(&mut connection, &room, account).await?;
             }
-            speak(&mut connection, account, 0).await?;
+            write_to_rooms(&mut connection, account, 0).await?;
             disconnect(connection).await
         }
     });
-    let (what, used) = (
-        ("use", "rooms loaded, joined and written to"),
-        clients * PER_CLIENT,
-    );
-    let states = trial.phase(what, used, each(visits)).await?;
+    let title = ("use", "rooms loaded, joined and written to");
+    let used = clients * PER_CLIENT;
+    let resumable = trial.phase(title, used, run_all(visits)).await?;
 
     let keeper = block_in_place(|| members.cluster.agreed())?;
     trial.kill(keeper, clients).await?;
-    let returns = (0..clients).zip(states).map(|(account, old)| {
-        let clients = door(members, account);
+    let returns = (0..clients).zip(resumable).map(|(account, old)| {
+        let clients = clients_of(members, account);
         async move {
             let mut connection = resume(&clients, account, &old).await?;
-            speak(&mut connection, account, 1).await
+            write_to_rooms(&mut connection, account, 1).await
         }
     });
-    let what = ("resume", "rooms written to without a new join");
-    trial.phase(what, used, each(returns)).await?;
+    let title = ("resume", "rooms written to without a new join");
+    trial.phase(title, used, run_all(returns)).await?;
 
-    let returns = async {
+    let restart = async {
         block_in_place(|| {
             members.cluster.run(&[keeper])?;
             members.cluster.spread()
         })
     };
-    let what = (
+    let title = (
         "rebalance",
         "loaded rooms, until the restarted member has its share",
     );
-    trial.phase(what, used, returns).await.map(drop)
+    trial.phase(title, used, restart).await.map(drop)
 }
 
 /// Creates one room with the command, and copies it in the database. Each owner has ten.
@@ -102,7 +100,7 @@ async fn add_rooms(members: &Members, size: u32) -> Result<()> {
 
 /// Requests pages from all parts of the list.
 async fn list(members: &Members, size: u32) -> Result<()> {
-    let mut connection = door(members, 0).login(0, Wishes::LOGIN).await?;
+    let mut connection = clients_of(members, 0).login(0, Features::LOGIN).await?;
     for page in 0..PAGES {
         let after = u64::from(page) * u64::from(size) / u64::from(PAGES);
         let request = format!(
@@ -120,7 +118,7 @@ fn rooms_of(account: u32) -> impl Iterator<Item = String> {
 }
 
 /// Sends a message to each of the account's rooms, and reads it back.
-async fn speak(connection: &mut Connection, account: u32, number: u32) -> Result<()> {
+async fn write_to_rooms(connection: &mut Connection, account: u32, number: u32) -> Result<()> {
     for room in rooms_of(account) {
         connection.push_stanza(&message(&room, "groupchat", number));
         read(connection, number..number + 1).await?;

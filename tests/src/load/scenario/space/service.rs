@@ -20,6 +20,7 @@ use crate::load::connection::{Connection, Endpoint};
 use crate::load::process;
 use crate::load::scram::{Hash, ITERATIONS, Keys, SALT};
 use crate::load::server::Site;
+use crate::load::stats::CpuTime;
 use crate::load::transport::Way;
 use crate::load::wire::attribute;
 
@@ -60,7 +61,7 @@ impl Service {
             anyhow::Ok(cluster)
         })?;
         let file = cluster.members[0].directory.join("accounts.xml");
-        std::fs::write(&file, accounts(traffic))?;
+        std::fs::write(&file, accounts_xml(traffic))?;
         let import = ["import".to_owned(), file.display().to_string()];
         cluster.members[0].command(&import, "").await?;
         let clients = cluster.members.iter().map(|member| Clients {
@@ -95,7 +96,7 @@ impl Service {
         Ok(())
     }
 
-    /// Closes their streams.
+    /// Closes the streams of all accounts.
     pub async fn log_out(&mut self) -> Result<()> {
         for connection in self.connections.drain(..) {
             connection.close().await?;
@@ -124,7 +125,8 @@ impl Service {
             while sent < count.min(arrived + IN_FLIGHT) {
                 let (sender, stanza) = traffic.message(content);
                 self.connections[sender].push_stanza(&stanza);
-                (sent, bytes) = (sent + 1, bytes + stanza.len());
+                sent += 1;
+                bytes += stanza.len();
             }
             let received = timeout(SILENCE_TIMEOUT, self.receive()).await;
             arrived += received.with_context(|| format!("only {arrived} messages arrived"))??;
@@ -173,19 +175,19 @@ impl Service {
     }
 
     /// CPU time so far: of the members, and of their database.
-    pub fn cpu(&self) -> (Duration, Duration) {
+    pub fn cpu(&self) -> CpuTime {
         let members = self.cluster.members.iter();
         let members = members.filter_map(|member| member.process_id());
         let database = self.cluster.database.process_id();
-        (
-            members.map(process::cpu).sum(),
-            database.map(process::cpu).unwrap_or_default(),
-        )
+        CpuTime {
+            server: members.map(process::cpu).sum(),
+            database: database.map(process::cpu).unwrap_or_default(),
+        }
     }
 }
 
 /// The accounts and their rosters, as in XEP-0227.
-fn accounts(traffic: &Traffic) -> String {
+fn accounts_xml(traffic: &Traffic) -> String {
     let credentials = [Hash::Sha1, Hash::Sha256, Hash::Sha512].map(|hash| {
         let keys = Keys::of_run(hash);
         format!(

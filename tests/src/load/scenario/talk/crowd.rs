@@ -17,9 +17,9 @@ use super::tally::{Counts, Tally};
 use super::target::Target;
 use crate::fuzz::Random;
 use crate::load::baseline::echo::Echo;
-use crate::load::client::{Clients, Wishes, login_each};
+use crate::load::client::{Clients, Features, login_each};
 use crate::load::connection::{Connection, Management, connect};
-use crate::load::measure::{Meter, Workers, stretch};
+use crate::load::measure::{Meter, Workers, measure_for};
 use crate::load::pacer::Schedule;
 use crate::load::receivers::enable_push;
 use crate::load::report::Row;
@@ -96,7 +96,7 @@ impl Crowd {
             let phones: Vec<_> = population.group(first).map(at_random).collect();
             let login = |phone: &Phone| (phone.member().clone(), phone.account);
             let accounts: Vec<_> = phones.iter().map(login).collect();
-            let logins = login_each(&accounts, Wishes::ALL, room::PATIENCE).await?;
+            let logins = login_each(&accounts, Features::ALL, room::SETUP_TIMEOUT).await?;
             let mut connections: Vec<_> = logins.into_iter().map(|(_, one)| one).collect();
             if population.has_groups {
                 connections = form_group(population, first, &members[0], connections).await?;
@@ -164,10 +164,10 @@ impl Crowd {
         let calls_before = self.target.calls();
         let schedule = self.start_schedule(rate);
         tokio::time::sleep(warm_up).await;
-        let written_before = self.meter.done();
+        let written_before = self.meter.operations();
         let counters_before = self.target.counters()?;
         let mut subject = self.target.subject();
-        let row = stretch(&mut subject, window, &self.meter, &mut self.workers, row).await?;
+        let row = measure_for(&mut subject, window, &self.meter, &mut self.workers, row).await?;
         drop(schedule);
         let ended = Instant::now();
         let counts = self.settle(ended).await;
@@ -176,7 +176,7 @@ impl Crowd {
             counts.disconnects == 0,
             "a connection or a session was lost"
         );
-        let written = (self.meter.done() - written_before) as f64;
+        let written = (self.meter.operations() - written_before) as f64;
         let mut counters = self.target.counters()?;
         for ((_, count), (_, before)) in counters.iter_mut().zip(counters_before) {
             *count = (*count - before) / written;
@@ -219,11 +219,11 @@ async fn form_group(
     let address = schedule::room(first);
     let members = population.group(first);
     let owner = connections.first_mut().context("the group is empty")?;
-    room::make(owner, &address, &room::ROLES).await?;
+    room::create(owner, &address, &room::ROLES).await?;
     let field = "<field var='muc#roomconfig_whois'><value>anyone</value></field>";
     room::configure(owner, &address, field).await?;
     restrict(owner, &address, clients, first + 1..members.end).await?;
-    let (inside, _) = room::gather(connections, &address, members.end - first).await?;
+    let (inside, _) = room::join_all(connections, &address, members.end - first).await?;
     Ok(inside)
 }
 
@@ -241,10 +241,10 @@ async fn restrict(
         )
     };
     let items: Vec<String> = accounts.map(item).collect();
-    for some in items.chunks(MEMBERS_PER_REQUEST) {
+    for chunk in items.chunks(MEMBERS_PER_REQUEST) {
         let request = format!(
             "<iq type='set' id='add' to='{address}'><query xmlns='http://jabber.org/protocol/muc#admin'>{}</query></iq>",
-            some.concat()
+            chunk.concat()
         );
         owner.ask(&request).await?;
     }

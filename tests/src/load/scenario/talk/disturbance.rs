@@ -105,7 +105,7 @@ impl Disturbance {
     pub async fn measure(self, crowd: &Crowd, capacity: u32, row: Row) -> Result<Row> {
         let members = crowd.target.members().context("this is not a cluster")?;
         block_in_place(|| members.cluster.spread())?;
-        let exits_before = members.ended();
+        let exits_before = members.self_exits();
         let rate = capacity.div_ceil(2);
         crowd.tally.reset();
         let schedule = crowd.start_schedule(rate);
@@ -124,7 +124,7 @@ impl Disturbance {
             counts.missing,
             counts.refused,
             counts.duplicates,
-            members.ended() - exits_before,
+            members.self_exits() - exits_before,
             counts.error.as_deref().unwrap_or("no errors"),
         );
         let row = Row {

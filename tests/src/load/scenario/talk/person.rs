@@ -56,11 +56,11 @@ pub struct Person {
     sleeps: bool,
     awake_until: Instant,
     /// The messages for which a sleeping phone has been woken, less those that have arrived.
-    awaited: i32,
+    expected_messages: i32,
     /// From the arrival of a message to its read marker.
-    reading: Duration,
+    reading_time: Duration,
     /// The read markers to send, each with its time.
-    markers: VecDeque<(Instant, String)>,
+    pending_markers: VecDeque<(Instant, String)>,
     random: Random,
     tally: Arc<Tally>,
     recorder: Recorder,
@@ -78,15 +78,17 @@ impl Person {
             arrived: HashMap::new(),
             sleeps,
             awake_until: Instant::now(),
-            awaited: 0,
-            reading: Duration::from_millis(200 + random.below(400) as u64),
-            markers: VecDeque::new(),
+            expected_messages: 0,
+            reading_time: Duration::from_millis(200 + random.below(400) as u64),
+            pending_markers: VecDeque::new(),
             random,
             tally,
             recorder,
         }
     }
 
+    /// Stays connected, and reconnects after a lost connection. A sleeping phone instead disconnects when it is idle, and
+    /// resumes at the next [`Cue::Wake`].
     pub async fn run(
         mut self,
         mut connection: Connection,
@@ -119,7 +121,7 @@ impl Person {
                 self.tally.count_disconnect();
             }
             self.awake_until = Instant::now() + AWAKE;
-            self.awaited = 1;
+            self.expected_messages = 1;
         }
     }
 
@@ -138,11 +140,11 @@ impl Person {
             }
             drained?;
             let now = Instant::now();
-            while let Some((_, marker)) = self.markers.pop_front_if(|(at, _)| *at <= now) {
+            while let Some((_, marker)) = self.pending_markers.pop_front_if(|(at, _)| *at <= now) {
                 self.phone.send(connection, marker);
             }
-            let next_marker = self.markers.front().map(|(at, _)| *at);
-            let until = match self.awaited {
+            let next_marker = self.pending_markers.front().map(|(at, _)| *at);
+            let until = match self.expected_messages {
                 1.. => self.awake_until + MESSAGE_TIMEOUT,
                 _ => self.awake_until,
             };
@@ -154,13 +156,13 @@ impl Person {
             }
             tokio::select! {
                 read = poll_fn(|context| connection.poll_progress(context)) => read?,
-                Some(cue) = cues.recv() => self.follow(cue, connection),
+                Some(cue) = cues.recv() => self.handle_cue(cue, connection),
                 () = sleep_until(timer.unwrap_or(now).into()), if timer.is_some() => {}
             }
         }
     }
 
-    fn follow(&mut self, cue: Cue, connection: &mut Connection) {
+    fn handle_cue(&mut self, cue: Cue, connection: &mut Connection) {
         match cue {
             Cue::Type(to) => self.phone.send(connection, stanzas::typing(&self.jid, &to)),
             Cue::Send(to, due) => {
@@ -170,7 +172,7 @@ impl Person {
             }
             Cue::Wake(at) => {
                 self.awake_until = self.awake_until.max(at + AWAKE);
-                self.awaited += 1;
+                self.expected_messages += 1;
             }
             Cue::ForgetSession => {
                 if let Some(management) = &mut connection.management {
@@ -216,16 +218,21 @@ impl Person {
 
     fn receive_chat(&mut self, stanza: &[u8], stanza_id: &str) -> Option<String> {
         if contains(stanza, "<body") {
-            return self.read(stanza, stanza_id);
+            return self.read_chat(stanza, stanza_id);
         }
         for tag in ["<received", "<displayed"] {
-            self.count(stanza, tag, stanza_id);
+            self.count_once(stanza, tag, stanza_id);
         }
         None
     }
 
     /// Counts a stanza whose element `tag` has a message's id. Returns the time since that was due, unless this is a repetition.
-    fn count(&mut self, stanza: &[u8], tag: &'static str, stanza_id: &str) -> Option<Duration> {
+    fn count_once(
+        &mut self,
+        stanza: &[u8],
+        tag: &'static str,
+        stanza_id: &str,
+    ) -> Option<Duration> {
         let id = id_of(stanza, tag)?;
         let Some(earlier) = self
             .arrived
@@ -238,10 +245,10 @@ impl Person {
         None
     }
 
-    fn read(&mut self, message: &[u8], stanza_id: &str) -> Option<String> {
-        self.awaited -= 1;
+    fn read_chat(&mut self, message: &[u8], stanza_id: &str) -> Option<String> {
+        self.expected_messages -= 1;
         let id = attribute(message, "id")?;
-        let latency = self.count(message, "<message", stanza_id)?;
+        let latency = self.count_once(message, "<message", stanza_id)?;
         self.recorder.count(1);
         // A sleeping phone's delay is set by the schedule.
         if !self.sleeps {
@@ -266,7 +273,7 @@ impl Person {
 
     fn mark_later(&mut self, to: &To, id: &str) {
         let marker = stanzas::read_marker(to, id);
-        self.markers
-            .push_back((Instant::now() + self.reading, marker));
+        self.pending_markers
+            .push_back((Instant::now() + self.reading_time, marker));
     }
 }

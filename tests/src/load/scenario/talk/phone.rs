@@ -22,9 +22,9 @@ pub struct Phone {
     /// The member that was tried last.
     member: usize,
     /// The last stanzas that were sent, including all that the server has not acknowledged.
-    sent: VecDeque<String>,
+    unacknowledged: VecDeque<String>,
     /// The stanza-id up to which the phone has its whole archive.
-    newest: Option<String>,
+    caught_up_to: Option<String>,
     is_catching_up: bool,
 }
 
@@ -34,8 +34,8 @@ impl Phone {
             account,
             members,
             member,
-            sent: VecDeque::new(),
-            newest: None,
+            unacknowledged: VecDeque::new(),
+            caught_up_to: None,
             is_catching_up: false,
         }
     }
@@ -48,15 +48,15 @@ impl Phone {
     pub fn send(&mut self, connection: &mut Connection, stanza: String) {
         connection.stanzas_per_request = 1;
         connection.push_stanza(&stanza);
-        self.sent.push_back(stanza);
+        self.unacknowledged.push_back(stanza);
         if let Some(counts) = &connection.management {
             self.keep_last(counts.sent.saturating_sub(counts.acknowledged));
         }
     }
 
     fn keep_last(&mut self, stanzas: u32) {
-        let older = self.sent.len().saturating_sub(stanzas as usize);
-        self.sent.drain(..older);
+        let older = self.unacknowledged.len().saturating_sub(stanzas as usize);
+        self.unacknowledged.drain(..older);
     }
 
     /// Resumes the session, or logs in and starts to catch up. Then it resends the stanzas that the server has not counted.
@@ -69,11 +69,12 @@ impl Phone {
             counts.sent = counts.acknowledged;
         } else {
             self.keep_last(old.sent - old.acknowledged);
-            self.sent.retain(|stanza| stanza.starts_with("<message"));
-            self.sent.push_front(self.archive_query());
+            self.unacknowledged
+                .retain(|stanza| stanza.starts_with("<message"));
+            self.unacknowledged.push_front(self.archive_query());
             self.is_catching_up = true;
         }
-        for stanza in std::mem::take(&mut self.sent) {
+        for stanza in std::mem::take(&mut self.unacknowledged) {
             self.send(&mut connection, stanza);
         }
         Ok(connection)
@@ -95,7 +96,7 @@ impl Phone {
     /// Records the stanza-id of a message that has arrived live.
     pub fn note_archived(&mut self, stanza_id: &str) {
         if !self.is_catching_up {
-            self.newest = Some(stanza_id.to_owned());
+            self.caught_up_to = Some(stanza_id.to_owned());
         }
     }
 
@@ -103,7 +104,7 @@ impl Phone {
     pub fn next_page(&mut self, iq: &[u8]) -> Option<String> {
         let fin = &iq[memmem::find(iq, b"<fin ")?..];
         if let Some(last) = text_after(fin, "<last") {
-            self.newest = Some(last.to_owned());
+            self.caught_up_to = Some(last.to_owned());
         }
         self.is_catching_up = attribute(fin, "complete") != Some("true");
         self.is_catching_up.then(|| self.archive_query())
@@ -111,7 +112,7 @@ impl Phone {
 
     fn archive_query(&self) -> String {
         let after = self
-            .newest
+            .caught_up_to
             .as_ref()
             .map(|id| format!("<after>{id}</after>"));
         format!(

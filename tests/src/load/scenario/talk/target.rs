@@ -134,7 +134,7 @@ impl Target {
     /// Fails after a failover, which makes sessions young again.
     pub fn check(&self) -> Result<()> {
         if let Some(members) = self.members() {
-            ensure!(members.ended() == 0, "a member has lost its lease");
+            ensure!(members.self_exits() == 0, "a member has lost its lease");
         }
         Ok(())
     }
