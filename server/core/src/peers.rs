@@ -65,7 +65,7 @@ pub use successors::{Heir, MirrorUrgency};
 use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
-use traffic::Talkers;
+use traffic::TrafficCounts;
 pub use versions::FeatureLevel;
 
 use crate::destination::{Destination, is_served};
@@ -91,7 +91,7 @@ struct Peer {
     /// The stanzas most recently sent to that run in updates of session backups (mirrors), so that they need not be sent twice.
     repeats: Mutex<Repeats>,
     /// Requests for slots that are assigned to this run in the peer's newer view. They are held until this run's view catches up.
-    early: Mutex<HashMap<Slot, VecDeque<QueuedRequest>, RandomState>>,
+    early_requests: Mutex<HashMap<Slot, VecDeque<QueuedRequest>, RandomState>>,
 }
 
 struct Shared {
@@ -110,24 +110,23 @@ struct Shared {
     peers: RwLock<HashMap<Run, Option<Arc<Peer>>, RandomState>>,
     lanes: Arc<Lanes>,
     /// Counts which accounts and rooms cause the most peer messages.
-    talkers: Mutex<Talkers>,
+    traffic: Mutex<TrafficCounts>,
     /// Limits the log lines about messages that cannot be decoded.
     rejections: Mutex<Rejections>,
-    /// The handler of incoming messages.
-    taker: OnceLock<Weak<dyn MessageHandler>>,
+    handler: OnceLock<Weak<dyn MessageHandler>>,
     /// The lowest [`FeatureLevel`] of all members.
     common_level: AtomicU32,
     /// The value for [`Source::repeated`]: the earliest time, in microseconds, at which a repeated message can have been sent.
-    repeated: AtomicI64,
+    repeated_since_micros: AtomicI64,
     /// When this run last took over the slots of a dead run, and the time that [`Peers::inherited`] then returns.
-    inherited: Mutex<Option<(Instant, Timestamp)>>,
+    last_takeover: Mutex<Option<(Instant, Timestamp)>>,
     /// Cancelled when this run starts to refuse requests because it is stopping.
-    ending: CancellationToken,
+    stopping: CancellationToken,
 }
 
 impl Shared {
-    fn taker(&self) -> Option<Arc<dyn MessageHandler>> {
-        self.taker.get()?.upgrade()
+    fn handler(&self) -> Option<Arc<dyn MessageHandler>> {
+        self.handler.get()?.upgrade()
     }
 
     fn channel(&self, run: Run) -> Option<Arc<Channel>> {
@@ -140,8 +139,8 @@ impl Shared {
 
     /// Whether a slot is closed for a move, but still assigned to this run.
     fn is_moving_away(&self, slot: Slot) -> bool {
-        // `is` means "at least", so its negation matches `Closing` and `Closed`.
-        !self.local_slots.of(slot).is(State::Leaving) && self.view.borrow().home(slot) == self.own
+        !self.local_slots.of(slot).is_at_least(State::Leaving)
+            && self.view.borrow().home(slot) == self.own
     }
 
     fn with_gates<R>(&self, work: impl FnOnce(&mut Gates, &View) -> R) -> R {
@@ -194,7 +193,7 @@ fn reply_channel() -> (Waiter, oneshot::Receiver<Reply>) {
 pub async fn handled<K>(answers: impl IntoIterator<Item = Answer<K>>) {
     let mut answers = answers
         .into_iter()
-        .filter(|one| !one.delays_slot_move)
+        .filter(|answer| !answer.delays_slot_move)
         .peekable();
     if answers.peek().is_some() {
         let replies: Vec<_> = answers.map(|answer| answer.reply).collect();
@@ -247,22 +246,25 @@ impl Peers {
             gates: Mutex::default(),
             peers: RwLock::default(),
             lanes: Arc::default(),
-            talkers: Mutex::new(Talkers::new(Instant::now())),
+            traffic: Mutex::new(TrafficCounts::new(Instant::now())),
             rejections: Mutex::default(),
-            taker: OnceLock::new(),
+            handler: OnceLock::new(),
             common_level: AtomicU32::new(FeatureLevel::V0_2.0),
-            repeated: AtomicI64::new(0),
-            inherited: Mutex::default(),
-            ending: CancellationToken::new(),
+            repeated_since_micros: AtomicI64::new(0),
+            last_takeover: Mutex::default(),
+            stopping: CancellationToken::new(),
         });
         tasks::spawn(slot_changes::sweep(Arc::downgrade(&shared)));
         Peers(Some(shared))
     }
 
     /// Sets the handler of incoming messages. Call it once, before any slot opens. Only a weak reference is kept.
-    pub fn open(&self, taker: &Arc<dyn MessageHandler>) {
+    pub fn open(&self, handler: &Arc<dyn MessageHandler>) {
         if let Some(shared) = &self.0 {
-            assert!(shared.taker.set(Arc::downgrade(taker)).is_ok(), "set once");
+            assert!(
+                shared.handler.set(Arc::downgrade(handler)).is_ok(),
+                "set once"
+            );
         }
     }
 
@@ -332,11 +334,11 @@ impl Peers {
     /// # Errors
     /// The slot, if the work must be sent to its home as a peer message.
     pub fn enter_slot(&self, slot: Slot) -> Result<SlotGuard, Slot> {
-        let stay = self.stay(slot);
+        let guard = self.stay(slot);
         let is_busy =
             |shared: &Arc<Shared>| shared.local_slots.of(slot).is_busy.load(Ordering::SeqCst);
         let is_busy = self.0.as_ref().is_some_and(is_busy);
-        stay.filter(|_| !is_busy).ok_or(slot)
+        guard.filter(|_| !is_busy).ok_or(slot)
     }
 
     /// Like [`Peers::enter_slot`], but ignores unanswered peer messages. `None` if the slot is not served here.
@@ -359,31 +361,31 @@ impl Peers {
     }
 
     /// Whether a slot is at least in this state, in the order `Closed`, `Closing`, `Leaving`, `Open`.
-    fn is(&self, slot: Slot, state: State) -> bool {
+    fn is_at_least(&self, slot: Slot, state: State) -> bool {
         let shared = self.0.as_ref();
-        shared.is_none_or(|shared| shared.local_slots.of(slot).is(state))
+        shared.is_none_or(|shared| shared.local_slots.of(slot).is_at_least(state))
     }
 
     /// Whether a slot is served here.
     pub fn serves(&self, slot: Slot) -> bool {
-        self.is(slot, State::Leaving)
+        self.is_at_least(slot, State::Leaving)
     }
 
     /// Whether a slot is served here, or is closing and still usable by the holders of a [`SlotGuard`].
     pub fn keeps(&self, slot: Slot) -> bool {
-        self.is(slot, State::Closing)
+        self.is_at_least(slot, State::Closing)
     }
 
     /// Whether a slot is served here and accepts new sessions.
     pub fn admits(&self, slot: Slot) -> bool {
-        self.is(slot, State::Open)
+        self.is_at_least(slot, State::Open)
     }
 
     /// The [`epoch`](messages::SessionDescriptor::epoch) for the sessions of an account that is served here.
     pub fn epoch(&self, account: &str) -> u64 {
         let shared = self.0.as_ref();
         shared.map_or(0, |shared| {
-            shared.local_slots.of(self.slot(account)).opened()
+            shared.local_slots.of(self.slot(account)).opened_revision()
         })
     }
 
@@ -482,8 +484,8 @@ impl Peers {
     /// Returns a time only shortly after this run has taken over from a dead run, while messages that the dead run has handled may
     /// still be resent. Those messages were handled after the returned time.
     pub fn inherited(&self) -> Option<Timestamp> {
-        let (at, since) = (*self.0.as_ref()?.inherited.lock())?;
-        (at.elapsed() < slot_queues::SENT_MAX).then_some(since)
+        let (at, since) = (*self.0.as_ref()?.last_takeover.lock())?;
+        (at.elapsed() < slot_queues::ANSWER_TIMEOUT).then_some(since)
     }
 
     /// Waits until the other runs differ from `before`, because a member has started or stopped. On a single server, that is never.
@@ -549,8 +551,10 @@ impl Peers {
     ) -> Vec<Reply> {
         let ask = |run| timeout(time_limit, self.ask_run(run, message));
         let replies = join_all(runs.into_iter().map(ask)).await.into_iter();
-        let received = replies.map(|one| one.ok().and_then(Result::ok));
-        received.map(|one| one.unwrap_or(Reply::Failed)).collect()
+        let received = replies.map(|reply| reply.ok().and_then(Result::ok));
+        received
+            .map(|reply| reply.unwrap_or(Reply::Failed))
+            .collect()
     }
 
     /// A handle for the mailboxes of a run. `None` if the run is dead.

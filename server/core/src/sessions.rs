@@ -80,8 +80,8 @@ impl Entry {
     /// reader is connected.
     pub fn reader(&self) -> Option<Arc<SessionHandle>> {
         let heir = self.heir()?;
-        let reaches = |holder| !heir.has_stream() || is_connected(&self.sessions, holder);
-        self.ledger.has_unserved(reaches).then_some(heir)
+        let counts_as_sent = |holder| !heir.has_stream() || is_connected(&self.sessions, holder);
+        self.ledger.has_unserved(counts_as_sent).then_some(heir)
     }
 
     /// Makes [`Entry::reader`] read the owed messages. This happens under the account's lock, so later messages follow them.
@@ -94,8 +94,8 @@ impl Entry {
     /// Records that the session `reader` is about to deliver the stored message at `position`. Returns false if it must skip the
     /// message, because that is acknowledged or a connected session already has it.
     pub fn claim(&mut self, position: i64, reader: u64) -> bool {
-        let reaches = |holder| is_connected(&self.sessions, holder);
-        self.ledger.claim(position, reader, reaches)
+        let is_holder_connected = |holder| is_connected(&self.sessions, holder);
+        self.ledger.claim(position, reader, is_holder_connected)
     }
 
     /// The session that has been disconnected for the longest time.
@@ -127,7 +127,7 @@ struct RetainedLedger {
     account: Option<AccountId>,
     ledger: Ledger,
     /// How often [`Sessions::take_dirty_ledgers`] has run since the session ended.
-    collected: u8,
+    collections_survived: u8,
 }
 
 /// How many runs of [`Sessions::take_dirty_ledgers`] a retained ledger survives. By then its state is certainly in storage.
@@ -222,11 +222,11 @@ impl Sessions {
         });
         // Sessions of a removed account with the same name must end first, because their debts are different.
         let mut sessions = entry.sessions.iter();
-        let holder = sessions.find(|other| {
+        let conflicting = sessions.find(|other| {
             other.full.resource() == handle.full.resource() || other.account != handle.account
         });
-        if let Some(holder) = holder {
-            return Err(InsertSessionError::Taken(holder.clone()));
+        if let Some(conflicting) = conflicting {
+            return Err(InsertSessionError::Taken(conflicting.clone()));
         }
         if entry.sessions.len() >= max {
             return Err(InsertSessionError::Full(entry.longest_disconnected()));
@@ -249,20 +249,20 @@ impl Sessions {
         self.remove_with(handle, save, |_| {});
     }
 
-    /// Removes a session, lets `settle` deal with its debts, and retains the ledger if this was the account's last session.
+    /// Removes a session, lets `handle_debts` deal with its debts, and retains the ledger if this was the account's last session.
     fn remove_with(
         &self,
         handle: &SessionHandle,
         save: impl FnOnce(Acknowledged),
-        settle: impl FnOnce(&mut Entry),
+        handle_debts: impl FnOnce(&mut Entry),
     ) -> bool {
         let mut shard = self.shard(handle.bare.as_str()).lock();
         let mut is_settled = false;
         let Some(entry) = shard.entries.get_mut(handle.bare.as_str()) else {
-            return is_settled;
+            return false;
         };
         entry.sessions.retain(|other| other.key != handle.key);
-        settle(entry);
+        handle_debts(entry);
         if let Some(acknowledged) = entry.ledger.take_dirty() {
             save(acknowledged);
         }
@@ -273,7 +273,7 @@ impl Sessions {
             let retained = RetainedLedger {
                 account: handle.account,
                 ledger: entry.ledger,
-                collected: 0,
+                collections_survived: 0,
             };
             shard.retained.insert(bare, retained);
         }
@@ -346,8 +346,8 @@ impl Sessions {
         for shard in &self.shards {
             let mut shard = shard.lock();
             shard.retained.retain(|_, retained| {
-                retained.collected += 1;
-                retained.collected <= RETAINED_COLLECTIONS
+                retained.collections_survived += 1;
+                retained.collections_survived <= RETAINED_COLLECTIONS
             });
             for entry in shard.entries.values_mut() {
                 // Most ledgers are unchanged, and reading their sessions would cost two more cache misses each.

@@ -41,9 +41,9 @@ struct Outgoing {
     written: VecDeque<Bytes>,
     written_bytes: usize,
     /// The total number of confirmed bytes.
-    confirmed: u64,
+    confirmed_bytes: u64,
     /// The last `Frame::Push`. Holding its bytes keeps their address from being reused, so a repeat can be detected by pointer.
-    pushed: Option<(u8, i64, Bytes)>,
+    last_push: Option<(u8, i64, Bytes)>,
 }
 
 impl Outgoing {
@@ -51,13 +51,15 @@ impl Outgoing {
         self.unwritten.len() + self.written_bytes
     }
 
-    fn confirm(&mut self, count: u64) {
-        while self.confirmed < count
+    fn confirm(&mut self, total_bytes: u64) {
+        while self.confirmed_bytes < total_bytes
             && let Some(first) = self.written.front_mut()
         {
-            let bytes = first.len().min((count - self.confirmed) as usize);
+            let bytes = first
+                .len()
+                .min((total_bytes - self.confirmed_bytes) as usize);
             first.advance(bytes);
-            self.confirmed += bytes as u64;
+            self.confirmed_bytes += bytes as u64;
             self.written_bytes -= bytes;
             if first.is_empty() {
                 self.written.pop_front();
@@ -81,15 +83,15 @@ impl Outgoing {
 #[derive(Default)]
 pub struct Incoming {
     buffer: BytesMut,
-    count: u64,
-    reported: u64,
+    received_bytes: u64,
+    reported_bytes: u64,
 }
 
 impl Incoming {
     /// Sends the number of bytes received so far. A new connection must start with this.
-    pub async fn begin(&mut self, pipe: &mut dyn Pipe) -> io::Result<()> {
-        self.reported = self.count;
-        pipe.write_u64(self.count).await
+    pub async fn report_position(&mut self, pipe: &mut dyn Pipe) -> io::Result<()> {
+        self.reported_bytes = self.received_bytes;
+        pipe.write_u64(self.received_bytes).await
     }
 
     pub async fn next(&mut self, pipe: &mut dyn Pipe) -> io::Result<Frame> {
@@ -97,13 +99,13 @@ impl Incoming {
             if let Some(frame) = Frame::take(&mut self.buffer) {
                 return Ok(frame);
             }
-            if self.count - self.reported >= CONFIRM_AFTER_BYTES {
-                self.begin(pipe).await?;
+            if self.received_bytes - self.reported_bytes >= CONFIRM_AFTER_BYTES {
+                self.report_position(pipe).await?;
             }
             self.buffer.reserve(READ_BYTES);
             match pipe.read_buf(&mut self.buffer).await? {
                 0 => return Err(io::ErrorKind::UnexpectedEof.into()),
-                bytes => self.count += bytes as u64,
+                bytes => self.received_bytes += bytes as u64,
             }
         }
     }
@@ -173,30 +175,37 @@ impl Channel {
         stanza: &Bytes,
     ) -> bool {
         let mut out = self.out.lock();
-        if out.bytes()
-            > if is_requested {
-                REQUESTED_BACKLOG_BYTES
-            } else {
-                BACKLOG_BYTES
-            }
-        {
+        let limit = if is_requested {
+            REQUESTED_BACKLOG_BYTES
+        } else {
+            BACKLOG_BYTES
+        };
+        if out.bytes() > limit {
             return false;
         }
         out.is_urgent = true;
-        let is_repeat = out.pushed.as_ref().is_some_and(|last| {
-            (last.0, last.1) == (origin, position) && std::ptr::eq(&last.2[..], &stanza[..])
-        });
+        let is_repeat =
+            out.last_push
+                .as_ref()
+                .is_some_and(|(last_origin, last_position, last_stanza)| {
+                    (*last_origin, *last_position) == (origin, position)
+                        && std::ptr::eq(&last_stanza[..], &stanza[..])
+                });
         if is_repeat {
             Frame::PushAgain(key).encode(&mut out.unwritten);
         } else {
-            out.pushed = Some((origin, position, stanza.clone()));
+            out.last_push = Some((origin, position, stanza.clone()));
             Frame::Push(key, origin, position, stanza.clone()).encode(&mut out.unwritten);
         }
         true
     }
 
-    /// Writes the channel's frames to a connection until it breaks. `count` receives the number of new bytes in each write.
-    pub async fn carry(&self, pipe: Box<dyn Pipe>, count: impl Fn(usize)) -> io::Result<()> {
+    /// Writes the channel's frames to a connection until it breaks. `count_written` counts the new bytes of each write.
+    pub async fn write_to(
+        &self,
+        pipe: Box<dyn Pipe>,
+        count_written: impl Fn(usize),
+    ) -> io::Result<()> {
         let (mut reading, mut writing) = tokio::io::split(pipe);
         let confirmed = reading.read_u64().await?;
         let unconfirmed: Vec<Bytes> = {
@@ -217,7 +226,7 @@ impl Channel {
             }
             loop {
                 let (unwritten, is_urgent) = self.out.lock().take_unwritten();
-                count(unwritten.len());
+                count_written(unwritten.len());
                 writing.write_all(&unwritten).await?;
                 if is_urgent {
                     writing.flush().await?;

@@ -25,8 +25,7 @@ pub enum State {
 #[derive(Default)]
 pub struct LocalSlot {
     state: AtomicU8,
-    /// The revision at which the slot was last opened.
-    opened: AtomicU64,
+    opened_revision: AtomicU64,
     /// Whether this member has unanswered peer messages for the slot, which local work must not overtake.
     pub is_busy: AtomicBool,
     guards: AtomicU32,
@@ -34,22 +33,22 @@ pub struct LocalSlot {
 
 impl LocalSlot {
     /// Whether the slot is at least in this state.
-    pub fn is(&self, state: State) -> bool {
+    pub fn is_at_least(&self, state: State) -> bool {
         self.state.load(SeqCst) >= state as u8
     }
 
-    pub fn set(&self, state: State) {
+    pub fn set_state(&self, state: State) {
         self.state.store(state as u8, SeqCst);
     }
 
     /// Records the revision at which the slot is about to open.
-    pub fn begin(&self, revision: u64) {
-        self.opened.store(revision, SeqCst);
+    pub fn set_opened_revision(&self, revision: u64) {
+        self.opened_revision.store(revision, SeqCst);
     }
 
     /// The revision since which the slot has been served without interruption.
-    pub fn opened(&self) -> u64 {
-        self.opened.load(SeqCst)
+    pub fn opened_revision(&self) -> u64 {
+        self.opened_revision.load(SeqCst)
     }
 
     /// Whether no work is running in the slot.
@@ -77,8 +76,8 @@ impl LocalSlots {
         let local_slot = self.of(slot);
         // Count first and then check the state. Closing does the reverse, so one of the two always sees the other.
         local_slot.guards.fetch_add(1, SeqCst);
-        let stay = SlotGuard(Some(local_slot.clone()));
-        local_slot.is(State::Leaving).then_some(stay)
+        let guard = SlotGuard(Some(local_slot.clone()));
+        local_slot.is_at_least(State::Leaving).then_some(guard)
     }
 }
 

@@ -3,8 +3,7 @@
 //! The reader never waits for a handler, so answers always get through.
 //!
 //! A *slot* is a group of accounts and rooms that one run, its *home*, serves. A *lane* is a queue that keeps one sender's
-//! incoming messages in order. The *gates* keep this run's outgoing messages until they are answered. The *taker* is the
-//! `MessageHandler`.
+//! incoming messages in order. The *gates* keep this run's outgoing messages until they are answered.
 
 use std::collections::VecDeque;
 use std::marker::PhantomData;
@@ -157,7 +156,7 @@ impl Receipt<Verdict> {
 /// Limits the log to one line per interval about messages that cannot be decoded.
 #[derive(Default)]
 pub(super) struct Rejections {
-    logged: Option<Instant>,
+    logged_at: Option<Instant>,
     /// Rejections since the last line.
     suppressed: u64,
 }
@@ -165,13 +164,13 @@ pub(super) struct Rejections {
 impl Rejections {
     fn log(&mut self, run: Run, error: &DecodeError) {
         if self
-            .logged
+            .logged_at
             .is_some_and(|at| at.elapsed() < REJECTION_LOG_INTERVAL)
         {
             self.suppressed += 1;
             return;
         }
-        self.logged = Some(Instant::now());
+        self.logged_at = Some(Instant::now());
         let suppressed = std::mem::take(&mut self.suppressed);
         tracing::warn!(
             run,
@@ -189,7 +188,7 @@ pub(super) type QueuedRequest = (u64, Address, Bytes);
 #[derive(Default)]
 pub(super) struct Reading {
     incoming: Incoming,
-    pushed: Option<Push>,
+    last_push: Option<Push>,
 }
 
 impl Peers {
@@ -206,21 +205,21 @@ impl Shared {
         let Some(peer) = self.peer(run) else { return };
         let reading = async {
             let mut reading = peer.reading.lock().await;
-            reading.incoming.begin(&mut *pipe).await?;
+            reading.incoming.report_position(&mut *pipe).await?;
             loop {
                 let frame = reading.incoming.next(&mut *pipe).await?;
-                self.handle_frame(run, &peer, &mut reading.pushed, frame);
+                self.handle_frame(run, &peer, &mut reading.last_push, frame);
             }
         };
         let _: Option<std::io::Result<()>> = peer.channel.closed.run_until_cancelled(reading).await;
     }
 
-    /// Handles one frame from `run`. `pushed` holds the last pushed stanza, which `Frame::PushAgain` repeats.
+    /// Handles one frame from `run`. `last_push` holds the last pushed stanza, which `Frame::PushAgain` repeats.
     fn handle_frame(
         self: &Arc<Self>,
         run: Run,
         peer: &Arc<Peer>,
-        pushed: &mut Option<Push>,
+        last_push: &mut Option<Push>,
         frame: Frame,
     ) {
         let channel = &peer.channel;
@@ -255,7 +254,7 @@ impl Shared {
             Frame::Push(key, origin, position, stanza) => {
                 // Copy the stanza: a queue may hold it for a long time, and a slice would keep the whole read buffer alive.
                 let stanza = Stanza::parse_stored(Bytes::copy_from_slice(&stanza)).ok();
-                *pushed = stanza.map(|stanza| Push {
+                *last_push = stanza.map(|stanza| Push {
                     stanza,
                     origin,
                     position,
@@ -265,20 +264,20 @@ impl Shared {
             }
             Frame::PushAgain(key) => key,
         };
-        if let Some((taker, push)) = self.taker().zip(pushed.as_mut()) {
-            taker.pushed(run, key, push);
+        if let Some((handler, push)) = self.handler().zip(last_push.as_mut()) {
+            handler.pushed(run, key, push);
             push.is_first = false;
         }
     }
 
     /// Handles a request, after earlier ones for its slot that are waiting for this run's view to catch up.
     fn handle_request(self: &Arc<Self>, run: Run, peer: &Arc<Peer>, request: QueuedRequest) {
-        let (slot, mut early) = (request.1.slot, peer.early.lock());
+        let (slot, mut early) = (request.1.slot, peer.early_requests.lock());
         if let Some(waiting) = early.get_mut(&slot) {
             waiting.push_back(request);
         } else if let Some(request) = self.admit(run, peer, request) {
             early.insert(slot, VecDeque::from([request]));
-            let waiting = self.clone().admit_early(run, peer.clone(), slot);
+            let waiting = self.clone().retry_early_requests(run, peer.clone(), slot);
             tasks::spawn(
                 peer.channel
                     .closed
@@ -290,11 +289,11 @@ impl Shared {
 
     /// Retries the held requests for a slot whenever the view changes. Opening a slot can take seconds, and must not delay
     /// others.
-    async fn admit_early(self: Arc<Self>, run: Run, peer: Arc<Peer>, slot: Slot) {
+    async fn retry_early_requests(self: Arc<Self>, run: Run, peer: Arc<Peer>, slot: Slot) {
         let mut view = self.view.subscribe();
         loop {
             {
-                let mut early = peer.early.lock();
+                let mut early = peer.early_requests.lock();
                 let mut waiting = early.remove(&slot).unwrap_or_default();
                 let mut requests = std::iter::from_fn(|| waiting.pop_front());
                 let Some(first) = requests.find_map(|request| self.admit(run, &peer, request))
@@ -304,27 +303,28 @@ impl Shared {
                 waiting.push_front(first);
                 early.insert(slot, waiting);
             }
-            self.ending.run_until_cancelled(view.changed()).await;
+            self.stopping.run_until_cancelled(view.changed()).await;
         }
     }
 
     /// Starts a request if its slot is served here, and answers `NotHere` otherwise. Returns the request for a later attempt if the
     /// slot is not open and the sender's view is newer than this run's.
     fn admit(&self, run: Run, peer: &Peer, request: QueuedRequest) -> Option<QueuedRequest> {
-        let ((number, address, encoded), is_stopping) = (&request, self.ending.is_cancelled());
+        let ((number, address, encoded), is_stopping) = (&request, self.stopping.is_cancelled());
         // Read the view first, because a slot opens before the view shows it.
         let is_view_current = self.view.borrow().revision >= address.revision;
-        let stay = self.local_slots.enter(address.slot);
-        if stay.is_none() && !is_view_current && !is_stopping {
+        let guard = self.local_slots.enter(address.slot);
+        if guard.is_none() && !is_view_current && !is_stopping {
             return Some(request);
         }
         // Refuse a request whose sender's view predates the latest opening of the slot here.
-        let is_open = self.local_slots.of(address.slot).opened() <= address.revision;
-        match stay.filter(|_| is_open && !is_stopping) {
-            Some(stay) => self.dispatch(
+        let is_sender_current =
+            self.local_slots.of(address.slot).opened_revision() <= address.revision;
+        match guard.filter(|_| is_sender_current && !is_stopping) {
+            Some(guard) => self.dispatch(
                 run,
                 &peer.channel,
-                (*number, stay),
+                (*number, guard),
                 encoded,
                 address.is_repeated,
             ),
@@ -348,19 +348,22 @@ impl Shared {
             may_wait: false,
         };
         // An early return drops the receipt, which replies with a failure that every version understands.
-        let Some(taker) = self.taker() else { return };
+        let Some(handler) = self.handler() else {
+            return;
+        };
         let decoded = match AnyMessage::decode(encoded) {
             Ok(decoded) => decoded,
             Err(error) => return self.rejections.lock().log(run, &error),
         };
         receipt.may_wait = matches!(decoded, AnyMessage::Message(_));
         let lane = self.lanes.of(&decoded.message().route());
-        let repeated = is_repeated.then(|| Timestamp(self.repeated.load(Ordering::Relaxed)));
+        let repeated =
+            is_repeated.then(|| Timestamp(self.repeated_since_micros.load(Ordering::Relaxed)));
         let arrival = Arrival {
             source: Source { run, repeated },
             parcel: decoded,
             receipt,
         };
-        self.lanes.run(lane, taker.take(arrival));
+        self.lanes.run(lane, handler.take(arrival));
     }
 }

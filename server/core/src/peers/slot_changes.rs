@@ -1,8 +1,7 @@
 //! Applies changes of the view, the table of which run (process of a cluster member) is the home of each slot. It opens and
 //! closes slots, connects to new runs, and drops dead ones.
 //!
-//! A slot's *successor*, or heir, takes it over if its home fails. Its *gate* is the queue of outgoing messages for it. The
-//! *taker* is the handler of incoming messages, which is also notified of these changes.
+//! A slot's *successor*, or heir, takes it over if its home fails. Its *gate* is the queue of outgoing messages for it.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
@@ -36,35 +35,41 @@ impl Peers {
         let Some(shared) = &self.0 else { return };
         let before = shared.view.borrow().clone();
         let dead: Vec<Run> = before.runs.difference(&view.runs).copied().collect();
-        let (homes, successors) = shared.changes(&before, &view, opened);
+        let (new_homes, successors) = shared.changed_slots(&before, &view, opened);
         for slot in opened {
-            shared.local_slots.of(*slot).begin(view.revision);
+            shared
+                .local_slots
+                .of(*slot)
+                .set_opened_revision(view.revision);
         }
-        let priority_messages = shared.taker().map(|one| one.moved(&homes, &dead));
+        let priority_messages = shared
+            .handler()
+            .map(|handler| handler.moved(&new_homes, &dead));
         view.runs.iter().for_each(|run| drop(shared.peer(*run)));
         for run in &dead {
             shared.mark_dead(*run);
         }
         let homes_before = opened.iter().map(|slot| before.home(*slot));
-        let (moved, taken): (Vec<Run>, Vec<Run>) = homes_before
+        let (moved, taken_over): (Vec<Run>, Vec<Run>) = homes_before
             .filter(|home| *home != shared.own)
             .partition(|home| view.runs.contains(home));
         shared.metrics.slots_moved("move", moved.len());
-        shared.metrics.slots_moved("takeover", taken.len());
+        shared.metrics.slots_moved("takeover", taken_over.len());
         if !opened.is_empty() {
-            // Messages for these slots may be resent, so record how far back duplicate checks must look: in `repeated` after any
-            // move, and also in `inherited` if a previous home is dead.
+            // Messages for these slots may be resent, so record how far back duplicate checks must look.
             let since = eider_base::clock::timestamp().minus_seconds(REPEATED_SECONDS);
-            shared.repeated.store(since.0, Ordering::Relaxed);
+            shared
+                .repeated_since_micros
+                .store(since.0, Ordering::Relaxed);
             if opened
                 .iter()
                 .any(|slot| !view.runs.contains(&before.home(*slot)))
             {
-                *shared.inherited.lock() = Some((Instant::now(), since));
+                *shared.last_takeover.lock() = Some((Instant::now(), since));
             }
         }
         let mut gates = shared.gates.lock();
-        let lost: Vec<_> = dead.iter().flat_map(|run| gates.dead(*run)).collect();
+        let failed_waiters: Vec<_> = dead.iter().flat_map(|run| gates.dead(*run)).collect();
         for (slot, message) in priority_messages.unwrap_or_default() {
             let (from, message) = (shared.slot_of_author(&message.route()), message.encode());
             gates.hold(from, slot, message, Waiting::First, Box::new(drop));
@@ -74,47 +79,47 @@ impl Peers {
                 .is_busy
                 .store(true, Ordering::SeqCst);
         }
-        self.set(opened, State::Open);
+        self.set_state(opened, State::Open);
         let view = Arc::new(view);
         shared.view.send_replace(view.clone());
         gates.open_all(&view, &**shared);
         drop(gates);
-        for waiter in lost {
+        for waiter in failed_waiters {
             waiter(Reply::Failed);
         }
-        if let Some(taker) = shared.taker().filter(|_| !successors.is_empty()) {
-            taker.successors_changed(&successors);
+        if let Some(handler) = shared.handler().filter(|_| !successors.is_empty()) {
+            handler.successors_changed(&successors);
         }
         // These slots closed and reopened here, which other members cannot see from the view.
-        let stayed = opened
+        let reopened = opened
             .iter()
             .filter(|slot| before.home(**slot) == shared.own);
-        let stayed: Slots = stayed.copied().collect();
-        self.tell_all(|| (!stayed.is_empty()).then_some(messages::Reopened { slots: stayed }));
+        let reopened: Slots = reopened.copied().collect();
+        self.tell_all(|| (!reopened.is_empty()).then_some(messages::Reopened { slots: reopened }));
     }
 
     /// Stops accepting new sessions in these slots.
     pub fn leave(&self, slots: &Slots) {
-        self.set(slots, State::Leaving);
+        self.set_state(slots, State::Leaving);
     }
 
     /// Stops accepting work in these slots. Returns those in which all work has finished within the time limit.
     pub async fn close(&self, slots: &Slots, time_limit: Duration) -> Slots {
         let mut closed = slots.clone();
         let Some(shared) = &self.0 else { return closed };
-        self.set(slots, State::Closing);
+        self.set_state(slots, State::Closing);
         let is_empty = |slot: &Slot| shared.local_slots.of(*slot).is_empty();
         if !until(time_limit, || slots.iter().all(is_empty)).await {
             closed.retain(is_empty);
         }
-        self.set(&closed, State::Closed);
+        self.set_state(&closed, State::Closed);
         closed
     }
 
-    fn set(&self, slots: &Slots, state: State) {
+    fn set_state(&self, slots: &Slots, state: State) {
         if let Some(shared) = &self.0 {
             for slot in slots {
-                shared.local_slots.of(*slot).set(state);
+                shared.local_slots.of(*slot).set_state(state);
             }
         }
     }
@@ -122,7 +127,7 @@ impl Peers {
     /// Refuses all further requests because this run is stopping. Their senders keep them for the next homes.
     pub fn end(&self) {
         if let Some(shared) = &self.0 {
-            shared.ending.cancel();
+            shared.stopping.cancel();
         }
     }
 
@@ -147,11 +152,11 @@ impl Peers {
         remaining.into_iter().flatten().collect()
     }
 
-    /// Waits until other members have accepted the messages whose author's slot satisfies `counts`. Returns the author's slot of
-    /// each such message that was not accepted in time.
+    /// Waits until other members have accepted the messages whose author's slot satisfies `is_awaited`. Returns the author's slot
+    /// of each such message that was not accepted in time.
     async fn flush_from(
         &self,
-        counts: impl Fn(&Option<Slot>) -> bool,
+        is_awaited: impl Fn(&Option<Slot>) -> bool,
         time_limit: Duration,
     ) -> Vec<Option<Slot>> {
         let Some(shared) = &self.0 else {
@@ -164,7 +169,7 @@ impl Peers {
                 let unaccepted = gates.unaccepted(mark).filter(|(_, to)| is_remote(*to));
                 unaccepted
                     .map(|(from, _)| from)
-                    .filter(&counts)
+                    .filter(&is_awaited)
                     .collect::<Vec<_>>()
             })
         };
@@ -185,7 +190,7 @@ impl Peers {
 
 impl Shared {
     /// The slots that have a new home, and those that have a new successor.
-    fn changes(&self, before: &View, now: &View, opened: &Slots) -> (Slots, Slots) {
+    fn changed_slots(&self, before: &View, now: &View, opened: &Slots) -> (Slots, Slots) {
         let homes = Slot::all().filter(|slot| {
             let is_new = ![NOBODY, before.home(*slot)].contains(&now.home(*slot));
             is_new || opened.contains(slot)
@@ -202,7 +207,7 @@ impl Shared {
         let mut peers = self.peers.write();
         let peer = peers.entry(run).or_insert_with(|| {
             let peer = Arc::<Peer>::default();
-            tasks::spawn(carry(Arc::downgrade(self), run, peer.clone()));
+            tasks::spawn(keep_connected(Arc::downgrade(self), run, peer.clone()));
             Some(peer)
         });
         peer.clone()
@@ -217,8 +222,8 @@ impl Shared {
 }
 
 /// Keeps the channel to a run connected until that run is dead.
-async fn carry(shared: Weak<Shared>, run: Run, peer: Arc<Peer>) {
-    let carrying = async {
+async fn keep_connected(shared: Weak<Shared>, run: Run, peer: Arc<Peer>) {
+    let reconnecting = async {
         while let Some(shared) = shared.upgrade() {
             let pipe = if run == shared.own {
                 let (here, there) = tokio::io::duplex(LOOPBACK_BYTES);
@@ -236,12 +241,12 @@ async fn carry(shared: Weak<Shared>, run: Run, peer: Arc<Peer>) {
                         metrics.between_homes_bytes.inc_by(bytes as u64);
                     }
                 };
-                let _ = peer.channel.carry(pipe, count).await;
+                let _ = peer.channel.write_to(pipe, count).await;
             }
             sleep(RECONNECT_DELAY).await;
         }
     };
-    peer.channel.closed.run_until_cancelled(carrying).await;
+    peer.channel.closed.run_until_cancelled(reconnecting).await;
 }
 
 /// Periodically fails the messages that have timed out, until the peers are dropped.
@@ -251,7 +256,7 @@ pub(super) async fn sweep(shared: Weak<Shared>) {
         let Some(shared) = shared.upgrade() else {
             return;
         };
-        shared.talkers.lock().rotate(Instant::now());
+        shared.traffic.lock().rotate(Instant::now());
         let timed_out = shared.with_gates(|gates, view| gates.sweep(view, &*shared));
         if !timed_out.is_empty() {
             let count = timed_out.len();

@@ -19,7 +19,7 @@ use super::reply::Reply;
 /// How long a message waits for its slot to have a home.
 const NO_HOME_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a message waits for its answer once a home may have received it.
-pub const SENT_MAX: Duration = Duration::from_secs(60);
+pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 /// While the gates hold more than this, [`Waiting::Lasting`] messages time out too, so that they leave room for message stanzas.
 const LASTING_BYTES: usize = 16 * 1024 * 1024;
 /// Messages with a number below this are sent before all others for their slot.
@@ -44,7 +44,7 @@ struct Pending {
     /// The slot whose gate waits for this message, if any.
     slot: Option<Slot>,
     /// The slot of its [author](super::Route::author).
-    from: Option<Slot>,
+    author_slot: Option<Slot>,
     message: Bytes,
     /// The run that it was sent to, or [`NOBODY`] while it is held.
     run: Run,
@@ -78,7 +78,7 @@ pub trait GateOutput {
 pub struct Gates {
     pending: HashMap<u64, Pending, RandomState>,
     gates: HashMap<Slot, Gate, RandomState>,
-    last: u64,
+    last_number: u64,
     /// The total size of the kept messages.
     pub bytes: usize,
     /// No home will answer any more, so every message counts as timed out.
@@ -98,11 +98,11 @@ impl Gates {
         } else {
             FIRST_ORDINARY_NUMBER
         };
-        self.last += 1;
+        self.last_number += 1;
         self.bytes += message.len();
         let pending = Pending {
             slot,
-            from,
+            author_slot: from,
             message,
             run: NOBODY,
             is_repeated: false,
@@ -110,8 +110,8 @@ impl Gates {
             since: Instant::now(),
             waiter,
         };
-        self.pending.insert(base + self.last, pending);
-        base + self.last
+        self.pending.insert(base + self.last_number, pending);
+        base + self.last_number
     }
 
     /// Queues a message from an author in the slot `from` for `slot`. [`Gates::open`] sends it.
@@ -130,7 +130,9 @@ impl Gates {
     /// Registers a waiter for a message that is sent directly to a run, and returns the number for that message.
     pub fn expect(&mut self, run: Run, waiter: Waiter) -> u64 {
         let number = self.add_pending(Waiting::Limited, [None; 2], Bytes::new(), waiter);
-        self.pending.entry(number).and_modify(|one| one.run = run);
+        self.pending
+            .entry(number)
+            .and_modify(|entry| entry.run = run);
         number
     }
 
@@ -218,16 +220,19 @@ impl Gates {
     /// Handles the death of a run: its unanswered messages are held again for the next home. Returns the waiters of the messages
     /// that cannot be repeated, because the run had accepted them or they were addressed to the run itself.
     pub fn dead(&mut self, run: Run) -> Vec<Waiter> {
-        let sent_to_run = self.pending.iter_mut().filter(|(_, one)| one.run == run);
-        let repeat = |(number, one): (&u64, &mut Pending)| {
-            one.is_repeated = true;
+        let sent_to_run = self
+            .pending
+            .iter_mut()
+            .filter(|(_, entry)| entry.run == run);
+        let repeat = |(number, entry): (&u64, &mut Pending)| {
+            entry.is_repeated = true;
             *number
         };
         let sent_to_run: Vec<u64> = sent_to_run.map(repeat).collect();
         let mut lost = Vec::new();
         for number in sent_to_run {
             if self.hold_again(number).is_none() {
-                lost.extend(self.pending.remove(&number).map(|one| one.waiter));
+                lost.extend(self.pending.remove(&number).map(|entry| entry.waiter));
             }
         }
         lost
@@ -237,29 +242,29 @@ impl Gates {
     pub fn sweep(&mut self, view: &View, output: &impl GateOutput) -> Vec<Waiter> {
         let now = Instant::now();
         // Messages that go first must time out later than all the messages behind them.
-        let is_late = |number: u64, one: &Pending| {
+        let is_timed_out = |number: u64, pending: &Pending| {
             if self.is_abandoned {
                 return true;
             }
-            if one.waiting != Waiting::Limited && self.bytes <= LASTING_BYTES {
+            if pending.waiting != Waiting::Limited && self.bytes <= LASTING_BYTES {
                 return false;
             }
             let timeout = if number < FIRST_ORDINARY_NUMBER {
-                2 * SENT_MAX
-            } else if one.run == NOBODY && !one.is_repeated {
+                2 * ANSWER_TIMEOUT
+            } else if pending.run == NOBODY && !pending.is_repeated {
                 NO_HOME_TIMEOUT
             } else {
-                SENT_MAX
+                ANSWER_TIMEOUT
             };
-            one.since + timeout < now
+            pending.since + timeout < now
         };
-        let late = self
+        let timed_out = self
             .pending
             .iter()
-            .filter(|(number, one)| is_late(**number, one));
-        let late: Vec<u64> = late.map(|(number, _)| *number).collect();
-        let late = late.into_iter();
-        let waiters = late.filter_map(|number| self.end(number, view, output));
+            .filter(|(number, pending)| is_timed_out(**number, pending));
+        let timed_out: Vec<u64> = timed_out.map(|(number, _)| *number).collect();
+        let timed_out = timed_out.into_iter();
+        let waiters = timed_out.filter_map(|number| self.end(number, view, output));
         let waiters = waiters.collect();
         for gate in self.gates.values_mut().filter(|gate| gate.unanswered == 0) {
             gate.was_refused = false;
@@ -270,13 +275,13 @@ impl Gates {
 
     /// The position of the newest message, for [`Gates::unaccepted`].
     pub fn mark(&self) -> u64 {
-        self.last
+        self.last_number
     }
 
     /// The source and target slots of the messages up to `mark` that no home has accepted yet.
     pub fn unaccepted(&self, mark: u64) -> impl Iterator<Item = (Option<Slot>, Slot)> {
         let earlier = (self.pending.iter())
             .filter(move |(number, _)| *number % FIRST_ORDINARY_NUMBER <= mark);
-        earlier.filter_map(|(_, one)| Some((one.from, one.slot?)))
+        earlier.filter_map(|(_, pending)| Some((pending.author_slot, pending.slot?)))
     }
 }

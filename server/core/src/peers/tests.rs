@@ -60,7 +60,7 @@ struct Home {
     served: tokio::sync::Mutex<Slots>,
     dead: CancellationToken,
     /// The number of sent messages without an answer.
-    waiting: Mutex<u32>,
+    unanswered: Mutex<u32>,
 }
 
 fn slots() -> impl Iterator<Item = Slot> {
@@ -124,7 +124,7 @@ impl World {
             peers: Peers::new(run, 0, config, Arc::new(Metrics::new()), connect),
             served: tokio::sync::Mutex::default(),
             dead: CancellationToken::new(),
-            waiting: Mutex::default(),
+            unanswered: Mutex::default(),
         });
         home.peers.open(&(home.clone() as Arc<dyn MessageHandler>));
         self.state.lock().homes.insert(run, home.clone());
@@ -203,9 +203,9 @@ impl Home {
                     slot.index()
                 );
                 let error = Stanza::parse_stored(text.into()).expect("a stanza");
-                *self.waiting.lock() += 1;
+                *self.unanswered.lock() += 1;
                 let home = self.clone();
-                let on_reply = move |reply| *home.waiting.lock() -= u32::from(reply == Some(()));
+                let on_reply = move |reply| *home.unanswered.lock() -= u32::from(reply == Some(()));
                 self.peers.send(slot, &messages::Bounce { error }, on_reply);
             }
             self.world.random_sleep(30).await;
@@ -276,10 +276,12 @@ async fn simulate(seed: u64) -> u32 {
         world.random_sleep(200).await;
         let home = world.random_home();
         match world.random_below(6) {
+            // A home crashes and is replaced.
             0 => {
                 world.kill(&home, next).await;
                 send_messages(next);
             }
+            // All connections break.
             1 => std::mem::take(&mut world.state.lock().connections).cancel(),
             2 => {
                 let _frozen = home.served.lock().await;
@@ -295,7 +297,7 @@ async fn simulate(seed: u64) -> u32 {
     assert_eq!(state.violations, [""; 0], "seed {seed}");
     for home in std::mem::take(&mut state.homes).values() {
         assert_eq!(
-            *home.waiting.lock(),
+            *home.unanswered.lock(),
             0,
             "seed {seed}: {} has unanswered messages",
             home.run
@@ -308,12 +310,12 @@ async fn simulate(seed: u64) -> u32 {
 fn messages_are_handled_in_order_whatever_homes_do() {
     let seeds =
         std::env::var("SEEDS").map_or(seed_count(200), |seeds| seeds.parse().expect("a number"));
-    let one = |seed| {
+    let run_seed = |seed| {
         let mut builder = tokio::runtime::Builder::new_current_thread();
         let runtime = builder.enable_time().start_paused(true).build();
         runtime.expect("a runtime").block_on(simulate(seed))
     };
-    let duplicates: u32 = (0..seeds).map(one).sum();
+    let duplicates: u32 = (0..seeds).map(run_seed).sum();
     println!("{seeds} seeds; {duplicates} messages were handled again after a failover");
 }
 

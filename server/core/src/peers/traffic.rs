@@ -25,16 +25,16 @@ const PERIOD: Duration = Duration::from_secs(60);
 type Counts = HashMap<Box<str>, u32, RandomState>;
 
 /// The approximate message counts of the busiest names.
-pub struct Talkers {
+pub struct TrafficCounts {
     /// The counts of the previous and the current period, each with its start time.
     periods: [(Instant, Counts); 2],
     /// The traffic between domains in the same periods.
     flows: [Flows; 2],
 }
 
-impl Talkers {
-    pub fn new(now: Instant) -> Talkers {
-        Talkers {
+impl TrafficCounts {
+    pub fn new(now: Instant) -> TrafficCounts {
+        TrafficCounts {
             periods: [(now, Counts::default()), (now, Counts::default())],
             flows: Default::default(),
         }
@@ -78,15 +78,15 @@ impl Shared {
     /// Counts a peer message, unless its slot is served here and it is only queued to keep its order.
     pub(super) fn count_sent(&self, slot: Slot, route: &Route<'_>, bytes: usize) {
         let names = [route.sender, route.addressee];
-        if names == [None, None] || self.local_slots.of(slot).is(State::Leaving) {
+        if names == [None, None] || self.local_slots.of(slot).is_at_least(State::Leaving) {
             return;
         }
         let [from, to] = names.map(|name| name.map_or("", domain_of));
-        let mut talkers = self.talkers.lock();
+        let mut traffic = self.traffic.lock();
         for name in names.into_iter().flatten() {
-            talkers.count(name);
+            traffic.count(name);
         }
-        talkers.flows[1].count(from, to, bytes);
+        traffic.flows[1].count(from, to, bytes);
     }
 }
 
@@ -95,7 +95,7 @@ impl Peers {
     /// once for all recipients on that member, so `to` is the domain of the first recipient.
     pub fn count_pushed(&self, from: &str, to: &str, bytes: usize) {
         if let Some(shared) = &self.0 {
-            shared.talkers.lock().flows[1].count(from, to, bytes);
+            shared.traffic.lock().flows[1].count(from, to, bytes);
         }
     }
 
@@ -104,7 +104,7 @@ impl Peers {
         let Some(shared) = &self.0 else {
             return Vec::new();
         };
-        shared.talkers.lock().rates(Instant::now())
+        shared.traffic.lock().rates(Instant::now())
     }
 
     /// The recent traffic between members that this run has counted, by host.
@@ -112,10 +112,10 @@ impl Peers {
         let Some(shared) = &self.0 else {
             return BTreeMap::new();
         };
-        let talkers = shared.talkers.lock();
-        let flows: Vec<Flow> = talkers.flows.iter().flat_map(Flows::all).collect();
-        let seconds = talkers.seconds(Instant::now());
-        drop(talkers);
+        let traffic = shared.traffic.lock();
+        let flows: Vec<Flow> = traffic.flows.iter().flat_map(Flows::all).collect();
+        let seconds = traffic.seconds(Instant::now());
+        drop(traffic);
         let config = shared.config.borrow().clone();
         by_host(&flows, seconds, &config)
     }
@@ -128,16 +128,16 @@ mod tests {
     #[test]
     fn a_busy_name_is_found_among_many_and_forgotten_in_time() {
         let start = Instant::now();
-        let mut talkers = Talkers::new(start);
+        let mut traffic = TrafficCounts::new(start);
         for number in 0..60_000 {
-            talkers.count(&format!("{number}@h"));
+            traffic.count(&format!("{number}@h"));
             if number % 10 == 0 {
-                talkers.count("busy@h");
+                traffic.count("busy@h");
             }
         }
         let mut busy = |now| {
-            talkers.rotate(now);
-            let rates = talkers.rates(now);
+            traffic.rotate(now);
+            let rates = traffic.rates(now);
             assert!(rates.len() <= NAMES_MAX);
             let found = rates.into_iter().find(|(name, _)| name == "busy@h");
             found.map(|(_, rate)| rate)

@@ -308,18 +308,18 @@ impl Presence {
         let (this, to) = (self.clone(), viewer.clone());
         viewer.presence_resend.start(viewer.ended(), async move {
             to.mailbox.half_empty().await;
-            let gone = to.mailbox.take_gone();
+            let gone = to.mailbox.take_departed();
             for jid in &gone.from {
                 show_unavailable(jid, &to);
             }
             let own = this.load_account_retrying(&to.bare).await;
-            if to.priority().is_some() && gone.more > 0 {
+            if to.priority().is_some() && gone.unlisted > 0 {
                 show_unavailable(&to.bare.to_jid(), &to);
                 this.show_own_resources(&to, |_| true);
             } else if to.priority().is_some() {
                 this.show_other_resources(&to);
             }
-            let prelude = match gone.more {
+            let prelude = match gone.unlisted {
                 0 => Prelude::UnavailableIfOffline,
                 _ => Prelude::Gone,
             };
@@ -330,7 +330,7 @@ impl Presence {
                 }
                 this.show_contact(&contact.jid, &to, &own, prelude).await;
             }
-            to.mailbox.clear_gone_count(gone.more);
+            to.mailbox.clear_unlisted_departed(gone.unlisted);
         });
     }
 

@@ -80,8 +80,8 @@ pub struct SessionHandle {
     weight: AtomicU32,
     priority: AtomicI16,
     carbons: AtomicBool,
-    interested: AtomicBool,
-    blocking_interest: AtomicBool,
+    wants_roster_pushes: AtomicBool,
+    wants_block_list_pushes: AtomicBool,
     may_block: AtomicBool,
     may_be_restricted: AtomicBool,
     is_recorded: AtomicBool,
@@ -147,8 +147,8 @@ impl SessionHandle {
             weight: AtomicU32::new(0),
             priority: AtomicI16::new(UNAVAILABLE),
             carbons: AtomicBool::new(false),
-            interested: AtomicBool::new(false),
-            blocking_interest: AtomicBool::new(false),
+            wants_roster_pushes: AtomicBool::new(false),
+            wants_block_list_pushes: AtomicBool::new(false),
             may_block: AtomicBool::new(true),
             may_be_restricted: AtomicBool::new(true),
             is_recorded: AtomicBool::new(false),
@@ -181,11 +181,11 @@ impl SessionHandle {
     /// Creates a handle without a resource for something that acts on behalf of an account or a host, but is not its client.
     /// Stanzas for it are sent through `route`.
     pub fn acting(
-        who: &BareJid,
+        bare: &BareJid,
         account: Option<AccountId>,
         route: Arc<dyn OutboundRoute>,
     ) -> SessionHandle {
-        let jid = who.to_jid();
+        let jid = bare.to_jid();
         let mailbox = Mailbox::forwarding(Arc::new(ToServer {
             route,
             to: jid.clone(),
@@ -334,23 +334,23 @@ impl SessionHandle {
 
     /// RFC 6121 §2.2: whether the resource asked for the roster and so gets pushes.
     pub fn interested(&self) -> bool {
-        self.interested.load(Ordering::Acquire)
+        self.wants_roster_pushes.load(Ordering::Acquire)
     }
 
     /// Records that the resource has requested the roster.
     pub fn set_interested(&self) {
-        self.interested.store(true, Ordering::Release);
+        self.wants_roster_pushes.store(true, Ordering::Release);
         self.changed();
     }
 
     /// XEP-0191 §3.2: whether the resource asked for the block list and so gets pushes.
     pub fn blocking_interest(&self) -> bool {
-        self.blocking_interest.load(Ordering::Acquire)
+        self.wants_block_list_pushes.load(Ordering::Acquire)
     }
 
     /// Records that the resource has requested the block list.
     pub fn set_blocking_interest(&self) {
-        self.blocking_interest.store(true, Ordering::Release);
+        self.wants_block_list_pushes.store(true, Ordering::Release);
         self.changed();
     }
 

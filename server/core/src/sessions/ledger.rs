@@ -10,10 +10,10 @@ use smallvec::SmallVec;
 
 /// The maximum number of debts in memory per account. Beyond it, the ledger drops the debts that no session holds, and the next
 /// catch-up reads the archive again.
-const OUTSTANDING_MAX: usize = 16_384;
+const UNPAID_MAX: usize = 16_384;
 /// The maximum number of debts that sessions can leave in storage. Any further debt is paid as soon as another session acknowledges
 /// it. Left debts stay until their client returns, which can take long, so they may fill only half of the ledger.
-const LEFT_MAX: usize = OUTSTANDING_MAX / 2;
+const LEFT_MAX: usize = UNPAID_MAX / 2;
 
 /// The keys of the sessions that hold a debt.
 pub type Holders = SmallVec<[u64; 1]>;
@@ -45,28 +45,30 @@ impl Acknowledged {
                 _ => self.above.push((from.max(self.up_to + 1), to)),
             }
         }
-        self.above.truncate(OUTSTANDING_MAX);
+        self.above.truncate(UNPAID_MAX);
     }
 }
 
 /// The in-memory state of one account's delivery debts. Losing it can cause duplicates, but no loss.
 #[derive(Debug)]
 pub struct Ledger {
-    base: Acknowledged,
+    /// The positions that were paid when the state was last read from storage, taken for storing, or marked incomplete.
+    known_paid: Acknowledged,
     /// The known unpaid debts, with the sessions that hold each.
-    outstanding: BTreeMap<i64, Holders>,
+    unpaid: BTreeMap<i64, Holders>,
     /// The sessions that had no room for a debt and must still read it from storage, even if others have received it.
-    left: BTreeMap<i64, Holders>,
+    left_in_storage: BTreeMap<i64, Holders>,
     /// For each session that has read debts from storage, the highest position that it claimed.
-    claimed_to: BTreeMap<u64, i64>,
+    highest_claimed: BTreeMap<u64, i64>,
     /// Debts that were paid before the archive was read to its end. Empty once the ledger is complete.
     paid_early: BTreeSet<i64>,
     /// Highest position seen, paid or not.
-    known_to: i64,
-    /// Whether `outstanding` holds every unpaid debt up to `known_to`.
+    highest_position: i64,
+    /// Whether `unpaid` holds every unpaid debt up to `highest_position`.
     complete: bool,
     /// How often debts were dropped because there were too many. A catch-up that started earlier may have skipped them.
     drops: u64,
+    /// Whether the paid positions may have changed since they were last taken for storing.
     dirty: bool,
     /// Whether debts were read from storage since the account last had none.
     had_backlog: bool,
@@ -75,17 +77,17 @@ pub struct Ledger {
 impl Ledger {
     /// Starts from the stored state. The ledger is incomplete until a catch-up has read the archive.
     pub fn new(stored: Acknowledged) -> Ledger {
-        let known_to = stored
+        let highest_position = stored
             .above
             .last()
             .map_or(stored.up_to, |range| range.1.max(stored.up_to));
         Ledger {
-            base: stored,
-            outstanding: BTreeMap::new(),
-            left: BTreeMap::new(),
-            claimed_to: BTreeMap::new(),
+            known_paid: stored,
+            unpaid: BTreeMap::new(),
+            left_in_storage: BTreeMap::new(),
+            highest_claimed: BTreeMap::new(),
             paid_early: BTreeSet::new(),
-            known_to,
+            highest_position,
             complete: false,
             drops: 0,
             dirty: false,
@@ -95,37 +97,38 @@ impl Ledger {
 
     /// Records a committed debt and its holders, unless it is already paid. A debt without holders waits for a catch-up.
     pub fn add(&mut self, position: i64, holders: Holders) {
-        if position <= self.known_to && self.is_paid(position) {
+        if position <= self.highest_position && self.is_paid(position) {
             return;
         }
-        self.known_to = self.known_to.max(position);
-        self.outstanding
-            .entry(position)
-            .or_default()
-            .extend(holders);
-        if self.outstanding.len() > OUTSTANDING_MAX {
+        self.highest_position = self.highest_position.max(position);
+        self.unpaid.entry(position).or_default().extend(holders);
+        if self.unpaid.len() > UNPAID_MAX {
             self.mark_incomplete();
             self.drops += 1;
-            self.outstanding.retain(|_, holders| !holders.is_empty());
+            self.unpaid.retain(|_, holders| !holders.is_empty());
         }
     }
 
     /// Records that a session had no room for a debt, which stays unpaid until that session has read it too. Returns false if the
     /// debt is paid, or if too many are left in storage.
     pub fn leave(&mut self, position: i64, session: u64) -> bool {
-        let can_leave = self.left.len() < LEFT_MAX && self.outstanding.contains_key(&position);
+        let can_leave =
+            self.left_in_storage.len() < LEFT_MAX && self.unpaid.contains_key(&position);
         if can_leave {
-            self.left.entry(position).or_default().push(session);
+            self.left_in_storage
+                .entry(position)
+                .or_default()
+                .push(session);
         }
         can_leave
     }
 
     /// The debts that a session has left in storage, for saving it. The flag is true if another client has acknowledged one.
     pub fn left_by(&self, session: u64) -> Vec<(i64, bool)> {
-        let left = self.left.iter();
+        let left = self.left_in_storage.iter();
         let left = left.filter(|(_, readers)| readers.contains(&session));
         let is_acked = |position| {
-            let holders = self.outstanding.get(position);
+            let holders = self.unpaid.get(position);
             holders.is_some_and(|holders| holders.contains(&ACKED_HOLDER))
         };
         left.map(|(position, _)| (*position, is_acked(position)))
@@ -143,14 +146,14 @@ impl Ledger {
 
     /// Clears the record that a session left this debt in storage, and returns whether there was one.
     fn take_left(&mut self, position: i64, session: u64) -> bool {
-        let Some(readers) = self.left.get_mut(&position) else {
+        let Some(readers) = self.left_in_storage.get_mut(&position) else {
             return false;
         };
         let before = readers.len();
         readers.retain(|reader| *reader != session);
         let was_left = readers.len() < before;
         if readers.is_empty() {
-            self.left.remove(&position);
+            self.left_in_storage.remove(&position);
         }
         was_left
     }
@@ -163,18 +166,18 @@ impl Ledger {
     /// Whether live delivery can skip this session, because its catch-up read the message between the commit and the live delivery.
     /// The session then holds the debt, or has read past it. Other sessions still get the message, even if it is paid.
     pub fn spares(&self, position: i64, session: u64) -> bool {
-        let has_read = || self.claimed_to.get(&session) >= Some(&position);
-        position <= self.known_to
-            && match self.outstanding.get(&position) {
+        let has_read = || self.highest_claimed.get(&session) >= Some(&position);
+        position <= self.highest_position
+            && match self.unpaid.get(&position) {
                 Some(holders) => holders.contains(&session),
                 None => has_read() && self.is_paid(position),
             }
     }
 
-    /// Marks the ledger as incomplete. Until now every unknown position was paid, so that is first recorded in `base`.
+    /// Marks the ledger as incomplete. Until now every unknown position was paid, so that is first recorded in `known_paid`.
     fn mark_incomplete(&mut self) {
         if self.complete {
-            self.base = self.acknowledged();
+            self.known_paid = self.paid_if_complete();
         }
         self.complete = false;
     }
@@ -194,14 +197,14 @@ impl Ledger {
     ) -> bool {
         let has_message =
             |holder: &u64| *holder == session || *holder == ACKED_HOLDER || is_connected(*holder);
-        let held = self.outstanding.get(&position);
+        let held = self.unpaid.get(&position);
         let is_served = held.is_some_and(|holders| holders.iter().any(has_message));
         if !self.take_left(position, session) && (is_served || self.is_paid(position)) {
             return false;
         }
         self.add(position, SmallVec::from([session]));
-        let claimed_to = self.claimed_to.entry(session).or_default();
-        *claimed_to = position.max(*claimed_to);
+        let highest_claimed = self.highest_claimed.entry(session).or_default();
+        *highest_claimed = position.max(*highest_claimed);
         self.had_backlog = true;
         true
     }
@@ -209,31 +212,32 @@ impl Ledger {
     /// Marks a debt as paid: a client acknowledged it, or it was written to one without stream management. An incomplete ledger
     /// may not know the debt yet, if the client fetched it from the archive.
     pub fn pay(&mut self, position: i64) {
-        if self.left.contains_key(&position)
-            && let Some(holders) = self.outstanding.get_mut(&position)
+        if self.left_in_storage.contains_key(&position)
+            && let Some(holders) = self.unpaid.get_mut(&position)
         {
             *holders = SmallVec::from([ACKED_HOLDER]);
             return;
         }
-        let was_owed = self.outstanding.remove(&position).is_some()
-            || !(self.complete || self.is_paid(position));
+        let was_owed =
+            self.unpaid.remove(&position).is_some() || !(self.complete || self.is_paid(position));
         self.dirty |= was_owed;
-        if was_owed && !self.complete && self.paid_early.len() < OUTSTANDING_MAX {
+        if was_owed && !self.complete && self.paid_early.len() < UNPAID_MAX {
             self.paid_early.insert(position);
         }
     }
 
     /// Releases the debts of a session that has ended. They are owed again, unless another client has them.
     pub fn release(&mut self, session: u64) {
-        self.claimed_to.remove(&session);
-        self.left.retain(|_, readers| {
+        self.highest_claimed.remove(&session);
+        self.left_in_storage.retain(|_, readers| {
             readers.retain(|reader| *reader != session);
             !readers.is_empty()
         });
         let mut acked = Vec::new();
-        for (position, holders) in &mut self.outstanding {
+        for (position, holders) in &mut self.unpaid {
             holders.retain(|holder| *holder != session);
-            if holders.as_slice() == [ACKED_HOLDER] && !self.left.contains_key(position) {
+            if holders.as_slice() == [ACKED_HOLDER] && !self.left_in_storage.contains_key(position)
+            {
                 acked.push(*position);
             }
         }
@@ -243,7 +247,7 @@ impl Ledger {
     /// Whether there may be debts that no connected session holds.
     pub fn has_unserved(&self, is_connected: impl Fn(u64) -> bool) -> bool {
         let is_served = |holder: &u64| *holder == ACKED_HOLDER || is_connected(*holder);
-        let mut debts = self.outstanding.values();
+        let mut debts = self.unpaid.values();
         !self.complete || debts.any(|holders| !holders.iter().any(is_served))
     }
 
@@ -253,7 +257,7 @@ impl Ledger {
         if drops_at_start != self.drops {
             return false;
         }
-        self.known_to = self.known_to.max(last_position);
+        self.highest_position = self.highest_position.max(last_position);
         self.dirty |= !self.complete;
         self.complete = true;
         self.paid_early.clear();
@@ -262,25 +266,27 @@ impl Ledger {
 
     /// Whether the account is certainly owed nothing.
     pub fn is_settled(&self) -> bool {
-        self.complete && self.outstanding.is_empty()
+        self.complete && self.unpaid.is_empty()
     }
 
     /// Whether a session must still read a message that it had no room for.
     pub fn has_left(&self, session: u64) -> bool {
-        self.left.values().any(|all| all.contains(&session))
+        self.left_in_storage
+            .values()
+            .any(|readers| readers.contains(&session))
     }
 
     pub fn is_paid(&self, position: i64) -> bool {
-        position <= self.base.up_to
+        position <= self.known_paid.up_to
             || self.paid_early.contains(&position)
             || self
-                .base
+                .known_paid
                 .above
                 .iter()
                 .any(|(from, to)| (*from..=*to).contains(&position))
             || (self.complete
-                && position <= self.known_to
-                && !self.outstanding.contains_key(&position))
+                && position <= self.highest_position
+                && !self.unpaid.contains_key(&position))
     }
 
     /// Returns the state to store, once, when the last offline message has been acknowledged. The watermark is normally stored with
@@ -293,10 +299,10 @@ impl Ledger {
 
     /// Every debt at or below this position is paid.
     pub fn up_to(&self) -> i64 {
-        match self.outstanding.first_key_value() {
-            _ if !self.complete => self.base.up_to,
+        match self.unpaid.first_key_value() {
+            _ if !self.complete => self.known_paid.up_to,
             Some((first, _)) => first - 1,
-            None => self.known_to,
+            None => self.highest_position,
         }
     }
 
@@ -306,24 +312,24 @@ impl Ledger {
             return None;
         }
         self.dirty = false;
-        self.base = if self.complete {
-            self.acknowledged()
+        self.known_paid = if self.complete {
+            self.paid_if_complete()
         } else {
-            self.acknowledged_early()
+            self.take_paid_if_incomplete()
         };
-        Some(self.base.clone())
+        Some(self.known_paid.clone())
     }
 
     /// The stored state plus the debts paid since. Storing this during a catch-up prevents duplicates for a client that returns
     /// after a graceful shutdown.
-    fn acknowledged_early(&mut self) -> Acknowledged {
-        let paid = self.paid_so_far();
+    fn take_paid_if_incomplete(&mut self) -> Acknowledged {
+        let paid = self.paid_if_incomplete();
         self.paid_early.clear();
         paid
     }
 
-    fn paid_so_far(&self) -> Acknowledged {
-        let mut paid = self.base.clone();
+    fn paid_if_incomplete(&self) -> Acknowledged {
+        let mut paid = self.known_paid.clone();
         let early = self
             .paid_early
             .iter()
@@ -338,32 +344,32 @@ impl Ledger {
     /// All positions that are known to be paid.
     pub fn paid(&self) -> Acknowledged {
         if self.complete {
-            self.acknowledged()
+            self.paid_if_complete()
         } else {
-            self.paid_so_far()
+            self.paid_if_incomplete()
         }
     }
 
-    /// The paid positions of a complete ledger: everything up to `known_to` that is not in `outstanding`.
-    fn acknowledged(&self) -> Acknowledged {
-        let Some((&first, _)) = self.outstanding.first_key_value() else {
+    /// The paid positions of a complete ledger: everything up to `highest_position` that is not in `unpaid`.
+    fn paid_if_complete(&self) -> Acknowledged {
+        let Some((&first, _)) = self.unpaid.first_key_value() else {
             return Acknowledged {
-                up_to: self.known_to,
+                up_to: self.highest_position,
                 above: Vec::new(),
             };
         };
         let mut above = Vec::new();
         let mut from = first + 1;
-        for &unpaid in self
-            .outstanding
+        for &next_unpaid in self
+            .unpaid
             .keys()
             .skip(1)
-            .chain([&(self.known_to + 1)])
+            .chain([&(self.highest_position + 1)])
         {
-            if unpaid > from {
-                above.push((from, unpaid - 1));
+            if next_unpaid > from {
+                above.push((from, next_unpaid - 1));
             }
-            from = unpaid + 1;
+            from = next_unpaid + 1;
         }
         Acknowledged {
             up_to: first - 1,

@@ -34,7 +34,7 @@ pub const STANZA_OVERHEAD_BYTES: usize = 192;
 const KEEPING_UP_BYTES: usize = 32 * 1024;
 
 /// The maximum number of resources whose dropped unavailable presence is remembered.
-pub(crate) const GONE_MAX: usize = 256;
+pub(crate) const DEPARTED_MAX: usize = 256;
 
 /// Why a stanza was not queued.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -92,10 +92,10 @@ impl Missed {
 /// The resources whose unavailable presence was dropped.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DepartedResources {
-    /// The senders of that presence, at most [`GONE_MAX`].
+    /// The senders of that presence, at most [`DEPARTED_MAX`].
     pub from: BTreeSet<Jid>,
     /// How many more did not fit in the set.
-    pub more: u32,
+    pub unlisted: u32,
 }
 
 /// The contents that a session takes from its mailbox.
@@ -126,17 +126,15 @@ struct Inner {
     is_asleep: bool,
     /// Set if the session has missed something that will not be sent again.
     gap: Option<Gap>,
-    /// Whether `Control::Overflow` has been queued, which happens only once.
-    overflowed: bool,
+    has_queued_overflow: bool,
     /// Whether new owed messages are left in storage even if they fit, because the session has not read the earlier ones yet.
-    behind: bool,
+    must_read_storage: bool,
     /// Whether a message was left in storage since the session last started to read.
-    left: bool,
+    left_since_read_began: bool,
     missed: Missed,
-    gone: Option<Box<DepartedResources>>,
+    departed: Option<Box<DepartedResources>>,
     delay: Option<Box<pacing::Delay>>,
-    /// Whether a sender is waiting for room.
-    awaited: bool,
+    has_waiting_sender: bool,
 }
 
 impl Inner {
@@ -159,7 +157,9 @@ impl Inner {
             self.note_dropped(&delivery);
         }
         match (delivery.debt, delivery.origin) {
-            (Some(position), Origin::Direct) if self.behind || !fits => Err(self.leave(position)),
+            (Some(position), Origin::Direct) if self.must_read_storage || !fits => {
+                Err(self.leave_in_storage(position))
+            }
             _ if fits => {
                 match delivery.origin {
                     Origin::Answer => self.answer_bytes += cost,
@@ -177,7 +177,7 @@ impl Inner {
                 Ok(())
             }
             (_, Origin::Push) => {
-                if !self.is_asleep && !std::mem::replace(&mut self.overflowed, true) {
+                if !self.is_asleep && !std::mem::replace(&mut self.has_queued_overflow, true) {
                     self.mail.controls.push(Control::Overflow);
                 }
                 Err(self.refuse())
@@ -209,11 +209,11 @@ impl Inner {
                 if stanza.type_attr().as_deref() == Some("unavailable")
                     && let Some(from) = stanza.from()
                 {
-                    let gone = self.gone.get_or_insert_default();
-                    if gone.from.len() < GONE_MAX {
-                        gone.from.insert(from.clone());
-                    } else if !gone.from.contains(from) {
-                        gone.more = gone.more.saturating_add(1);
+                    let departed = self.departed.get_or_insert_default();
+                    if departed.from.len() < DEPARTED_MAX {
+                        departed.from.insert(from.clone());
+                    } else if !departed.from.contains(from) {
+                        departed.unlisted = departed.unlisted.saturating_add(1);
                     }
                 }
             }
@@ -226,11 +226,11 @@ impl Inner {
 
     /// Forgets a dropped unavailable presence when a newer presence from the same sender is queued.
     fn supersede_dropped_presence(&mut self, stanza: &Stanza) {
-        if let Some(gone) = &mut self.gone
+        if let Some(departed) = &mut self.departed
             && stanza.kind() == Kind::Presence
             && let Some(from) = stanza.from()
         {
-            gone.from.remove(from);
+            departed.from.remove(from);
         }
     }
 
@@ -240,9 +240,9 @@ impl Inner {
     }
 
     /// Leaves an owed message in storage. One marker is enough for consecutive messages.
-    fn leave(&mut self, position: i64) -> Refused {
-        self.behind = true;
-        self.left = true;
+    fn leave_in_storage(&mut self, position: i64) -> Refused {
+        self.must_read_storage = true;
+        self.left_since_read_began = true;
         if !matches!(self.mail.stanzas.back(), Some(Queued::Owed(_))) {
             self.mail.stanzas.push_back(Queued::Owed(position));
         }
@@ -255,7 +255,7 @@ pub struct Mailbox {
     inner: Mutex<Inner>,
     waker: AtomicWaker,
     /// Wakes the senders that wait for free space.
-    room: Notify,
+    space_freed: Notify,
     has_new_gap: AtomicBool,
     /// Set for a federated user or a remote session. Stanzas are then forwarded instead of queued.
     outlet: Option<Arc<dyn Outlet>>,
@@ -275,18 +275,18 @@ impl Mailbox {
             queues_after_close: false,
             is_asleep: false,
             gap: None,
-            overflowed: false,
-            behind: false,
-            left: false,
+            has_queued_overflow: false,
+            must_read_storage: false,
+            left_since_read_began: false,
             missed: Missed::default(),
-            gone: None,
+            departed: None,
             delay: None,
-            awaited: false,
+            has_waiting_sender: false,
         };
         Mailbox {
             inner: Mutex::new(inner),
             waker: AtomicWaker::new(),
-            room: Notify::new(),
+            space_freed: Notify::new(),
             has_new_gap: AtomicBool::new(false),
             outlet: None,
         }
@@ -319,13 +319,13 @@ impl Mailbox {
             return outlet.push(delivery);
         }
         let mut inner = self.inner.lock();
-        let waiting = inner.mail.stanzas.len() + inner.mail.controls.len();
-        let before = (inner.gap, inner.missed);
+        let entries_before = inner.mail.stanzas.len() + inner.mail.controls.len();
+        let losses_before = (inner.gap, inner.missed);
         let result = inner.push(delivery);
-        if (inner.gap, inner.missed) != before {
+        if (inner.gap, inner.missed) != losses_before {
             self.announce_gap();
         }
-        let has_grown = inner.mail.stanzas.len() + inner.mail.controls.len() > waiting;
+        let has_grown = inner.mail.stanzas.len() + inner.mail.controls.len() > entries_before;
         drop(inner);
         if has_grown {
             self.waker.wake();
@@ -401,7 +401,7 @@ impl Mailbox {
         // read must not get around the limit.
         inner.held_bytes += std::mem::take(&mut inner.queued_bytes);
         inner.answer_bytes = 0;
-        let awaited = std::mem::take(&mut inner.awaited);
+        let has_waiting_sender = std::mem::take(&mut inner.has_waiting_sender);
         if inner.missed.any() && inner.held_bytes <= inner.limit_bytes / 2 {
             inner.mail.missed = std::mem::take(&mut inner.missed);
         }
@@ -414,8 +414,8 @@ impl Mailbox {
             Poll::Ready(std::mem::take(&mut inner.mail))
         };
         drop(inner);
-        if awaited {
-            self.room.notify_waiters();
+        if has_waiting_sender {
+            self.space_freed.notify_waiters();
         }
         mail
     }
@@ -458,15 +458,15 @@ impl Mailbox {
 
     /// Notes that the session starts to read owed messages, which include all that were left in storage so far.
     pub fn begin_owed_read(&self) {
-        self.inner.lock().left = false;
+        self.inner.lock().left_since_read_began = false;
     }
 
     /// Ends a read of owed messages, so that new ones are queued normally again. Returns false if more were left in storage since
     /// [`Mailbox::begin_owed_read`]; the session must then continue to read.
     pub fn finish_owed_read(&self) -> bool {
         let mut inner = self.inner.lock();
-        inner.behind &= inner.left;
-        !inner.behind
+        inner.must_read_storage &= inner.left_since_read_began;
+        !inner.must_read_storage
     }
 
     /// Waits until the session has taken nearly all that is queued, which it does only while its client reads.
@@ -509,38 +509,38 @@ impl Mailbox {
     }
 
     /// Takes the resources whose unavailable presence was dropped. The count of additional ones stays until
-    /// [`Mailbox::clear_gone_count`] clears it.
-    pub(crate) fn take_gone(&self) -> DepartedResources {
+    /// [`Mailbox::clear_unlisted_departed`] clears it.
+    pub(crate) fn take_departed(&self) -> DepartedResources {
         let mut inner = self.inner.lock();
-        let Some(mut gone) = inner.gone.take() else {
+        let Some(mut departed) = inner.departed.take() else {
             return DepartedResources::default();
         };
-        let taken = std::mem::take(&mut *gone);
-        if taken.more > 0 {
-            gone.more = taken.more;
-            inner.gone = Some(gone);
+        let taken = std::mem::take(&mut *departed);
+        if taken.unlisted > 0 {
+            departed.unlisted = taken.unlisted;
+            inner.departed = Some(departed);
         }
         taken
     }
 
-    /// Records that the client's presence is up to date again, for the `more` resources that [`Mailbox::take_gone`] reported.
-    pub(crate) fn clear_gone_count(&self, more: u32) {
+    /// Records that the client's presence is current again for the `unlisted` resources from [`Mailbox::take_departed`].
+    pub(crate) fn clear_unlisted_departed(&self, unlisted: u32) {
         let mut inner = self.inner.lock();
-        if let Some(gone) = &mut inner.gone {
-            gone.more -= gone.more.min(more);
+        if let Some(departed) = &mut inner.departed {
+            departed.unlisted -= departed.unlisted.min(unlisted);
         }
     }
 
     /// Waits until `ready` returns true or the mailbox is closed. It is checked again whenever the session takes its mail.
     async fn wait(&self, mut ready: impl FnMut(&mut Inner) -> bool) {
         loop {
-            let notified = self.room.notified();
+            let notified = self.space_freed.notified();
             {
                 let mut inner = self.inner.lock();
                 if inner.closed || ready(&mut inner) {
                     return;
                 }
-                inner.awaited = true;
+                inner.has_waiting_sender = true;
             }
             notified.await;
         }
@@ -548,21 +548,22 @@ impl Mailbox {
 
     /// Closes the mailbox, and returns what the session never took.
     pub fn close(&self) -> Mail {
-        self.shut(false)
+        self.close_with(false)
     }
 
     /// Like [`Mailbox::close`], for a session that is saved in a shutdown. Stanzas that would be lost are still queued, until
     /// a final `close` returns them.
     pub fn close_for_restart(&self) -> Mail {
-        self.shut(true)
+        self.close_with(true)
     }
 
-    fn shut(&self, queues_after_close: bool) -> Mail {
+    fn close_with(&self, queues_after_close: bool) -> Mail {
         let mut inner = self.inner.lock();
-        (inner.closed, inner.queues_after_close) = (true, queues_after_close);
+        inner.closed = true;
+        inner.queues_after_close = queues_after_close;
         let mail = std::mem::take(&mut inner.mail);
         drop(inner);
-        self.room.notify_waiters();
+        self.space_freed.notify_waiters();
         mail
     }
 }

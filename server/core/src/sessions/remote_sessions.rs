@@ -53,7 +53,7 @@ struct HomeForwarder {
     mailboxes: Option<Mailboxes>,
     is_full: watch::Sender<bool>,
     /// When the real session was found to be gone.
-    lost: OnceLock<Instant>,
+    lost_at: OnceLock<Instant>,
 }
 
 impl HomeForwarder {
@@ -64,7 +64,7 @@ impl HomeForwarder {
             epoch,
             mailboxes,
             is_full: watch::Sender::new(false),
-            lost: OnceLock::new(),
+            lost_at: OnceLock::new(),
         };
         if outlet.mailboxes.is_none() {
             outlet.mark_lost();
@@ -73,7 +73,7 @@ impl HomeForwarder {
     }
 
     fn mark_lost(&self) {
-        let _ = self.lost.set(Instant::now());
+        let _ = self.lost_at.set(Instant::now());
         self.is_full.send_replace(false);
     }
 }
@@ -92,7 +92,7 @@ impl Outlet for HomeForwarder {
             delivery.origin = Origin::Copy;
         }
         let mailboxes = self.mailboxes.as_ref();
-        let mailboxes = mailboxes.filter(|_| self.lost.get().is_none());
+        let mailboxes = mailboxes.filter(|_| self.lost_at.get().is_none());
         let mailboxes = mailboxes.ok_or(Refused::Closed)?;
         // Copies are forwarded even to a full mailbox, which must record what it drops so that the current state can be sent
         // later.
@@ -100,15 +100,15 @@ impl Outlet for HomeForwarder {
         if may_refuse && *self.is_full.borrow() {
             return Err(Refused::Full);
         }
-        let origin = ORIGINS.iter().position(|one| *one == delivery.origin);
+        let origin = ORIGINS.iter().position(|origin| *origin == delivery.origin);
         let (origin, bytes) = (origin.unwrap_or_default(), delivery.stanza.as_bytes());
-        let is_taken = mailboxes.put(
+        let is_queued = mailboxes.put(
             self.key,
             (origin as u8, delivery.origin == Origin::Answer),
             delivery.position,
             bytes,
         );
-        is_taken.then_some(()).ok_or(Refused::Full)
+        is_queued.then_some(()).ok_or(Refused::Full)
     }
 
     fn half_empty(&self) -> BoxFuture<'_, ()> {
@@ -119,7 +119,7 @@ impl Outlet for HomeForwarder {
     }
 
     fn lost_since(&self) -> Option<Instant> {
-        self.lost.get().copied()
+        self.lost_at.get().copied()
     }
 
     fn home(&self) -> Option<Run> {
@@ -135,14 +135,14 @@ type RemoteSession = (Weak<SessionHandle>, Weak<HomeForwarder>);
 
 /// A map that removes ended sessions whenever its size has doubled.
 struct PrunedMap<K, V> {
-    all: HashMap<K, V, RandomState>,
+    entries: HashMap<K, V, RandomState>,
     prune_at: usize,
 }
 
 impl<K, V> Default for PrunedMap<K, V> {
     fn default() -> Self {
         PrunedMap {
-            all: HashMap::default(),
+            entries: HashMap::default(),
             prune_at: PRUNE_MIN,
         }
     }
@@ -150,9 +150,9 @@ impl<K, V> Default for PrunedMap<K, V> {
 
 impl<K, V> PrunedMap<K, V> {
     fn prune(&mut self, is_alive: impl Fn(&V) -> bool) {
-        if self.all.len() >= self.prune_at {
-            self.all.retain(|_, one| is_alive(one));
-            self.prune_at = (self.all.len() * 2).max(PRUNE_MIN);
+        if self.entries.len() >= self.prune_at {
+            self.entries.retain(|_, value| is_alive(value));
+            self.prune_at = (self.entries.len() * 2).max(PRUNE_MIN);
         }
     }
 }
@@ -165,26 +165,26 @@ pub struct RemoteSessions {
     /// Local sessions that other members have handles for, by key. The account is needed to report their end.
     exported: Mutex<PrunedMap<u64, (Weak<SessionHandle>, BareJid)>>,
     /// The local sessions whose mailbox has been reported to a run as full.
-    full: Arc<Mutex<HashSet<(Run, u64), RandomState>>>,
+    reported_full: Arc<Mutex<HashSet<(Run, u64), RandomState>>>,
 }
 
 impl RemoteSessions {
-    fn each_of(
+    fn for_each_imported(
         &self,
         account: &BareJid,
-        mut with: impl FnMut(&Arc<SessionHandle>, &HomeForwarder),
+        mut visit: impl FnMut(&Arc<SessionHandle>, &HomeForwarder),
     ) {
         let imported = self.imported.lock();
-        for (handle, outlet) in imported.all.get(account).into_iter().flatten() {
+        for (handle, outlet) in imported.entries.get(account).into_iter().flatten() {
             if let Some((handle, outlet)) = handle.upgrade().zip(outlet.upgrade()) {
-                with(&handle, &outlet);
+                visit(&handle, &outlet);
             }
         }
     }
 
     /// Records whether a remote session's mailbox is full.
     pub fn is_full(&self, account: &BareJid, key: u64, is_full: bool) {
-        self.each_of(account, |handle, outlet| {
+        self.for_each_imported(account, |handle, outlet| {
             if handle.key == key {
                 outlet.is_full.send_replace(is_full);
             }
@@ -193,7 +193,7 @@ impl RemoteSessions {
 
     /// Records that a remote session has ended or moved to another home.
     pub fn is_gone(&self, account: &BareJid, key: u64) {
-        self.each_of(account, |handle, outlet| {
+        self.for_each_imported(account, |handle, outlet| {
             if handle.key == key {
                 outlet.mark_lost();
             }
@@ -202,13 +202,13 @@ impl RemoteSessions {
 
     /// Records that an account's block list may now have entries.
     pub fn may_block(&self, account: &BareJid) {
-        self.each_of(account, |handle, _| handle.set_may_block(true));
+        self.for_each_imported(account, |handle, _| handle.set_may_block(true));
     }
 
     /// Marks the sessions of these dead runs as gone.
     pub fn are_dead(&self, runs: &[Run]) {
         let imported = self.imported.lock();
-        let all = imported.all.values().flatten();
+        let all = imported.entries.values().flatten();
         let outlets = all.filter_map(|(_, outlet)| outlet.upgrade());
         for outlet in outlets.filter(|outlet| runs.contains(&outlet.run)) {
             outlet.mark_lost();
@@ -217,7 +217,7 @@ impl RemoteSessions {
 
     /// The local session with this key, if it was described to another member.
     pub fn abroad(&self, key: u64) -> Option<Arc<SessionHandle>> {
-        self.exported.lock().all.get(&key)?.0.upgrade()
+        self.exported.lock().entries.get(&key)?.0.upgrade()
     }
 }
 
@@ -231,9 +231,12 @@ impl Sessions {
     /// Describes a session for another member, and registers it so that the member's stanzas reach it.
     pub fn who(&self, session: &Arc<SessionHandle>) -> SessionDescriptor {
         let mut exported = self.remote_sessions.exported.lock();
-        exported.prune(|(one, _)| one.strong_count() > 0);
-        let known = || (Arc::downgrade(session), session.bare.clone());
-        exported.all.entry(session.key).or_insert_with(known);
+        exported.prune(|(handle, _)| handle.strong_count() > 0);
+        let new_entry = || (Arc::downgrade(session), session.bare.clone());
+        exported
+            .entries
+            .entry(session.key)
+            .or_insert_with(new_entry);
         SessionDescriptor {
             key: session.key,
             epoch: self.epoch(session),
@@ -261,8 +264,8 @@ impl Sessions {
             return own.unwrap_or_else(|| Arc::new(absent(who.full).with_key(who.key)));
         }
         let mut imported = self.remote_sessions.imported.lock();
-        imported.prune(|all| all.iter().any(|(handle, _)| handle.strong_count() > 0));
-        let known = imported.all.entry(who.full.bare()).or_default();
+        imported.prune(|sessions| sessions.iter().any(|(handle, _)| handle.strong_count() > 0));
+        let known = imported.entries.entry(who.full.bare()).or_default();
         known.retain(|(handle, _)| handle.strong_count() > 0);
         let mut handles = known.iter().filter_map(|(handle, _)| handle.upgrade());
         let guest = handles.find(|handle| handle.key == who.key);
@@ -308,7 +311,7 @@ impl Sessions {
                 .remote_sessions
                 .exported
                 .lock()
-                .all
+                .entries
                 .get(&key)?
                 .1
                 .clone();
@@ -336,7 +339,8 @@ impl Sessions {
 
     /// Tells `run` that the session's mailbox is full, and later that it has room again.
     fn report_full(&self, run: Run, session: &Arc<SessionHandle>) {
-        let (full, peers) = (self.remote_sessions.full.clone(), self.peers.clone());
+        let full = self.remote_sessions.reported_full.clone();
+        let peers = self.peers.clone();
         if !full.lock().insert((run, session.key)) {
             return;
         }

@@ -69,7 +69,7 @@ impl Watch {
         Watch::Suspect(Box::new(Suspicion {
             failed: Lineage::from([Resumable { jid, since }]),
             until: Instant::now() + CHECK_PERIOD,
-            last: Some(0),
+            latest_messages_max: Some(0),
         }))
     }
 
@@ -86,7 +86,7 @@ impl Watch {
     pub fn limit_to_latest(&mut self, messages: usize) {
         if let Watch::Suspect(suspicion) = self {
             suspicion.failed.truncate(1);
-            suspicion.last = Some(messages);
+            suspicion.latest_messages_max = Some(messages);
         }
     }
 
@@ -100,7 +100,7 @@ impl Watch {
         };
         let may_be_duplicate = suspicion.concerns(stanza);
         if may_be_duplicate {
-            suspicion.prolong(now);
+            suspicion.extend_for_attempt(now);
         }
         may_be_duplicate
     }
@@ -112,8 +112,7 @@ impl Watch {
             Watch::Suspect(suspicion) => suspicion,
             Watch::Window(window) => &window.suspicion,
         };
-        let concerns = suspicion.concerns(stanza);
-        concerns.then(|| suspicion.failed.clone())
+        suspicion.concerns(stanza).then(|| suspicion.failed.clone())
     }
 
     /// Resets the state to [`Watch::No`] if the period for comparisons has ended.
@@ -138,7 +137,7 @@ pub struct Suspicion {
     /// The end of the period for comparisons. It counts from the session's start, however late the first message comes.
     until: Instant,
     /// If set, only this number of the session's latest messages is compared.
-    last: Option<usize>,
+    latest_messages_max: Option<usize>,
 }
 
 impl Suspicion {
@@ -147,7 +146,7 @@ impl Suspicion {
     }
 
     /// Extends the comparison period to cover one more database attempt.
-    fn prolong(&mut self, now: Instant) {
+    fn extend_for_attempt(&mut self, now: Instant) {
         self.until = self.until.max(now + ATTEMPT_TIME);
     }
 
@@ -251,11 +250,10 @@ impl Suspects {
             }
             Some(_) => {}
         }
-        let (until, last) = (now + CHECK_PERIOD, None);
         Watch::Suspect(Box::new(Suspicion {
             failed,
-            until,
-            last,
+            until: now + CHECK_PERIOD,
+            latest_messages_max: None,
         }))
     }
 
@@ -341,7 +339,7 @@ impl Resends {
         account: AccountId,
         mut suspicion: Suspicion,
     ) -> Result<Watch, eider_storage::Error> {
-        let mut sent = self.archived(account, &suspicion).await?;
+        let mut sent = self.read_archived(account, &suspicion).await?;
         // No time limit is needed, because there are few keys and old ones are deleted.
         let keys = self
             .storage
@@ -350,13 +348,13 @@ impl Resends {
         let keys = keys.iter();
         sent.extend(keys.filter_map(|key| Sent::key(key, &suspicion.failed)));
         sent.shrink_to_fit();
-        suspicion.prolong(Instant::now());
+        suspicion.extend_for_attempt(Instant::now());
         Ok(Watch::Window(Box::new(Window::new(sent, suspicion))))
     }
 
     /// Reads the account's recently sent messages from its archive. Their age counts from the newest archived message, so that a
     /// change of the clock cannot hide any.
-    async fn archived(
+    async fn read_archived(
         &self,
         account: AccountId,
         suspicion: &Suspicion,
@@ -373,17 +371,18 @@ impl Resends {
             .storage
             .archive_query_available(account, &ArchiveFilter::default(), &newest)
             .await?;
-        let Some(last) = newest.rows.first().map(|row| row.at) else {
+        let Some(newest_at) = newest.rows.first().map(|row| row.at) else {
             return Ok(sent);
         };
-        let since = last.minus_seconds(RESEND_MAX_AGE.as_secs());
-        let (failed, mut wanted) = (&suspicion.failed, suspicion.last.unwrap_or(usize::MAX));
-        let messages = wanted.min(PAGE_MESSAGES as usize) as u32;
+        let since = newest_at.minus_seconds(RESEND_MAX_AGE.as_secs());
+        let failed = &suspicion.failed;
+        let mut remaining = suspicion.latest_messages_max.unwrap_or(usize::MAX);
+        let page_size = remaining.min(PAGE_MESSAGES as usize) as u32;
         let (mut before, mut scanned) = (Position(i64::MAX), 0);
-        while scanned < REMEMBERED_MESSAGES && wanted > 0 {
+        while scanned < REMEMBERED_MESSAGES && remaining > 0 {
             let page = self
                 .storage
-                .archive_recent_sent(account, before, messages, PAGE_BYTES, since)
+                .archive_recent_sent(account, before, page_size, PAGE_BYTES, since)
                 .await?;
             let Some(oldest) = page.last() else { break };
             before = oldest.pos;
@@ -392,7 +391,7 @@ impl Resends {
                 let stanza = Stanza::parse_stored(row.bytes).ok()?;
                 let jid = jid_digest(stanza.from()?.as_str());
                 let is_own = failed.first().is_some_and(|own| own.jid == jid);
-                wanted = wanted.saturating_sub(is_own.into());
+                remaining = remaining.saturating_sub(is_own.into());
                 Sent::stanza(&stanza, row.at, failed)
             }));
         }
@@ -423,8 +422,8 @@ impl Window {
         if !candidate.keys().any(|key| self.keys.contains(&key)) {
             return false;
         }
-        let found = self.sent.iter().position(|sent| candidate.is(sent));
-        found.map(|at| self.sent.swap_remove(at)).is_some()
+        let index = self.sent.iter().position(|sent| candidate.is(sent));
+        index.map(|at| self.sent.swap_remove(at)).is_some()
     }
 }
 
@@ -455,7 +454,7 @@ mod tests {
         let suspicion = Suspicion {
             failed: failed[..].into(),
             until: Instant::now() + CHECK_PERIOD,
-            last: None,
+            latest_messages_max: None,
         };
         let mut window = Window::new(sent.into_iter().collect(), suspicion);
         assert!(!window.recognises(&stanza(&SENT.replace("'b@h'", "'c@h'"))));

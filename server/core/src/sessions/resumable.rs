@@ -61,13 +61,13 @@ impl Resumables {
             jid: jid_digest(handle.full.as_str()),
             since: now,
         };
-        let before: String = predecessors(failed)
+        let sealed_predecessors: String = predecessors(failed)
             .iter()
-            .map(|one| self.seal(one))
+            .map(|session| self.seal(session))
             .collect();
         let mut sessions = self.sessions.lock();
         loop {
-            let id = self.seal(&own) + &before;
+            let id = self.seal(&own) + &sealed_predecessors;
             if !sessions.contains_key(&id) {
                 sessions.insert(id.clone(), handle.clone());
                 return id;

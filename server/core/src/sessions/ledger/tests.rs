@@ -208,7 +208,7 @@ fn a_debt_dropped_during_a_catch_up_stays_unpaid() {
         "read past, because another has it"
     );
     ledger.release(1);
-    let last = OUTSTANDING_MAX as i64 + 1;
+    let last = UNPAID_MAX as i64 + 1;
     for position in 2..=last {
         ledger.add(position, held_by(2));
     }
@@ -223,7 +223,7 @@ fn paid_debts_stay_paid_when_the_ledger_overflows() {
     ledger.add(1, held_by(1));
     assert!(ledger.caught_up(1, 0));
     ledger.pay(1);
-    for position in 2..=OUTSTANDING_MAX as i64 + 2 {
+    for position in 2..=UNPAID_MAX as i64 + 2 {
         ledger.add(position, Holders::new());
     }
     assert_eq!(ledger.drops(), 1);
@@ -236,7 +236,7 @@ fn paid_debts_stay_paid_when_the_ledger_overflows() {
 fn debts_left_in_storage_do_not_overflow_the_ledger() {
     let mut ledger = Ledger::new(Acknowledged::default());
     assert!(ledger.caught_up(0, 0));
-    for position in 1..=OUTSTANDING_MAX as i64 + 1 {
+    for position in 1..=UNPAID_MAX as i64 + 1 {
         ledger.add(position, held_by(1));
         ledger.leave(position, 2);
         ledger.pay(position);

@@ -118,7 +118,7 @@ impl Inner {
             return Err(Refused::Closed);
         }
         // Stored messages are not queued. The restored session reads them from storage in order.
-        self.behind = true;
+        self.must_read_storage = true;
         Ok(())
     }
 }

@@ -14,7 +14,7 @@ fn message_of_size(body: usize) -> Stanza {
     Stanza::parse_stored(Bytes::from(xml)).expect("well-formed")
 }
 
-fn owed(position: i64) -> Delivery {
+fn stored_message(position: i64) -> Delivery {
     Delivery {
         debt: Some(position),
         ..Delivery::direct(message_of_size(1_500))
@@ -31,10 +31,10 @@ fn take(mailbox: &Mailbox, held_bytes: usize) -> Mail {
 #[test]
 fn after_an_overflow_stored_messages_stay_in_storage_until_read() {
     let mailbox = Mailbox::new(LIMIT_BYTES);
-    assert_eq!(mailbox.push(owed(1)), Ok(()));
-    assert_eq!(mailbox.push(owed(2)), Ok(()));
-    assert_eq!(mailbox.push(owed(3)), Err(Refused::Owed));
-    assert_eq!(mailbox.push(owed(4)), Err(Refused::Owed));
+    assert_eq!(mailbox.push(stored_message(1)), Ok(()));
+    assert_eq!(mailbox.push(stored_message(2)), Ok(()));
+    assert_eq!(mailbox.push(stored_message(3)), Err(Refused::Owed));
+    assert_eq!(mailbox.push(stored_message(4)), Err(Refused::Owed));
     let large = Delivery::direct(message_of_size(1_500));
     assert_eq!(mailbox.push(large), Err(Refused::Full));
     assert_eq!(mailbox.push(Delivery::direct(message_of_size(1))), Ok(()));
@@ -51,9 +51,9 @@ fn after_an_overflow_stored_messages_stay_in_storage_until_read() {
     assert_eq!(positions, [None, None, Some(3), None]);
     // There is room again, but new messages must not overtake those that were left in storage.
     assert_eq!(take(&mailbox, 0).stanzas.len(), 0);
-    assert_eq!(mailbox.push(owed(5)), Err(Refused::Owed));
+    assert_eq!(mailbox.push(stored_message(5)), Err(Refused::Owed));
     mailbox.begin_owed_read();
-    assert_eq!(mailbox.push(owed(6)), Err(Refused::Owed));
+    assert_eq!(mailbox.push(stored_message(6)), Err(Refused::Owed));
     assert!(
         !mailbox.finish_owed_read(),
         "6 came after the reading began"
@@ -62,7 +62,7 @@ fn after_an_overflow_stored_messages_stay_in_storage_until_read() {
     assert!(mailbox.finish_owed_read());
     take(&mailbox, 0);
     assert_eq!(take(&mailbox, 0).stanzas.len(), 0);
-    assert_eq!(mailbox.push(owed(7)), Ok(()));
+    assert_eq!(mailbox.push(stored_message(7)), Ok(()));
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn a_pep_event_for_a_saved_session_is_kept() {
 #[test]
 fn dropped_presence_and_events_are_known_when_there_is_room() {
     let mailbox = Mailbox::new(LIMIT_BYTES);
-    let gone = |number: usize| {
+    let unavailable_from = |number: usize| {
         copy_of(&format!(
             "<presence from='a@b/{number}' type='unavailable'/>"
         ))
@@ -114,7 +114,7 @@ fn dropped_presence_and_events_are_known_when_there_is_room() {
         mailbox.push(Delivery::copy(message_of_size(10_000))),
         Ok(())
     );
-    assert_eq!(mailbox.push(gone(0)), Err(Refused::Full));
+    assert_eq!(mailbox.push(unavailable_from(0)), Err(Refused::Full));
     let carbon = mailbox.push(Delivery::copy(message_of_size(1)));
     assert_eq!(carbon, Err(Refused::Full));
     take(&mailbox, 0);
@@ -129,25 +129,26 @@ fn dropped_presence_and_events_are_known_when_there_is_room() {
     };
     assert_eq!(missed(0), all);
     assert_eq!(missed(0), Missed::default());
-    let from = |gone: DepartedResources| {
-        gone.from
+    let from = |departed: DepartedResources| {
+        departed
+            .from
             .iter()
             .map(ToString::to_string)
             .collect::<Vec<_>>()
     };
-    assert_eq!(from(mailbox.take_gone()), ["a@b/0"]);
-    assert_eq!(mailbox.take_gone(), DepartedResources::default());
+    assert_eq!(from(mailbox.take_departed()), ["a@b/0"]);
+    assert_eq!(mailbox.take_departed(), DepartedResources::default());
     take(&mailbox, LIMIT_BYTES);
-    for number in 0..GONE_MAX + 3 {
-        assert_eq!(mailbox.push(gone(number)), Err(Refused::Full));
+    for number in 0..DEPARTED_MAX + 3 {
+        assert_eq!(mailbox.push(unavailable_from(number)), Err(Refused::Full));
     }
     take(&mailbox, 0);
     assert_eq!(mailbox.push(copy_of("<presence from='a@b/0'/>")), Ok(()));
-    let taken = mailbox.take_gone();
-    assert_eq!((taken.from.len(), taken.more), (GONE_MAX - 1, 3));
-    assert_eq!(mailbox.take_gone().more, 3, "until they are told");
-    mailbox.clear_gone_count(3);
-    assert_eq!(mailbox.take_gone(), DepartedResources::default());
+    let taken = mailbox.take_departed();
+    assert_eq!((taken.from.len(), taken.unlisted), (DEPARTED_MAX - 1, 3));
+    assert_eq!(mailbox.take_departed().unlisted, 3, "until they are told");
+    mailbox.clear_unlisted_departed(3);
+    assert_eq!(mailbox.take_departed(), DepartedResources::default());
 }
 
 #[tokio::test]

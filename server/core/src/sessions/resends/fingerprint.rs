@@ -57,7 +57,7 @@ impl Sent {
         let sent_by = |failed: &Resumable| failed.jid == jid && at >= failed.since;
         let id = failed.iter().any(sent_by).then(|| id_digest(stanza, jid));
         let exact = id.flatten().map(short_key);
-        Sent::of(at, identity(stanza), exact)
+        Sent::if_comparable(at, identity(stanza), exact)
     }
 
     /// Parses the stored key of a message that was not archived.
@@ -65,18 +65,23 @@ impl Sent {
         let (kind, key) = stored.key.split_first()?;
         let (key, readable) = key.split_at_checked(8)?;
         let key = Key::new(u64::from_be_bytes(key.try_into().ok()?))?;
-        let is = |wanted: KeyFormat| *kind == wanted as u8;
-        let of_failed = || failed.iter().any(|failed| stored.at >= failed.since);
-        let identity = is(KeyFormat::OriginId).then(|| OriginIdentity {
+        let has_format = |wanted: KeyFormat| *kind == wanted as u8;
+        let is_from_failed_session = || failed.iter().any(|failed| stored.at >= failed.since);
+        let identity = has_format(KeyFormat::OriginId).then(|| OriginIdentity {
             key,
             readable: (readable.try_into().ok())
                 .and_then(|readable| Key::new(u64::from_be_bytes(readable))),
         });
-        let exact = is(KeyFormat::ExactOriginId) || (is(KeyFormat::Id) && of_failed());
-        Sent::of(stored.at, identity, exact.then_some(key))
+        let exact = has_format(KeyFormat::ExactOriginId)
+            || (has_format(KeyFormat::Id) && is_from_failed_session());
+        Sent::if_comparable(stored.at, identity, exact.then_some(key))
     }
 
-    fn of(at: Timestamp, identity: Option<OriginIdentity>, exact: Option<Key>) -> Option<Sent> {
+    fn if_comparable(
+        at: Timestamp,
+        identity: Option<OriginIdentity>,
+        exact: Option<Key>,
+    ) -> Option<Sent> {
         (identity.is_some() || exact.is_some()).then_some(Sent {
             at,
             identity,
@@ -102,17 +107,17 @@ impl Fingerprint {
     /// `stanza` must have `from` and `to`. `failed` lists the sessions that its stream failed to resume.
     pub fn new(stanza: &Stanza, failed: &[Resumable]) -> Fingerprint {
         let mut exact = SmallVec::new();
-        if let Some(name) = origin_id(stanza) {
-            let digest = digest(stanza, &name, None, |_| true);
+        if let Some(id) = origin_id(stanza) {
+            let digest = digest(stanza, &id, None, |_| true);
             exact.extend(digest.map(|digest| (Timestamp(i64::MIN), short_key(digest))));
         }
-        for one in failed {
+        for session in failed {
             let digests = [
-                id_digest(stanza, one.jid),
-                id_digest_with_states(stanza, one.jid),
+                id_digest(stanza, session.jid),
+                id_digest_with_states(stanza, session.jid),
             ];
             let keys = digests.into_iter().flatten();
-            exact.extend(keys.map(|digest| (one.since, short_key(digest))));
+            exact.extend(keys.map(|digest| (session.since, short_key(digest))));
         }
         Fingerprint {
             identity: identity(stanza),
@@ -131,8 +136,10 @@ impl Fingerprint {
     /// Whether this message is a duplicate of `sent`.
     pub fn is(&self, sent: &Sent) -> bool {
         let same_origin_id = match (self.identity, sent.identity) {
-            (Some(one), Some(other)) if one.key == other.key => {
-                one.readable.is_none() || other.readable.is_none() || one.readable == other.readable
+            (Some(own), Some(earlier)) if own.key == earlier.key => {
+                own.readable.is_none()
+                    || earlier.readable.is_none()
+                    || own.readable == earlier.readable
             }
             _ => false,
         };
@@ -166,19 +173,19 @@ pub fn resend_key(account: AccountId, stanza: &Stanza, at: Timestamp) -> Option<
 }
 
 /// The key of a message from a remote server: a digest of sender, addressee, id and payload.
-pub fn arrived(stanza: &Stanza) -> Option<Key> {
+pub fn received_key(stanza: &Stanza) -> Option<Key> {
     id_digest(stanza, jid_digest(stanza.from()?.as_str())).map(short_key)
 }
 
 /// The key to store for a message from a remote server, if the account does not archive it.
 pub fn arrival_key(account: AccountId, stanza: &Stanza, at: Timestamp) -> Option<ResendKey> {
     let mut key = vec![KeyFormat::Arrived as u8];
-    key.extend(arrived(stanza)?.get().to_be_bytes());
+    key.extend(received_key(stanza)?.get().to_be_bytes());
     Some(ResendKey { account, key, at })
 }
 
 /// Parses the result of [`arrival_key`]. `None` for the key of a message that the account has sent.
-pub fn stored_arrival(stored: &ResendKey) -> Option<Key> {
+pub fn parse_arrival_key(stored: &ResendKey) -> Option<Key> {
     let key = stored.key.strip_prefix(&[KeyFormat::Arrived as u8])?;
     Key::new(u64::from_be_bytes(key.try_into().ok()?))
 }
@@ -200,7 +207,7 @@ fn identity(stanza: &Stanza) -> Option<OriginIdentity> {
         || bodies().any(|body| body.starts_with("?OTR"));
     let readable = (!is_encrypted).then(|| {
         let mut digest = Context::new(&SHA256);
-        bodies().for_each(|body| field(&mut digest, body.as_bytes()));
+        bodies().for_each(|body| hash_field(&mut digest, body.as_bytes()));
         short_key(truncated(digest))
     });
     Some(OriginIdentity {
@@ -236,29 +243,29 @@ fn id_digest_with_states(stanza: &Stanza, jid: u64) -> Option<[u8; 16]> {
     digest(stanza, &id, Some(jid), |_| true)
 }
 
-/// Hashes `name`, the sender if given, `to`, `type`, and the children that `is_included` selects. Delays are always left out.
+/// Hashes `id`, the sender if given, `to`, `type`, and the children that `is_included` selects. Delays are always left out.
 fn digest(
     stanza: &Stanza,
-    name: &str,
+    id: &str,
     jid: Option<u64>,
     is_included: impl Fn(&Child<'_>) -> bool,
 ) -> Option<[u8; 16]> {
     let mut digest = Context::new(&SHA256);
-    field(&mut digest, name.as_bytes());
+    hash_field(&mut digest, id.as_bytes());
     if let Some(jid) = jid {
-        field(&mut digest, &jid.to_be_bytes());
+        hash_field(&mut digest, &jid.to_be_bytes());
     }
-    field(&mut digest, stanza.to()?.as_str().as_bytes());
+    hash_field(&mut digest, stanza.to()?.as_str().as_bytes());
     let kind = stanza.type_attr().unwrap_or_default();
-    field(&mut digest, kind.as_bytes());
+    hash_field(&mut digest, kind.as_bytes());
     let payload = stanza.children().filter(|child| child.ns != ns::DELAY);
     for child in payload.filter(|child| is_included(child)) {
-        field(&mut digest, child.bytes);
+        hash_field(&mut digest, child.bytes);
     }
     Some(truncated(digest))
 }
 
-fn field(digest: &mut Context, bytes: &[u8]) {
+fn hash_field(digest: &mut Context, bytes: &[u8]) {
     digest.update(&(bytes.len() as u64).to_be_bytes());
     digest.update(bytes);
 }
@@ -312,9 +319,12 @@ mod tests {
     fn is_duplicate(sent: &Stanza, other: &Stanza, failed: &[Resumable]) -> bool {
         let key = resend_key(AccountId(1), sent, Timestamp(11));
         let candidate = Fingerprint::new(other, failed);
-        let is = |sent: Option<Sent>| sent.is_some_and(|sent| candidate.is(&sent));
-        let archived = is(Sent::stanza(sent, Timestamp(11), failed));
-        assert_eq!(is(key.and_then(|key| Sent::key(&key, failed))), archived);
+        let matches = |sent: Option<Sent>| sent.is_some_and(|sent| candidate.is(&sent));
+        let archived = matches(Sent::stanza(sent, Timestamp(11), failed));
+        assert_eq!(
+            matches(key.and_then(|key| Sent::key(&key, failed))),
+            archived
+        );
         archived
     }
 
@@ -402,7 +412,7 @@ mod tests {
             jid: jid_digest("romeo@localhost/phone"),
             since: Timestamp(10),
         };
-        let is = |key: [u8; 17], stanza: &Stanza| {
+        let matches = |key: [u8; 17], stanza: &Stanza| {
             let (account, at) = (AccountId(1), Timestamp(11));
             let key = key.to_vec();
             let sent = Sent::key(&ResendKey { account, key, at }, &[phone]);
@@ -416,7 +426,9 @@ mod tests {
             0x02, 0x3e, 0x10, 0x33, 0x30, 0x10, 0x9f, 0x71, 0xe2, 0xda, 0x61, 0xa2, 0xc9, 0x9c,
             0x0d, 0x60, 0x44,
         ];
-        assert!(is(by_origin_id, &sent("1", ORIGIN)) && !is(by_origin_id, &sent("2", "")));
-        assert!(is(by_id, &sent("2", "")) && !is(by_id, &sent("1", ORIGIN)));
+        assert!(
+            matches(by_origin_id, &sent("1", ORIGIN)) && !matches(by_origin_id, &sent("2", ""))
+        );
+        assert!(matches(by_id, &sent("2", "")) && !matches(by_id, &sent("1", ORIGIN)));
     }
 }
