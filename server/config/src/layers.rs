@@ -51,7 +51,7 @@ impl Layer {
 
     /// Whether the layer sets the key or something below it.
     pub fn sets(&self, key: &str) -> bool {
-        find(&self.values, key)
+        contains_key(&self.values, key)
     }
 
     /// The layer's name and, in a file, the line of the key under either of its names.
@@ -63,7 +63,7 @@ impl Layer {
         }
     }
 
-    fn problem(&mut self, key: &str, value: &str, what: String) {
+    fn add_problem(&mut self, key: &str, value: &str, what: String) {
         let place = self.place(key);
         self.problems.push(Problem {
             place,
@@ -79,14 +79,14 @@ impl Layer {
         for (name, value) in values {
             let key = join(prefix, &name);
             let Some(field) = fields.iter().find(|f| f.is_named(&name)) else {
-                match secret_of(&name, fields) {
+                match secret_of_file_key(&name, fields) {
                     Some(secret) => self.read_secret(&key, &value, secret, &mut checked),
-                    None => self.unknown(&key, &name, &value, fields),
+                    None => self.report_unknown(&key, &name, &value, fields),
                 }
                 continue;
             };
             if checked.contains_key(field.serde_name()) {
-                self.problem(&key, "", set_twice(field));
+                self.add_problem(&key, "", set_twice(field));
             }
             let value = self.check_value(&key, value, &field.shape);
             checked.insert(field.serde_name().to_owned(), value);
@@ -142,7 +142,7 @@ impl Layer {
                 } else {
                     shown(key, &value)
                 };
-                self.problem(key, &written, what);
+                self.add_problem(key, &written, what);
                 value
             }
         }
@@ -151,7 +151,7 @@ impl Layer {
     /// Replaces references to external secrets with their values.
     pub fn resolve_external_secrets(&mut self) {
         let mut failed = Vec::new();
-        for (key, text) in written_secrets("", &mut self.values, &fields()) {
+        for (key, text) in secret_values("", &mut self.values, &fields()) {
             let Some(reference) = text.strip_prefix(eider_aws::secrets::REFERENCE) else {
                 continue;
             };
@@ -161,7 +161,7 @@ impl Layer {
             }
         }
         for (key, written, what) in failed {
-            self.problem(&key, &written, what);
+            self.add_problem(&key, &written, what);
         }
     }
 
@@ -180,7 +180,7 @@ impl Layer {
 
     fn read_secret(&mut self, key: &str, value: &Value, secret: &str, into: &mut Dict) {
         let Some(path) = value.as_str() else {
-            return self.problem(
+            return self.add_problem(
                 key,
                 &shown(key, value),
                 "must be a path, in quotes".to_owned(),
@@ -195,13 +195,13 @@ impl Layer {
             Err(_) if path.contains("://") || path.contains('=') => {
                 let what =
                     format!("must be the path of a file; to set the secret itself, use {secret}");
-                self.problem(key, HIDDEN, what);
+                self.add_problem(key, HIDDEN, what);
             }
-            Err(what) => self.problem(key, &self.path(path).display().to_string(), what),
+            Err(what) => self.add_problem(key, &self.path(path).display().to_string(), what),
         }
     }
 
-    fn unknown(&mut self, key: &str, name: &str, value: &Value, fields: &[Field]) {
+    fn report_unknown(&mut self, key: &str, name: &str, value: &Value, fields: &[Field]) {
         let hint = self.source_syntax.hint(name, fields, &self::fields());
         // Strings are never shown, because one may be a secret under a mistyped key.
         let is_plain = matches!(value, Value::Num(..) | Value::Bool(..));
@@ -210,7 +210,7 @@ impl Layer {
         } else {
             String::new()
         };
-        self.problem(key, &written, format!("unknown key{hint}"));
+        self.add_problem(key, &written, format!("unknown key{hint}"));
     }
 }
 
@@ -273,19 +273,19 @@ pub(crate) fn commandline(overrides: &[(String, String)], read: ReadSecret) -> L
 pub(crate) fn credentials(directory: &Path, read: ReadSecret) -> Layer {
     let fields = fields();
     let mut pairs = Vec::new();
-    let mut faults = Vec::new();
+    let mut unreadable = Vec::new();
     for key in secrets("", &fields) {
         let file = directory.join(&key);
         match file.exists().then(|| read(&file)) {
             Some(Ok(text)) => pairs.push((key, text.trim_end().to_owned())),
-            Some(Err(what)) => faults.push((key, what)),
+            Some(Err(what)) => unreadable.push((key, what)),
             None => {}
         }
     }
     let name = format!("credentials in {}", directory.display());
     let mut layer = from_pairs(&name, Syntax::Toml, pairs.into_iter(), read);
-    for (key, what) in faults {
-        layer.problem(&key, "", what);
+    for (key, what) in unreadable {
+        layer.add_problem(&key, "", what);
     }
     layer
 }
@@ -309,7 +309,7 @@ pub(crate) fn host_options(
     pairs: impl Iterator<Item = (String, String)>,
     fields: &[Field],
 ) -> Layer {
-    fill(
+    load_pairs(
         Layer::new("", Syntax::CommandLine, leave_unread),
         pairs,
         fields,
@@ -322,10 +322,10 @@ fn from_pairs(
     pairs: impl Iterator<Item = (String, String)>,
     read: ReadSecret,
 ) -> Layer {
-    fill(Layer::new(name, source_syntax, read), pairs, &fields())
+    load_pairs(Layer::new(name, source_syntax, read), pairs, &fields())
 }
 
-fn fill(
+fn load_pairs(
     mut layer: Layer,
     pairs: impl Iterator<Item = (String, String)>,
     fields: &[Field],
@@ -340,14 +340,14 @@ fn fill(
                 Value::String(Tag::Default, unquote(&text))
             }
             // Parse a string again, because some environment files keep the quotes around a value.
-            _ => match value_of(&text) {
-                Value::String(_, inner) => value_of(&inner),
+            _ => match parse_value(&text) {
+                Value::String(_, inner) => parse_value(&inner),
                 value => value,
             },
         };
         let path: Vec<_> = key.split('.').collect();
         if !insert(&mut values, &path, value) {
-            layer.problem(
+            layer.add_problem(
                 &key,
                 "",
                 "is set twice, or as both a section and a value".to_owned(),
@@ -365,7 +365,7 @@ fn shape_of(key: &str, fields: &[Field]) -> Option<Shape> {
         None => (key, None),
     };
     let Some(field) = fields.iter().find(|f| f.is_named(first)) else {
-        return secret_of(first, fields).map(|_| Shape::Path);
+        return secret_of_file_key(first, fields).map(|_| Shape::Path);
     };
     match (rest, &field.shape) {
         (None, shape) => Some(shape.clone()),
@@ -403,7 +403,7 @@ fn secrets(prefix: &str, fields: &[Field]) -> Vec<String> {
 }
 
 /// The key and value of each secret that is set in `values`, including those in lists of sections.
-fn written_secrets<'v>(
+fn secret_values<'v>(
     prefix: &str,
     values: &'v mut Dict,
     fields: &[Field],
@@ -417,12 +417,12 @@ fn written_secrets<'v>(
         match (value, &field.shape) {
             (Value::String(_, text), Shape::Secret) => found.push((key, text)),
             (Value::Dict(_, below), Shape::Table(fields)) => {
-                found.extend(written_secrets(&key, below, fields));
+                found.extend(secret_values(&key, below, fields));
             }
             (Value::Array(_, items), Shape::Tables(fields)) => {
                 for (place, item) in items.iter_mut().enumerate() {
                     if let Value::Dict(_, below) = item {
-                        found.extend(written_secrets(&format!("{key}.{place}"), below, fields));
+                        found.extend(secret_values(&format!("{key}.{place}"), below, fields));
                     }
                 }
             }
@@ -432,7 +432,7 @@ fn written_secrets<'v>(
     found
 }
 
-fn secret_of<'a>(name: &'a str, fields: &[Field]) -> Option<&'a str> {
+fn secret_of_file_key<'a>(name: &'a str, fields: &[Field]) -> Option<&'a str> {
     let secret = name.strip_suffix("_file")?;
     fields
         .iter()
@@ -440,6 +440,7 @@ fn secret_of<'a>(name: &'a str, fields: &[Field]) -> Option<&'a str> {
         .then_some(secret)
 }
 
+/// Sets the value at this path. Returns false if it is already set, or if a part of the path is not a section.
 fn insert(values: &mut Dict, path: &[&str], value: Value) -> bool {
     match path {
         [] => false,
@@ -454,14 +455,14 @@ fn insert(values: &mut Dict, path: &[&str], value: Value) -> bool {
     }
 }
 
-fn find(values: &Dict, key: &str) -> bool {
+fn contains_key(values: &Dict, key: &str) -> bool {
     let (first, rest) = match key.split_once('.') {
         Some((first, rest)) => (first, Some(rest)),
         None => (key, None),
     };
     match (values.get(first), rest) {
         (Some(_), None) | (Some(Value::Array(..)), _) => true,
-        (Some(Value::Dict(_, below)), Some(rest)) => find(below, rest),
+        (Some(Value::Dict(_, below)), Some(rest)) => contains_key(below, rest),
         _ => false,
     }
 }
@@ -475,7 +476,7 @@ pub(crate) fn join(prefix: &str, name: &str) -> String {
 }
 
 /// Parses a TOML value. Anything else is taken as a string.
-fn value_of(text: &str) -> Value {
+fn parse_value(text: &str) -> Value {
     let parsed = toml::from_str::<Dict>(&format!("value = {text}"));
     match parsed
         .ok()

@@ -183,7 +183,7 @@ impl Dump {
         let Ok(mut dump) = Statements::open(&self.path, None, as_written, Arc::default()) else {
             return survey;
         };
-        let (mut doubly, mut singly) = (0_u32, 0_u32);
+        let (mut garbled, mut intact) = (0_u32, 0_u32);
         while dump.consumed() < SURVEY_BYTES {
             let row = match dump.step() {
                 Ok(Step::Row(row)) => row,
@@ -194,17 +194,17 @@ impl Dump {
             for text in row.texts() {
                 survey.plain_strings |= is_ejabberd && !lexer::could_be_escaped(text);
                 if charset::undo_double_encoding(text).is_some() {
-                    doubly += 1;
+                    garbled += 1;
                 } else if !text.is_ascii() {
-                    singly += 1;
+                    intact += 1;
                 }
             }
-            if doubly + singly >= 200 && !is_ejabberd {
+            if garbled + intact >= 200 && !is_ejabberd {
                 break;
             }
         }
         // One match could be a coincidence: "Gruß…" is also valid UTF-8 when written as Windows-1252.
-        survey.doubly_encoded = doubly > 1 && doubly > singly;
+        survey.doubly_encoded = garbled > 1 && garbled > intact;
         survey
     }
 }
@@ -270,7 +270,7 @@ impl Rows {
     /// The tables seen so far, including those that this pass skips.
     pub fn tables(&self) -> &BTreeSet<String> {
         match &self.source {
-            Source::Text(statements) => &statements.seen,
+            Source::Text(statements) => &statements.seen_tables,
             Source::Sqlite(tables) => &tables.all,
         }
     }

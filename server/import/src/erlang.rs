@@ -97,7 +97,7 @@ impl<'a> Parser<'a> {
     }
 
     /// Consumes at most `limit` ASCII characters that `accept` accepts.
-    fn run(&mut self, limit: usize, accept: fn(&u8) -> bool) -> &'a str {
+    fn take_while(&mut self, limit: usize, accept: fn(&u8) -> bool) -> &'a str {
         let length = self.rest.iter().take(limit).take_while(|b| accept(b));
         let (run, rest) = self.rest.split_at(length.count());
         self.rest = rest;
@@ -129,7 +129,7 @@ impl<'a> Parser<'a> {
         } else if self.take("\"") {
             self.quoted(b'"').map(Term::Bytes)
         } else if self.take("'") {
-            self.quoted(b'\'').map(|name| Term::Atom(unicode(name)))
+            self.quoted(b'\'').map(|name| Term::Atom(decode_text(name)))
         } else {
             self.word()
         }
@@ -139,9 +139,9 @@ impl<'a> Parser<'a> {
         let in_atom = |b: &u8| b.is_ascii_alphanumeric() || b"_@".contains(b);
         let in_number = |b: &u8| b.is_ascii_digit() || b"+-.e".contains(b);
         match self.rest.first() {
-            Some(b'a'..=b'z') => Ok(Term::Atom(self.run(usize::MAX, in_atom).to_owned())),
+            Some(b'a'..=b'z') => Ok(Term::Atom(self.take_while(usize::MAX, in_atom).to_owned())),
             Some(b'0'..=b'9' | b'-') => {
-                let number = self.run(usize::MAX, in_number).trim_end_matches('.');
+                let number = self.take_while(usize::MAX, in_number).trim_end_matches('.');
                 number.parse::<f64>().map_err(|_| "a malformed number")?;
                 Ok(Term::Number(number.to_owned()))
             }
@@ -181,12 +181,12 @@ impl<'a> Parser<'a> {
             if self.take("\"") {
                 let text = self.quoted(b'"')?;
                 if self.take("/utf8") {
-                    bytes.extend(unicode(text).into_bytes());
+                    bytes.extend(decode_text(text).into_bytes());
                 } else {
                     bytes.extend(text);
                 }
             } else {
-                let byte = self.run(3, u8::is_ascii_digit).parse::<u8>();
+                let byte = self.take_while(3, u8::is_ascii_digit).parse::<u8>();
                 bytes.push(byte.map_err(|_| "no byte")?);
             }
             if self.take(">>") {
@@ -216,14 +216,14 @@ impl<'a> Parser<'a> {
     }
 
     fn escape(&mut self) -> Result<u32, String> {
-        let octal = self.run(3, |b| matches!(b, b'0'..=b'7'));
+        let octal = self.take_while(3, |b| matches!(b, b'0'..=b'7'));
         if let Ok(code) = u32::from_str_radix(octal, 8) {
             return Ok(code);
         }
         Ok(u32::from(match self.next_byte()? {
             b'x' => {
                 let braced = self.take("{");
-                let digits = self.run(if braced { 6 } else { 2 }, u8::is_ascii_hexdigit);
+                let digits = self.take_while(if braced { 6 } else { 2 }, u8::is_ascii_hexdigit);
                 if braced {
                     self.expect("}")?;
                 }
@@ -246,7 +246,7 @@ impl<'a> Parser<'a> {
 }
 
 /// Decodes text as UTF-8, or else as Latin-1. Which of them Erlang prints depends on its version.
-fn unicode(bytes: Vec<u8>) -> String {
+fn decode_text(bytes: Vec<u8>) -> String {
     String::from_utf8(bytes)
         .unwrap_or_else(|error| error.as_bytes().iter().map(|b| char::from(*b)).collect())
 }

@@ -134,7 +134,7 @@ pub fn parse_file(input: &[u8]) -> Result<Value, Error> {
 pub struct List<R> {
     input: R,
     /// The first line of the next item.
-    ahead: Vec<u8>,
+    next_start: Vec<u8>,
     /// The line at which the next item starts.
     line: u64,
 }
@@ -143,7 +143,7 @@ impl<R: BufRead> List<R> {
     pub fn new(input: R) -> List<R> {
         List {
             input,
-            ahead: Vec::new(),
+            next_start: Vec::new(),
             line: 1,
         }
     }
@@ -172,7 +172,7 @@ impl<R: BufRead> List<R> {
 
     /// The text up to the next item, cut off soon after [`MAX_BYTES`].
     fn next_text(&mut self) -> io::Result<Vec<u8>> {
-        let mut text = std::mem::take(&mut self.ahead);
+        let mut text = std::mem::take(&mut self.next_start);
         self.line += u64::from(text.ends_with(b"\n"));
         loop {
             let start = text.len();
@@ -187,7 +187,7 @@ impl<R: BufRead> List<R> {
                 line.strip_suffix(b"item({").map(|rest| start + rest.len())
             };
             if let Some(at @ 1..) = item {
-                self.ahead = text.split_off(at);
+                self.next_start = text.split_off(at);
                 return Ok(text);
             }
             self.line += u64::from(text.ends_with(b"\n"));

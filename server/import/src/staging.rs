@@ -274,14 +274,17 @@ fn conflict(record: &Record, earlier: &Record, is_same_source: bool) -> Option<&
         );
     };
     let passwords = one.password.as_ref().zip(other.password.as_ref());
-    let mut matches = Vec::from_iter(passwords.map(|(first, second)| first == second));
+    // One entry for each credential that both records have: whether it is the same.
+    let mut agreements = Vec::from_iter(passwords.map(|(first, second)| first == second));
     for keys in &one.keys {
         let same_hash = other.keys.iter().find(|known| known.hash == keys.hash);
-        matches.extend(same_hash.map(|known| known == keys));
+        agreements.extend(same_hash.map(|known| known == keys));
     }
-    let is_unproven =
-        matches.is_empty() && !is_same_source && one.has_credentials() && other.has_credentials();
-    (is_unproven || matches.contains(&false))
+    let is_unproven = agreements.is_empty()
+        && !is_same_source
+        && one.has_credentials()
+        && other.has_credentials();
+    (is_unproven || agreements.contains(&false))
         .then_some("the data has this account twice, with different passwords or keys; import only the current one")
 }
 

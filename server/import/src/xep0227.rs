@@ -37,13 +37,13 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
     } else {
         path.parent().unwrap_or(path)
     };
-    let whole = Place {
+    let whole_file = Place {
         file: path,
         line: 0,
     };
     if root.join(INCOMPLETE).exists() {
         return Err(Error::invalid(
-            whole,
+            whole_file,
             "the export was interrupted, or is still being written",
         ));
     }
@@ -65,7 +65,7 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
             .child()?
             .filter(|top| top.is("server-data", ns::PIE))
         {
-            reader.top(&mut document, top)?;
+            reader.read_root(&mut document, top)?;
             document.leave(0)?;
             has_found = true;
         }
@@ -74,7 +74,7 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
         Ok(())
     } else {
         Err(Error::invalid(
-            whole,
+            whole_file,
             "no file in it has the root element server-data",
         ))
     }
@@ -123,7 +123,7 @@ impl<'a> Reader<'a> {
 
     fn file(&mut self, document: &mut Document) -> Result<(), Error> {
         self.children(document, &mut |reader, document, top| {
-            reader.top(document, top)
+            reader.read_root(document, top)
         })
     }
 
@@ -190,13 +190,13 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a file's root element: `server-data`, a `host`, or a `user` if `--host` is given.
-    fn top(&mut self, document: &mut Document, tag: Element) -> Result<(), Error> {
+    fn read_root(&mut self, document: &mut Document, tag: Element) -> Result<(), Error> {
         match (tag.ns(), tag.name()) {
             (ns::PIE, "server-data") => self.children(document, &mut |reader, document, child| {
                 if child.is("host", ns::PIE) {
                     reader.host(document, &child)
                 } else {
-                    reader.unknown(document, "", &child)
+                    reader.skip_unknown(document, "", &child)
                 }
             }),
             (ns::PIE, "host") => self.host(document, &tag),
@@ -231,7 +231,7 @@ impl<'a> Reader<'a> {
                 (ns::EIDER_EXPORT, "room") => reader.room(document, &child, host),
                 (ns::EIDER_EXPORT, "group") => reader.group(document, child, host),
                 (ns::EIDER_EXPORT, "pubsub-service") => match document.child()? {
-                    Some(_) => reader.unknown(document, host, &child),
+                    Some(_) => reader.skip_unknown(document, host, &child),
                     None => Ok(()),
                 },
                 (TIGASE_MUC, "muc") => reader.children(document, &mut |reader, document, room| {
@@ -241,7 +241,7 @@ impl<'a> Reader<'a> {
                     let text = "Tigase's host settings and certificates are not imported";
                     reader.sink.warn(document.place(), text)
                 }
-                _ => reader.unknown(document, host, &child),
+                _ => reader.skip_unknown(document, host, &child),
             },
         )
     }
@@ -266,7 +266,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads the rest of an element, or reports that it exceeds a limit.
-    fn whole(
+    fn read_element(
         &mut self,
         document: &mut Document,
         tag: Element,
@@ -306,7 +306,12 @@ impl<'a> Reader<'a> {
     }
 
     /// §4: reports an unknown element as skipped.
-    fn unknown(&mut self, document: &Document, host: &str, tag: &Element) -> Result<(), Error> {
+    fn skip_unknown(
+        &mut self,
+        document: &Document,
+        host: &str,
+        tag: &Element,
+    ) -> Result<(), Error> {
         let reason = format!(
             "the element {:?} in {:?} is not imported",
             tag.name(),

@@ -26,18 +26,18 @@ pub(super) enum CharsetHint {
     CachedTable,
 }
 
-/// The first line on which each sign was seen, in all passes over a dump.
+/// The first line on which each hint was seen, in all passes over a dump.
 #[derive(Default)]
 pub(super) struct Charset(Mutex<BTreeMap<CharsetHint, u64>>);
 
 impl Charset {
-    fn signs(&self) -> MutexGuard<'_, BTreeMap<CharsetHint, u64>> {
+    fn hints(&self) -> MutexGuard<'_, BTreeMap<CharsetHint, u64>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub fn note(&self, sign: CharsetHint, line: u64) {
-        let mut signs = self.signs();
-        let first = signs.entry(sign).or_insert(line);
+    pub fn note(&self, hint: CharsetHint, line: u64) {
+        let mut hints = self.hints();
+        let first = hints.entry(hint).or_insert(line);
         *first = line.min(*first);
     }
 
@@ -111,10 +111,10 @@ impl Charset {
     }
 
     pub fn warnings(&self) -> Vec<String> {
-        let signs = self.signs();
-        let has = |sign| signs.contains_key(&sign);
-        let warning = |(sign, line): (&CharsetHint, &u64)| {
-            let text = match sign {
+        let hints = self.hints();
+        let has = |hint| hints.contains_key(&hint);
+        let warning = |(hint, line): (&CharsetHint, &u64)| {
+            let text = match hint {
                 CharsetHint::NarrowConnection
                     if has(CharsetHint::QuestionMark) && !has(CharsetHint::Emoji) =>
                 {
@@ -144,7 +144,7 @@ impl Charset {
             };
             Some(format!("line {line}: {text}"))
         };
-        signs.iter().filter_map(warning).collect()
+        hints.iter().filter_map(warning).collect()
     }
 }
 

@@ -189,14 +189,18 @@ fn other_format(head: &[u8], path: &Path) -> Option<String> {
 /// The start of the text, and a reader of all of it.
 fn decoded(path: &Path, position: &Progress) -> io::Result<(Vec<u8>, Bytes)> {
     let (mut head, mut bytes) = with_head(Box::new(files::open(path, position)?))?;
-    let unit: Option<fn([u8; 2]) -> u16> = match head[..] {
+    let to_u16: Option<fn([u8; 2]) -> u16> = match head[..] {
         [0xff, 0xfe, ..] | [1..=0x7f, 0, 1..=0x7f, 0, ..] => Some(u16::from_le_bytes),
         [0xfe, 0xff, ..] | [0, 1..=0x7f, 0, 1..=0x7f, ..] => Some(u16::from_be_bytes),
         _ => None,
     };
-    if let Some(unit) = unit {
+    if let Some(to_u16) = to_u16 {
         let text = Cursor::default();
-        (head, bytes) = with_head(Box::new(Utf16 { bytes, unit, text }))?;
+        (head, bytes) = with_head(Box::new(Utf16 {
+            bytes,
+            to_u16,
+            text,
+        }))?;
     }
     if head.starts_with("\u{feff}".as_bytes()) {
         bytes.read_exact(&mut [0; 3])?;
@@ -214,7 +218,7 @@ fn with_head(mut bytes: Bytes) -> io::Result<(Vec<u8>, Bytes)> {
 /// Converts UTF-16, which Windows PowerShell writes, to UTF-8.
 struct Utf16 {
     bytes: Bytes,
-    unit: fn([u8; 2]) -> u16,
+    to_u16: fn([u8; 2]) -> u16,
     text: Cursor<String>,
 }
 
@@ -226,12 +230,12 @@ impl Read for Utf16 {
         }
         let mut block = Vec::new();
         self.bytes.by_ref().take(32 << 10).read_to_end(&mut block)?;
-        let last = block.last_chunk().map(|pair| (self.unit)(*pair));
+        let last = block.last_chunk().map(|pair| (self.to_u16)(*pair));
         if matches!(last, Some(0xd800..=0xdbff)) {
             self.bytes.by_ref().take(2).read_to_end(&mut block)?;
         }
         let (pairs, _) = block.as_chunks::<2>();
-        let units: Vec<u16> = pairs.iter().map(|pair| (self.unit)(*pair)).collect();
+        let units: Vec<u16> = pairs.iter().map(|pair| (self.to_u16)(*pair)).collect();
         self.text = Cursor::new(String::from_utf16_lossy(&units));
         self.text.read(buffer)
     }

@@ -37,8 +37,8 @@ pub(super) struct Statements {
     wanted: Option<Vec<String>>,
     survey: Survey,
     charset: Arc<Charset>,
-    defined: HashMap<String, Arc<Table>>,
-    pub seen: BTreeSet<String>,
+    definitions: HashMap<String, Arc<Table>>,
+    pub seen_tables: BTreeSet<String>,
     /// The database and schema of the table that was named last.
     pub namespace: Namespace,
     /// Whether the dump tool's header has been read but not its trailer. If the file ends now, it is truncated.
@@ -58,8 +58,8 @@ impl Statements {
             wanted,
             survey,
             charset,
-            defined: HashMap::new(),
-            seen: BTreeSet::new(),
+            definitions: HashMap::new(),
+            seen_tables: BTreeSet::new(),
             namespace: Namespace::default(),
             awaits_trailer: false,
         })
@@ -100,7 +100,7 @@ impl Statements {
                     self.state = State::Values(table);
                 } else if self.dialect() == Dialect::Hsqldb {
                     // The statement ends with its row.
-                } else if self.ends_at_line() || self.lexer.take_word(&["on"])? {
+                } else if self.ends_at_newline() || self.lexer.take_word(&["on"])? {
                     self.skip_statement()?;
                 } else if self.lexer.required()? != Token::Symbol(b';') {
                     // Skipping to the next semicolon could drop any number of rows unnoticed.
@@ -135,7 +135,7 @@ impl Statements {
                 "alter" => self.skip_statement()?,
                 word => {
                     match word {
-                        "pragma" => self.header(Dialect::Sqlite, false)?,
+                        "pragma" => self.tool_header(Dialect::Sqlite, false)?,
                         "begin" | "commit" if self.dialect() == Dialect::Sqlite => {
                             self.awaits_trailer = word == "begin";
                         }
@@ -152,12 +152,12 @@ impl Statements {
     fn enter_database(&mut self, name: String) {
         if self.namespace.database != name {
             self.namespace.database = name;
-            self.defined.clear();
+            self.definitions.clear();
         }
     }
 
     /// Handles the first line of a tool's output. Tools escape strings differently, so one file cannot have the output of two.
-    fn header(&mut self, dialect: Dialect, backslashes: bool) -> Result<(), String> {
+    fn tool_header(&mut self, dialect: Dialect, backslashes: bool) -> Result<(), String> {
         self.lexer.recognise(dialect, backslashes);
         if self.dialect() == dialect {
             return Ok(());
@@ -174,15 +174,15 @@ impl Statements {
         let comment = comment.trim();
         let starts = |prefixes: &[&str]| prefixes.iter().any(|start| comment.starts_with(start));
         if starts(&["postgresql database"]) {
-            self.header(Dialect::Postgres, false)?;
+            self.tool_header(Dialect::Postgres, false)?;
             self.awaits_trailer = !comment.ends_with("complete");
         } else if starts(&["mysql dump", "mariadb dump"]) {
-            self.header(Dialect::Mysql, true)?;
+            self.tool_header(Dialect::Mysql, true)?;
             self.awaits_trailer = true;
         } else if starts(&["dump completed"]) {
             self.awaits_trailer = false;
         } else if starts(&["mnesia table"]) {
-            self.header(Dialect::Ejabberd, !self.survey.plain_strings)?;
+            self.tool_header(Dialect::Ejabberd, !self.survey.plain_strings)?;
         } else if starts(&["!", "m!"]) {
             self.lexer.recognise(Dialect::Mysql, true);
             if let Some((_, rest)) = comment.split_once(" set names ") {
@@ -216,7 +216,7 @@ impl Statements {
         self.skip_statement()
     }
 
-    fn ends_at_line(&self) -> bool {
+    fn ends_at_newline(&self) -> bool {
         matches!(self.dialect(), Dialect::Hsqldb | Dialect::Ejabberd)
     }
 
@@ -238,7 +238,7 @@ impl Statements {
         loop {
             let token = self.lexer.token()?;
             let is_end = token == Token::End;
-            if self.ends_at_line() && self.lexer.starts_line {
+            if self.ends_at_newline() && self.lexer.starts_line {
                 self.lexer.unread(token);
                 return Ok(true);
             }
@@ -279,10 +279,10 @@ impl Statements {
                 self.namespace.schema = name;
                 continue;
             }
-            if !self.seen.contains(&name) {
-                self.seen.insert(name.clone());
+            if !self.seen_tables.contains(&name) {
+                self.seen_tables.insert(name.clone());
             }
-            if self.seen.len() > MAX_TABLES {
+            if self.seen_tables.len() > MAX_TABLES {
                 return Err(format!(
                     "the dump has more than {MAX_TABLES} tables. Dump only the XMPP server's database"
                 ));
@@ -328,7 +328,7 @@ impl Statements {
             let name = self.table_name()?;
             if self.is_wanted(&name) && self.lexer.take_symbol(b'(')? {
                 let table = Arc::new(self.columns(name.clone())?);
-                if self.defined.insert(name, table).is_some() {
+                if self.definitions.insert(name, table).is_some() {
                     self.namespace.redefinitions += 1;
                 }
                 if is_cached {
@@ -391,25 +391,25 @@ impl Statements {
     }
 
     /// Reads the table name and column list of an `INSERT` or `COPY`. Returns `None` if the table is to be skipped.
-    fn target(&mut self) -> Result<Option<Arc<Table>>, String> {
+    fn target_table(&mut self) -> Result<Option<Arc<Table>>, String> {
         let name = self.table_name()?;
         if !self.is_wanted(&name) {
             return Ok(None);
         }
-        let defined = self.defined.get(&name).cloned();
+        let definition = self.definitions.get(&name).cloned();
         if self.lexer.take_symbol(b'(')? {
             let mut table = self.columns(name)?;
-            table.binary = defined
+            table.binary = definition
                 .map(|known| known.binary.clone())
                 .unwrap_or_default();
             return Ok(Some(Arc::new(table)));
         }
         // The schema tables of SQLite and HSQLDB, and some system tables of MySQL, are filled without being created.
-        if defined.is_none() && self.wanted.is_none() && self.has_internal_tables() {
+        if definition.is_none() && self.wanted.is_none() && self.has_internal_tables() {
             return Ok(None);
         }
-        let defined = defined.or_else(|| self.internal_table(&name));
-        defined.map(Some).ok_or_else(|| {
+        let definition = definition.or_else(|| self.internal_table(&name));
+        definition.map(Some).ok_or_else(|| {
             format!(
                 "the dump does not name the columns of {name}. Make it again with the CREATE TABLE \
                  statements, that is without --data-only or --no-create-info"
@@ -441,7 +441,7 @@ impl Statements {
             .lexer
             .take_word(&["or", "replace", "ignore", "delayed", "into"])?
         {}
-        let Some(table) = self.target()? else {
+        let Some(table) = self.target_table()? else {
             return self.skip_statement();
         };
         while self.lexer.take_word(&["overriding", "system", "value"])? {}
@@ -455,7 +455,7 @@ impl Statements {
 
     fn copy(&mut self) -> Result<(), String> {
         self.lexer.recognise(Dialect::Postgres, false);
-        let table = self.target()?;
+        let table = self.target_table()?;
         self.skip_statement()?;
         self.lexer.input.rest_of_line(&mut Vec::new(), 0)?;
         self.state = State::Copy(table);

@@ -161,8 +161,9 @@ impl<'a> Expander<'a> {
             NAMED_ELEMENT => (parent_ns, self.string()?, &[]),
             NAMESPACED_ELEMENT => (self.string()?, self.string()?, &[]),
             _ => {
-                let known = ELEMENTS.iter().find(|element| element.0 == code)?;
-                (known.1, known.2, known.3)
+                let &(_, ns, name, attributes) =
+                    ELEMENTS.iter().find(|element| element.0 == code)?;
+                (ns, name, attributes)
             }
         };
         self.xml.extend(["<", name]);

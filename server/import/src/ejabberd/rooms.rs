@@ -82,8 +82,8 @@ impl Reader<'_> {
             return Err("it has no list of options".into());
         }
         for (option, value) in options.properties() {
-            let is_known = OPTIONS.iter().any(|known| known.0 == option);
-            if let Some((_, unused)) = UNSUPPORTED.iter().find(|lost| lost.0 == option) {
+            let is_known = OPTIONS.iter().any(|(name, ..)| *name == option);
+            if let Some((_, unused)) = UNSUPPORTED.iter().find(|(name, _)| *name == option) {
                 if value.text().unwrap_or_default() != *unused || !value.elements().is_empty() {
                     self.warn(&format!("the room option {option} is not imported"))?;
                 }
@@ -226,14 +226,14 @@ fn config(options: &Term) -> Result<Fields, String> {
     let is = |option, value| options.property(option).and_then(Term::text) == Some(value);
     let mut config = Fields::new();
     for (option, field, default) in OPTIONS {
-        let stated = match options.property(option) {
+        let original = match options.property(option) {
             Some(term) => {
                 field_values(term).ok_or_else(|| format!("its option {option} cannot be read"))?
             }
             None if default.is_empty() => continue,
             None => vec![default.to_owned()],
         };
-        let changed = match option {
+        let replacement = match option {
             "anonymous" if is(option, "false") => Some("anyone"),
             "anonymous" => Some("moderators"),
             // With `members_by_default`, which is on by default, everyone may speak even in a moderated room.
@@ -243,7 +243,7 @@ fn config(options: &Term) -> Result<Fields, String> {
             "password" if !is("password_protected", "true") => continue,
             _ => None,
         };
-        let values = changed.map_or(stated, |value| vec![value.to_owned()]);
+        let values = replacement.map_or(original, |value| vec![value.to_owned()]);
         config.insert(format!("muc#roomconfig_{field}"), values);
     }
     // ejabberd does not show the list of members to other occupants.

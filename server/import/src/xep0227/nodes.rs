@@ -53,7 +53,7 @@ impl Reader<'_> {
                 }
                 // Tigase writes an archive of earlier items for each node.
                 ("archive", _) if document.child()?.is_none() => {}
-                _ => self.unknown(document, &owner.host, &tag)?,
+                _ => self.skip_unknown(document, &owner.host, &tag)?,
             }
             document.leave(depth)?;
         }

@@ -28,11 +28,11 @@ impl Reader<'_> {
         while let Some(child) = document.child()? {
             match child.name() {
                 "config" => {
-                    let config = self.whole(document, child, &owner, Kind::Other)?;
+                    let config = self.read_element(document, child, &owner, Kind::Other)?;
                     room.config = config.as_ref().map(fields).unwrap_or_default();
                 }
                 "subject" => {
-                    let element = self.whole(document, child, &owner, Kind::Other)?;
+                    let element = self.read_element(document, child, &owner, Kind::Other)?;
                     room.subject = element.as_ref().and_then(subject);
                 }
                 "affiliations" => self.affiliations(document, &owner)?,
@@ -41,7 +41,7 @@ impl Reader<'_> {
                     self.convert(document, child, &owner, Kind::Setting, &user::setting)?
                 }
                 "archive" => self.archive(document, &owner)?,
-                _ => self.unknown(document, service, &child)?,
+                _ => self.skip_unknown(document, service, &child)?,
             }
             document.leave(depth)?;
         }

@@ -88,7 +88,7 @@ impl Reader<'_> {
             (ns::MAM, "prefs") => (Kind::ArchivePreferences, archive_preferences),
             (ns::EIDER_EXPORT, "last-activity") => (Kind::LastActivity, last_activity),
             (ns::EIDER_EXPORT, "setting") => (Kind::Setting, setting),
-            _ => return self.unknown(document, &owner.host, &tag),
+            _ => return self.skip_unknown(document, &owner.host, &tag),
         };
         self.convert(document, tag, owner, kind, &convert)
     }
@@ -118,7 +118,7 @@ impl Reader<'_> {
         tag: Element,
         owner: &Owner,
     ) -> Result<(), Error> {
-        let Some(query) = self.whole(document, tag, owner, Kind::PrivacyList)? else {
+        let Some(query) = self.read_element(document, tag, owner, Kind::PrivacyList)? else {
             return Ok(());
         };
         let default = query.child("default", ns::PRIVACY);
