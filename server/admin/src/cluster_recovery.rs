@@ -49,7 +49,7 @@ pub struct Recovered {
 ///
 /// # Errors
 /// If a member is connected, or the database query fails.
-pub async fn alone(config: &Config) -> Result<(), Failure> {
+pub async fn require_alone(config: &Config) -> Result<(), Failure> {
     if !config.cluster.is_on() {
         return Ok(());
     }
@@ -68,8 +68,8 @@ pub async fn recover(config: &Config, replaces: Option<ClusterId>) -> Result<Rec
     let created = offline.unused_name(NEW_DIRECTORY);
     let (settings, parts) = (Settings::new(MEMBER), &offline.parts);
     // The member's directory does not exist on an empty disk.
-    let place = parts.disk.create_dir(Path::new(MEMBER));
-    place.map_err(|error| failed(format!("{}: {error}", offline.directory.display())))?;
+    let made = parts.disk.create_dir(Path::new(MEMBER));
+    made.map_err(|error| failed(format!("{}: {error}", offline.directory.display())))?;
     let recovered = offline::recover(&settings, (parts, &SystemClock), &created, replaces).await;
     let recovered = match (recovered, replaces) {
         (Ok(founded), _) => offline
@@ -212,6 +212,7 @@ impl Offline {
         }
     }
 
+    /// Closes the database. `done` has the fields of [`Recovered`], in their order.
     async fn finish(
         self,
         done: Result<(ClusterId, u64, Option<PathBuf>), Failure>,

@@ -215,8 +215,8 @@ async fn restored_accounts(
                     let later = erasures
                         .into_iter()
                         .flatten()
-                        .filter(|one| one.0 >= found.created_at);
-                    scopes.extend(later.map(|one| one.1));
+                        .filter(|(at, _)| *at >= found.created_at);
+                    scopes.extend(later.map(|(_, scope)| *scope));
                 }
                 if let Some(widest) = scopes.into_iter().max() {
                     all.push((account, found.id, widest));

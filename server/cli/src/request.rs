@@ -170,7 +170,7 @@ impl Offline {
         }
         let directory = lock_data_directory(&config.data_directory).await?;
         if changes {
-            cluster_recovery::alone(&config).await?;
+            cluster_recovery::require_alone(&config).await?;
         }
         let storage = eider_storage::open(&config.storage_config()).await?;
         let config = eider_admin::hosts::offline_config(&*storage, config).await?;

@@ -106,7 +106,7 @@ impl Key {
                 self.attempt.started_at = earlier.started_at;
                 true
             }
-            Ok(Some(earlier)) => return self.repeat(&earlier),
+            Ok(Some(earlier)) => return self.replay(&earlier),
             Err(error) => {
                 // The key may have been reserved although the commit was not confirmed.
                 if matches!(error, Error::Unknown(_)) {
@@ -144,7 +144,7 @@ impl Key {
         let expired = now.minus_seconds(LIFETIME_SECONDS);
         let earlier = storage.idempotency_begin(&self.attempt, expired).await?;
         let Some(abandoned) = earlier.as_ref().filter(|earlier| {
-            self.continues(earlier)
+            self.is_same_repeatable(earlier)
                 && earlier.response.is_none()
                 && earlier.started_at <= now.minus_seconds(REPEATABLE_RUNNING_SECONDS)
         }) else {
@@ -159,12 +159,12 @@ impl Key {
     }
 
     /// Whether both attempts are for the same repeatable request.
-    fn continues(&self, earlier: &EarlierAttempt) -> bool {
+    fn is_same_repeatable(&self, earlier: &EarlierAttempt) -> bool {
         self.is_repeatable && earlier.request == self.attempt.request
     }
 
     fn may_run_again(&self, earlier: &EarlierAttempt) -> bool {
-        self.continues(earlier)
+        self.is_same_repeatable(earlier)
             && matches!(self.outcome_of(earlier), Some(Err(failure)) if is_temporary(&failure))
     }
 
@@ -185,7 +185,7 @@ impl Key {
     }
 
     /// The response to a request whose key has been used before: the stored response, or else an error.
-    fn repeat(&self, earlier: &EarlierAttempt) -> Response {
+    fn replay(&self, earlier: &EarlierAttempt) -> Response {
         // During an upgrade, one of the two hashes can lack `REPEATABLE`.
         let own = &self.attempt.request;
         if !earlier.request.starts_with(own) && !own.starts_with(&earlier.request) {
@@ -271,7 +271,7 @@ mod tests {
                 started_at: now.minus_seconds(age),
                 response: None,
             };
-            key.repeat(&earlier).status()
+            key.replay(&earlier).status()
         };
         assert_eq!(status(RUNNING_SECONDS - 1), StatusCode::CONFLICT);
         assert_eq!(status(RUNNING_SECONDS), StatusCode::GATEWAY_TIMEOUT);

@@ -134,20 +134,20 @@ pub async fn merge(storage: &dyn Storage, directory: &Path) -> Result<u64, Failu
         Failure::new(FailureKind::Failed, what)
     };
     let reading = path.clone();
-    let copied = blocking(move || read_file(&reading))
+    let in_file = blocking(move || read_file(&reading))
         .await
         .map_err(failed)?;
     let mut all = BTreeSet::from_iter(read(storage, false).await?);
-    let newer: Vec<String> = copied.difference(&all).cloned().collect();
+    let only_in_file: Vec<String> = in_file.difference(&all).cloned().collect();
     let mut added = 0;
-    for page in newer.chunks(PAGE as usize) {
+    for page in only_in_file.chunks(PAGE as usize) {
         added += storage.erasure_add(page, true).await?;
     }
-    if !newer.is_empty() {
+    if !only_in_file.is_empty() {
         bump_version(storage).await?;
     }
-    all.extend(newer);
-    if all.len() > copied.len() {
+    all.extend(only_in_file);
+    if all.len() > in_file.len() {
         let writing = path.clone();
         blocking(move || write_file(&writing, &all))
             .await

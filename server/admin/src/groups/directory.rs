@@ -20,13 +20,13 @@ const REPLACED: &str = "its room belongs to an earlier group of this name; run `
                         or `eider user rebind` for the host if the directory was rebuilt";
 
 /// Whether the members of a new entry would get the room, and so the history, of an earlier group of that name.
-fn would_inherit_room(entry: &SourceGroup, known: &SharedGroup) -> bool {
-    known.room.is_some() && known.entry_id.is_some() && known.entry_id != entry.id
+fn would_inherit_room(entry: &SourceGroup, current: &SharedGroup) -> bool {
+    current.room.is_some() && current.entry_id.is_some() && current.entry_id != entry.id
 }
 
 /// The directory's entry of a stored group, whatever its name is now.
-fn entry_of<'a>(group: &SharedGroup, found: &'a [SourceGroup]) -> Option<&'a SourceGroup> {
-    found
+fn entry_of<'a>(group: &SharedGroup, entries: &'a [SourceGroup]) -> Option<&'a SourceGroup> {
+    entries
         .iter()
         .find(|entry| entry.id.is_some() && entry.id == group.entry_id)
 }
@@ -34,14 +34,14 @@ fn entry_of<'a>(group: &SharedGroup, found: &'a [SourceGroup]) -> Option<&'a Sou
 /// Why an entry's name cannot be given to a shared group.
 fn name_problem(
     entry: &SourceGroup,
-    found: &[SourceGroup],
-    managed: &[SharedGroup],
+    entries: &[SourceGroup],
+    manual: &[SharedGroup],
 ) -> Option<&'static str> {
     if !is_name(&entry.name) {
         Some("its name is too long, or contains @ or a control character")
-    } else if managed.iter().any(|group| group.name == entry.name) {
+    } else if manual.iter().any(|group| group.name == entry.name) {
         Some("an administrator's group has the same name")
-    } else if found
+    } else if entries
         .iter()
         .filter(|other| other.name == entry.name)
         .count()
@@ -56,19 +56,19 @@ fn name_problem(
 /// Why an entry cannot be copied to the stored group of its name.
 fn content_problem(
     entry: &SourceGroup,
-    found: &[SourceGroup],
+    entries: &[SourceGroup],
     stored: &[SharedGroup],
 ) -> Option<String> {
-    let known = stored.iter().find(|group| group.name == entry.name);
+    let current = stored.iter().find(|group| group.name == entry.name);
     let has_other_name = |group: &SharedGroup| {
         entry.id.is_some() && group.entry_id == entry.id && group.name != entry.name
     };
-    let is_name_taken = known
-        .and_then(|known| entry_of(known, found))
+    let is_name_taken = current
+        .and_then(|current| entry_of(current, entries))
         .is_some_and(|own| own.id != entry.id);
     if is_name_taken || stored.iter().any(has_other_name) {
         Some("a renamed group cannot get its new name yet".to_owned())
-    } else if known.is_some_and(|known| would_inherit_room(entry, known)) {
+    } else if current.is_some_and(|current| would_inherit_room(entry, current)) {
         Some(REPLACED.to_owned())
     } else {
         size_problem(entry)
@@ -80,12 +80,12 @@ fn size_problem(entry: &SourceGroup) -> Option<String> {
 }
 
 /// The first of a directory's groups that cannot be copied as it is, whatever is stored, with the reason.
-pub(crate) fn first_problem(found: &[SourceGroup]) -> Option<String> {
-    if found.len() > GROUPS_MAX {
+pub(crate) fn first_problem(entries: &[SourceGroup]) -> Option<String> {
+    if entries.len() > GROUPS_MAX {
         return Some(format!("there are more than {GROUPS_MAX}"));
     }
-    found.iter().find_map(|entry| {
-        let why = name_problem(entry, found, &[]).map(str::to_owned);
+    entries.iter().find_map(|entry| {
+        let why = name_problem(entry, entries, &[]).map(str::to_owned);
         let why = why.or_else(|| size_problem(entry))?;
         Some(format!("{:?}, because {why}", entry.name))
     })
@@ -98,10 +98,10 @@ fn unchanged(why: impl std::fmt::Display) -> Failure {
 
 /// Refuses a listing without any groups or members if some are stored. A directory gives that answer, too, if Eider has lost the
 /// right to read them.
-fn check_visible(found: &[SourceGroup], stored: &[SharedGroup]) -> Result<(), Failure> {
-    let missing = if found.is_empty() && !stored.is_empty() {
+fn check_visible(entries: &[SourceGroup], stored: &[SharedGroup]) -> Result<(), Failure> {
+    let missing = if entries.is_empty() && !stored.is_empty() {
         "no groups at all"
-    } else if found.iter().all(|group| group.members.is_empty())
+    } else if entries.iter().all(|group| group.members.is_empty())
         && stored.iter().any(|group| !group.members.is_empty())
     {
         "no members in any group"
@@ -163,7 +163,7 @@ impl SharedGroups {
             }
         }
         match &listing.groups {
-            Some(found) => self.copy_groups(&source, found).await.map(Some),
+            Some(entries) => self.copy_groups(&source, entries).await.map(Some),
             None => Ok(Some(Vec::new())),
         }
     }
@@ -173,34 +173,34 @@ impl SharedGroups {
     async fn copy_groups(
         &self,
         source: &HostSource,
-        found: &[SourceGroup],
+        entries: &[SourceGroup],
     ) -> Result<Vec<String>, Failure> {
         let host = source.host.as_str();
         let editing = lock_editing(host).await;
         let stored = list(&*self.storage, host, "", usize::MAX).await?;
-        let (mut stored, managed): (Vec<_>, Vec<_>) =
+        let (mut stored, manual): (Vec<_>, Vec<_>) =
             stored.into_iter().partition(|group| group.from_directory);
-        check_visible(found, &stored)?;
-        if found.len() + managed.len() > GROUPS_MAX {
+        check_visible(entries, &stored)?;
+        if entries.len() + manual.len() > GROUPS_MAX {
             return Err(unchanged(format!(
                 "the host would have more than {GROUPS_MAX} groups; narrow group_filter"
             )));
         }
-        for entry in found {
-            if name_problem(entry, found, &managed).is_none() {
+        for entry in entries {
+            if name_problem(entry, entries, &manual).is_none() {
                 self.follow_rename(host, entry, &mut stored).await?;
             }
         }
         drop(editing);
         let mut warnings = Vec::new();
-        for entry in found {
+        for entry in entries {
             let name = &entry.name;
-            let problem = name_problem(entry, found, &managed)
+            let problem = name_problem(entry, entries, &manual)
                 .map(str::to_owned)
-                .or_else(|| content_problem(entry, found, &stored));
+                .or_else(|| content_problem(entry, entries, &stored));
             let Some(why) = problem else {
-                let known = stored.iter().find(|group| group.name == *name);
-                self.copy_group(source, entry, known).await?;
+                let current = stored.iter().find(|group| group.name == *name);
+                self.copy_group(source, entry, current).await?;
                 continue;
             };
             // A group that is bound to its entry follows it whatever the name. Otherwise a removed member would keep its room.
@@ -220,8 +220,8 @@ impl SharedGroups {
         }
         warnings.dedup();
         for group in &stored {
-            if entry_of(group, found).is_none()
-                && found.iter().all(|entry| entry.name != group.name)
+            if entry_of(group, entries).is_none()
+                && entries.iter().all(|entry| entry.name != group.name)
             {
                 let _editing = lock_editing(host).await;
                 self.storage.group_put(host, &group.name, None).await?;
@@ -251,8 +251,8 @@ impl SharedGroups {
             return Ok(());
         };
         if let Some(other) = stored.iter().position(|group| group.name == entry.name) {
-            let aside = format!("renamed-{}", stored[other].entry_id.as_ref().unwrap_or(id));
-            self.rename(host, &mut stored[other], aside).await?;
+            let temporary = format!("renamed-{}", stored[other].entry_id.as_ref().unwrap_or(id));
+            self.rename(host, &mut stored[other], temporary).await?;
         }
         self.rename(host, &mut stored[own], entry.name.clone())
             .await
@@ -276,17 +276,19 @@ impl SharedGroups {
         Ok(())
     }
 
-    /// Stores one entry in the group `known` or in a new one, and creates the accounts of members who have never logged in.
+    /// Stores one entry in the group `current` or in a new one, and creates the accounts of members who have never logged in.
     async fn copy_group(
         &self,
         source: &HostSource,
         entry: &SourceGroup,
-        known: Option<&SharedGroup>,
+        current: Option<&SharedGroup>,
     ) -> Result<(), Failure> {
         let host = source.host.as_str();
-        let name = known.map_or(&entry.name, |known| &known.name).as_str();
+        let name = current
+            .map_or(&entry.name, |current| &current.name)
+            .as_str();
         let mut members = BTreeSet::new();
-        let earlier = known.map_or(&[][..], |known| known.members.as_slice());
+        let earlier = current.map_or(&[][..], |current| current.members.as_slice());
         for person in &entry.members {
             if let [member] = person.names.as_slice()
                 && earlier.binary_search(member).is_ok()
@@ -303,7 +305,8 @@ impl SharedGroups {
             })?);
         }
         let members = Vec::from_iter(members);
-        if known.is_some_and(|known| known.members == members && known.entry_id == entry.id) {
+        if current.is_some_and(|current| current.members == members && current.entry_id == entry.id)
+        {
             return Ok(());
         }
         let _editing = lock_editing(host).await;

@@ -280,7 +280,9 @@ impl SharedGroups {
             };
             self.edit_bookmarks(account, id, &mut update).await?;
         }
-        (grant.name, grant.nick, grant.is_done) = (name, nick, true);
+        grant.name = name;
+        grant.nick = nick;
+        grant.is_done = true;
         Ok(())
     }
 

@@ -66,9 +66,9 @@ pub(crate) async fn add(
                 let what = format!("the host {name} already exists");
                 Err(Failure::new(FailureKind::Exists, what).hint(format!("eider host show {name}")))
             }
-            Some(StoredHostState::Erasing) => Err(half_erased(&name)),
+            Some(StoredHostState::Erasing) => Err(being_erased(&name)),
             _ => {
-                let options = edited(&name, row, options)?;
+                let options = merged_options(&name, row, options)?;
                 together::check_unchanged(&name, row, &options)?;
                 Ok(Some((StoredHostState::Served, options)))
             }
@@ -111,9 +111,9 @@ pub(crate) async fn set(
     }
     let edit = |snapshot: &Snapshot| match snapshot.row(&name) {
         None => Err(unknown(&name)),
-        Some(row) if row.state == StoredHostState::Erasing => Err(half_erased(&name)),
+        Some(row) if row.state == StoredHostState::Erasing => Err(being_erased(&name)),
         Some(row) => {
-            let options = edited(&name, Some(row), options)?;
+            let options = merged_options(&name, Some(row), options)?;
             together::check_unchanged(&name, Some(row), &options)?;
             Ok(Some((row.state, options)))
         }
@@ -133,7 +133,7 @@ pub(crate) async fn remove(
     if !erases {
         let edit = |snapshot: &Snapshot| match snapshot.row(&name) {
             None => Err(unknown(&name)),
-            Some(row) if row.state == StoredHostState::Erasing => Err(half_erased(&name)),
+            Some(row) if row.state == StoredHostState::Erasing => Err(being_erased(&name)),
             Some(row) => Ok(Some((StoredHostState::Removed, row.options.clone()))),
         };
         let changed = change(context, &name, &edit).await?.result;
@@ -150,7 +150,7 @@ pub(crate) async fn remove(
         let options = snapshot.row(&name).map_or("{}", |row| row.options.as_str());
         Ok(Some((StoredHostState::Erasing, options.to_owned())))
     };
-    if !change(context, &name, &edit).await?.is_everywhere {
+    if !change(context, &name, &edit).await?.running_confirmed {
         let what = format!("nothing was erased, because a running member may still serve {name}");
         let hint = "check `eider cluster status` and the members' configuration files, then repeat the command";
         return Err(Failure::new(FailureKind::Failed, what).hint(hint));
@@ -162,14 +162,14 @@ pub(crate) async fn remove(
     Mark::HostErased(&name).set(context.storage()).await?;
     together::release(context, &name).await?;
     // Finally, delete the host's row. After a failover, the new keeper may have done that already.
-    let forget = |snapshot: &Snapshot| match snapshot.row(&name) {
+    let delete_row = |snapshot: &Snapshot| match snapshot.row(&name) {
         Some(row) if row.state != StoredHostState::Erasing => {
             let what = format!("the host {name} was added again during its erasure");
             Err(Failure::new(FailureKind::Failed, what))
         }
         _ => Ok(None),
     };
-    let changed = change(context, &name, &forget).await?.result;
+    let changed = change(context, &name, &delete_row).await?.result;
     tracing::info!(host = name, "host erased by command");
     Ok(changed)
 }
@@ -207,7 +207,7 @@ fn without_admins(row: &StoredHost, domain: &str) -> Option<String> {
     (admins.len() < count).then(|| options.to_string())
 }
 
-fn half_erased(name: &str) -> Failure {
+fn being_erased(name: &str) -> Failure {
     Failure::usage(format!(
         "the host {name} is being erased, or its erasure was interrupted"
     ))
@@ -217,7 +217,7 @@ fn half_erased(name: &str) -> Failure {
 }
 
 /// The stored options with these changes, normalised, as JSON. Options that cannot be parsed at all are replaced.
-pub(super) fn edited(
+pub(super) fn merged_options(
     name: &str,
     row: Option<&StoredHost>,
     changes: &HostOptions,
@@ -254,14 +254,14 @@ pub(super) fn edited(
     }
 }
 
-/// The result of [`change`], and how many members have applied it.
+/// The result of [`change`], and whether the members have applied it.
 pub(super) struct Applied {
     result: HostChanged,
     /// Whether every running member has confirmed the change.
-    pub is_everywhere: bool,
-    /// Like `is_everywhere`, but also false while a member is starting. Such a member may have read the old list of hosts, and
-    /// cannot confirm the change yet.
-    pub is_unanimous: bool,
+    pub running_confirmed: bool,
+    /// Like `running_confirmed`, but also false while a member is starting. Such a member may have read the old list of hosts,
+    /// and cannot confirm the change yet.
+    pub all_confirmed: bool,
 }
 
 /// Changes one host's row, and has all members load the result. `edit` computes the new row from the current hosts, and is called
@@ -377,8 +377,8 @@ async fn apply(context: &Context, info: HostInfo) -> Applied {
     let Some(live) = &context.commands.live else {
         return Applied {
             result,
-            is_everywhere: true,
-            is_unanimous: true,
+            running_confirmed: true,
+            all_confirmed: true,
         };
     };
     let host = result.info.host.clone();
@@ -393,8 +393,8 @@ async fn apply(context: &Context, info: HostInfo) -> Applied {
     }
     let asked = outcomes.len();
     outcomes.retain(|(_, serves)| *serves == Some(is_served));
-    let is_everywhere = loaded.is_ok() && outcomes.len() == asked;
-    let mut is_unanimous = is_everywhere && live.cluster.is_none();
+    let running_confirmed = loaded.is_ok() && outcomes.len() == asked;
+    let mut all_confirmed = running_confirmed && live.cluster.is_none();
     if let Some(cluster) = &live.cluster {
         let confirmed = outcomes
             .iter()
@@ -408,7 +408,7 @@ async fn apply(context: &Context, info: HostInfo) -> Applied {
                 .members
                 .iter()
                 .filter(|one| one.up && one.role != "removed");
-            is_unanimous = is_everywhere && up.all(|one| result.members.contains(&one.member));
+            all_confirmed = running_confirmed && up.all(|one| result.members.contains(&one.member));
             let all = status
                 .members
                 .into_iter()
@@ -422,8 +422,8 @@ async fn apply(context: &Context, info: HostInfo) -> Applied {
     }
     Applied {
         result,
-        is_everywhere,
-        is_unanimous,
+        running_confirmed,
+        all_confirmed,
     }
 }
 
@@ -435,7 +435,7 @@ mod tests {
     fn too_many_options_are_refused_before_they_are_parsed() {
         let unknown = |number| (format!("contact.x{number}"), Value::from("y"));
         let changes: HostOptions = (0..=CHANGES_MAX).map(unknown).collect();
-        let refusal = edited("example.org", None, &changes).unwrap_err();
+        let refusal = merged_options("example.org", None, &changes).unwrap_err();
         assert!(refusal.what.contains("at most 256"), "{refusal}");
     }
 }

@@ -28,7 +28,7 @@ pub(super) async fn run(context: &Context, host: &str) -> Result<(), Failure> {
     let mut eraser = Eraser {
         context,
         host,
-        done: 0,
+        deleted: 0,
     };
     // The host's API tokens would give access to a later host of the same name.
     for token in storage.token_list(None, "", u32::MAX).await? {
@@ -36,23 +36,23 @@ pub(super) async fn run(context: &Context, host: &str) -> Result<(), Failure> {
             storage.token_remove(None, &token.name).await?;
         }
     }
-    eraser.accounts().await?;
+    eraser.remove_accounts().await?;
     loop {
         let services = storage.host_services(host, BATCH).await?;
         for service in &services {
-            eraser.service(service).await?;
+            eraser.erase_service(service).await?;
         }
         if services.len() < BATCH as usize {
             break;
         }
     }
     while eraser
-        .step(storage.host_erase_step(host, BATCH).await?)
+        .record_step(storage.host_erase_step(host, BATCH).await?)
         .await?
     {}
     // The sweep deletes what the steps above have left behind: the archives of rooms, and the items of large nodes.
     while eraser
-        .step(storage.sweep(Timestamp::default()).await?)
+        .record_step(storage.sweep(Timestamp::default()).await?)
         .await?
     {}
     if let Some(databases) = storage.archive_databases() {
@@ -78,7 +78,7 @@ pub(super) async fn run(context: &Context, host: &str) -> Result<(), Failure> {
         return Ok(());
     };
     let deleted = match uploads.store() {
-        Some(store) => files::remove_ended(storage, store, None)
+        Some(store) => files::remove_expired(storage, store, None)
             .await
             .map_err(|e| e.to_string()),
         None => Err("the upload store is unavailable".to_owned()),
@@ -92,12 +92,12 @@ pub(super) async fn run(context: &Context, host: &str) -> Result<(), Failure> {
 struct Eraser<'a> {
     context: &'a Context,
     host: &'a str,
-    done: u64,
+    deleted: u64,
 }
 
 impl Eraser<'_> {
     /// Reports a step that has deleted `rows`, and returns whether there may be more.
-    async fn step(&mut self, rows: u64) -> Result<bool, Failure> {
+    async fn record_step(&mut self, rows: u64) -> Result<bool, Failure> {
         // Stop if the host is served again: the configuration file may define it by now, or another member may have finished the
         // erasure and the host was added again. Without a running server, the configuration is stale and is not checked.
         let commands = &self.context.commands;
@@ -108,10 +108,10 @@ impl Eraser<'_> {
             );
             return Err(Failure::new(FailureKind::Failed, what));
         }
-        self.done += rows;
+        self.deleted += rows;
         let progress = Reply::Progress {
             what: format!("erasing {}", self.host),
-            done: self.done,
+            done: self.deleted,
             silent: Vec::new(),
         };
         // The caller may be gone.
@@ -120,7 +120,7 @@ impl Eraser<'_> {
     }
 
     /// Removes the host's accounts in the usual way, which also clears the members' caches and notifies contacts.
-    async fn accounts(&mut self) -> Result<(), Failure> {
+    async fn remove_accounts(&mut self) -> Result<(), Failure> {
         let (context, mut after) = (self.context, None::<String>);
         let changes = context.accounts();
         loop {
@@ -139,7 +139,7 @@ impl Eraser<'_> {
                 };
                 let config = context.commands.config.get();
                 match changes.change(config, account, Change::Remove, None).await {
-                    Ok(_) | Err(changes::Error::Missing(_)) => self.step(1).await?,
+                    Ok(_) | Err(changes::Error::Missing(_)) => self.record_step(1).await?,
                     Err(error) => return Err(error.into()),
                 };
             }
@@ -147,7 +147,7 @@ impl Eraser<'_> {
     }
 
     /// Deletes the rooms and pubsub nodes of one service domain.
-    async fn service(&mut self, service: &str) -> Result<(), Failure> {
+    async fn erase_service(&mut self, service: &str) -> Result<(), Failure> {
         let storage = self.context.storage();
         loop {
             let rooms = storage
@@ -160,7 +160,7 @@ impl Eraser<'_> {
             for node in &nodes {
                 storage.pubsub_delete(service, node.id, None).await?;
             }
-            if !self.step((rooms.len() + nodes.len()) as u64).await? {
+            if !self.record_step((rooms.len() + nodes.len()) as u64).await? {
                 return Ok(());
             }
         }

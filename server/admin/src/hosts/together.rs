@@ -14,7 +14,7 @@
 use eider_config::{HostOptions, KEEP_TOGETHER, domains_kept_together};
 use eider_storage::{StoredHost, StoredHostState};
 
-use super::change::{Applied, Row, change, edited, validate};
+use super::change::{Applied, Row, change, merged_options, validate};
 use super::{Snapshot, erase};
 use crate::operations::Context;
 use crate::protocol::{Failure, FailureKind};
@@ -33,11 +33,11 @@ pub(super) fn check_unchanged(
         (Some(_), Some(_)) => Err(Failure::usage(format!(
             "rooms.label and pubsub.label cannot be changed, because {name} has {KEEP_TOGETHER}"
         ))),
-        _ => Err(not_new(name)),
+        _ => Err(not_new_host(name)),
     }
 }
 
-fn not_new(name: &str) -> Failure {
+fn not_new_host(name: &str) -> Failure {
     Failure::usage(format!(
         "{KEEP_TOGETHER} can be chosen only when a host is new, and {name} already exists or has data"
     ))
@@ -56,7 +56,7 @@ pub(super) async fn prepare(
     if snapshot.is_in_file(name) || row.is_some_and(|row| row.state != StoredHostState::Removed) {
         return Ok(());
     }
-    let options = edited(name, row, changes)?;
+    let options = merged_options(name, row, changes)?;
     if domains_kept_together(name, &options).is_none() {
         return Ok(());
     }
@@ -65,7 +65,7 @@ pub(super) async fn prepare(
     if row.is_some() {
         check_unchanged(name, row, &options)?;
     } else if erase::has_data(context.storage(), name).await? {
-        return Err(not_new(name));
+        return Err(not_new_host(name));
     } else {
         reserve(context, name).await?;
     }
@@ -73,7 +73,7 @@ pub(super) async fn prepare(
     let removed = Some((StoredHostState::Removed, options));
     if !replace(context, name, Some(&expected), removed)
         .await?
-        .is_unanimous
+        .all_confirmed
     {
         return Err(unconfirmed(name));
     }
@@ -83,7 +83,7 @@ pub(super) async fn prepare(
 /// Takes step 1. If a member does not confirm it, the row is deleted again.
 async fn reserve(context: &Context, name: &str) -> Result<(), Failure> {
     let reserved = Some((StoredHostState::Erasing, NO_OPTIONS.to_owned()));
-    if replace(context, name, None, reserved).await?.is_unanimous {
+    if replace(context, name, None, reserved).await?.all_confirmed {
         return Ok(());
     }
     replace(context, name, Some(&reservation(name)), None).await?;
@@ -97,7 +97,11 @@ pub(super) async fn release(context: &Context, name: &str) -> Result<(), Failure
         row.state == StoredHostState::Erasing && domains_kept_together(name, &row.options).is_some()
     });
     let reserved = Some((StoredHostState::Erasing, NO_OPTIONS.to_owned()));
-    if row.is_none() || replace(context, name, row, reserved).await?.is_everywhere {
+    if row.is_none()
+        || replace(context, name, row, reserved)
+            .await?
+            .running_confirmed
+    {
         return Ok(());
     }
     let what = format!("the data of {name} is erased, but a running member has not confirmed that");

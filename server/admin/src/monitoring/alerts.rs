@@ -39,10 +39,9 @@ const FILE: &str = "alerts.json";
 struct Evaluator {
     metrics: Arc<Metrics>,
     meter: Meter,
-    /// The alerts about this member.
-    own: Saved,
-    /// The alerts about the cluster, which only the keeper has.
-    shared: Saved,
+    member_alerts: Saved,
+    /// Only the keeper has these.
+    cluster_alerts: Saved,
     outbox: Outbox,
 }
 
@@ -97,12 +96,12 @@ pub fn answer(answers: &Starting) -> Value {
 
 impl Evaluator {
     fn new(metrics: &Arc<Metrics>, config: &Config) -> Self {
-        let own = Tracker::new(Scope::Member, metrics.values().member);
+        let member_alerts = Tracker::new(Scope::Member, metrics.values().member);
         Self {
             metrics: metrics.clone(),
             meter: Meter::default(),
-            own: Saved::new(own, Some(config.data_directory.join(FILE))),
-            shared: Saved::new(Tracker::new(Scope::Cluster, None), None),
+            member_alerts: Saved::new(member_alerts, Some(config.data_directory.join(FILE))),
+            cluster_alerts: Saved::new(Tracker::new(Scope::Cluster, None), None),
             outbox: Outbox::default(),
         }
     }
@@ -118,19 +117,23 @@ impl Evaluator {
             date: date(clock::timestamp()),
         };
 
-        self.own.load(storage).await;
-        let mut changes = self.own.update(options, &values, &now());
+        self.member_alerts.load(storage).await;
+        let mut changes = self.member_alerts.update(options, &values, &now());
         // This tests for the keeper or a single server: only they serve components.
         if live.components.is_some() {
-            self.shared.load(storage).await;
+            self.cluster_alerts.load(storage).await;
             let others = ask_others(live).await.into_iter();
             let others = others.filter_map(|(_, report)| report);
             let mut all: Vec<_> = others.flat_map(|report| report.values).collect();
             all.extend(values.iter().cloned());
-            changes.extend(self.shared.update(options, &all, &now()));
+            changes.extend(self.cluster_alerts.update(options, &all, &now()));
         }
         live.alerts.publish(Report {
-            alerts: [self.own.tracker.alerts(), self.shared.tracker.alerts()].concat(),
+            alerts: [
+                self.member_alerts.tracker.alerts(),
+                self.cluster_alerts.tracker.alerts(),
+            ]
+            .concat(),
             limits: measuring::limits(&metrics),
             values,
         });
@@ -142,8 +145,8 @@ impl Evaluator {
         }
         self.outbox.add(&options.recipients, &changes);
         self.outbox.flush(live, config, can_store).await;
-        self.own.save(storage).await;
-        self.shared.save(storage).await;
+        self.member_alerts.save(storage).await;
+        self.cluster_alerts.save(storage).await;
     }
 }
 

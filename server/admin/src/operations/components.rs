@@ -174,7 +174,7 @@ pub async fn load_added(
     reloader: &Reloader,
 ) -> Result<(), eider_storage::Error> {
     if let Some(added) = read_added(storage).await? {
-        reloader.add_components(added);
+        reloader.set_components(added);
     }
     Ok(())
 }
@@ -273,7 +273,7 @@ impl Registry<'_> {
         };
         let bytes = serde_json::to_vec(&stored).unwrap_or_default();
         self.storage.meta_set(KEY, &bytes).await?;
-        self.reloader.add_components(all);
+        self.reloader.set_components(all);
         Ok(())
     }
 }

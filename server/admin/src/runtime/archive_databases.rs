@@ -50,39 +50,44 @@ struct CheckResults {
 
 impl CheckResults {
     fn measure(&self, metrics: &Metrics) {
-        for one in &self.checked {
+        for status in &self.checked {
             metrics
                 .archive_database_up
-                .set(&[&one.name], f64::from(one.problem.is_none()));
+                .set(&[&status.name], f64::from(status.problem.is_none()));
         }
-        for one in &self.counted {
+        for status in &self.counted {
             metrics
                 .archive_database_pending
-                .set(&[&one.name], one.moving as f64);
-            if let Some(bytes) = one.size_bytes {
+                .set(&[&status.name], status.moving as f64);
+            if let Some(bytes) = status.size_bytes {
                 metrics
                     .archive_database_size_bytes
-                    .set(&[&one.name], bytes as f64);
+                    .set(&[&status.name], bytes as f64);
             }
         }
     }
 
     fn update(&mut self, checked: Vec<ArchiveDatabaseStatus>) {
-        for one in &checked {
+        for status in &checked {
             let had_problem = self
                 .checked
                 .iter()
-                .any(|old| old.name == one.name && old.problem.is_some());
-            match (&one.problem, had_problem) {
+                .any(|old| old.name == status.name && old.problem.is_some());
+            match (&status.problem, had_problem) {
                 (Some(problem), false) => {
-                    tracing::warn!("the archive database {} is unusable: {problem}", one.name)
+                    tracing::warn!(
+                        "the archive database {} is unusable: {problem}",
+                        status.name
+                    )
                 }
-                (None, true) => tracing::info!("the archive database {} is usable again", one.name),
+                (None, true) => {
+                    tracing::info!("the archive database {} is usable again", status.name)
+                }
                 _ => {}
             }
         }
         self.counted
-            .retain(|old| checked.iter().any(|one| one.name == old.name));
+            .retain(|old| checked.iter().any(|status| status.name == old.name));
         self.checked = checked;
     }
 }
@@ -93,9 +98,9 @@ async fn watch(
     metrics: &Metrics,
     may_move: &MayMove,
 ) {
-    let seen = Arc::<Mutex<CheckResults>>::default();
-    let shown = seen.clone();
-    metrics.on_scrape(move |metrics| shown.lock().measure(metrics));
+    let results = Arc::<Mutex<CheckResults>>::default();
+    let for_scrapes = results.clone();
+    metrics.on_scrape(move |metrics| for_scrapes.lock().measure(metrics));
     let mut next_count = Instant::now();
     loop {
         let archives = config.borrow_and_update().storage.archive_urls();
@@ -104,16 +109,16 @@ async fn watch(
         }
         // A failure of the main database is reported elsewhere.
         if let Ok(checked) = databases.check().await {
-            seen.lock().update(checked);
+            results.lock().update(checked);
         }
-        let is_used = !archives.is_empty() || !seen.lock().checked.is_empty();
+        let is_used = !archives.is_empty() || !results.lock().checked.is_empty();
         if is_used && next_count <= Instant::now() {
             let counted = if may_move() {
                 databases.list().await.unwrap_or_default()
             } else {
                 Vec::new()
             };
-            seen.lock().counted = counted;
+            results.lock().counted = counted;
             next_count = Instant::now() + REPORT_INTERVAL;
         }
         // Without archive databases, this only notices that another member has one.

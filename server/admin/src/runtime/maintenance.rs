@@ -37,9 +37,9 @@ const IDLE_STEPS_PER_ROUND: u32 = 200;
 /// Tracks whether the system clock can be trusted, because data that is deleted by a wrong clock is lost.
 struct ClockMonitor {
     /// The last reading of the system clock and the monotonic clock.
-    last: (Timestamp, Instant),
+    last_reading: (Timestamp, Instant),
     /// When the clock last jumped, or when tracking began.
-    since: Instant,
+    steady_since: Instant,
     /// The jump in seconds, if the last reading found one.
     jump_seconds: Option<i64>,
 }
@@ -47,23 +47,25 @@ struct ClockMonitor {
 impl ClockMonitor {
     fn new(time: Timestamp, now: Instant) -> ClockMonitor {
         ClockMonitor {
-            last: (time, now),
-            since: now,
+            last_reading: (time, now),
+            steady_since: now,
             jump_seconds: None,
         }
     }
 
     /// Records the reading `time`, and returns whether the clock has run long enough without a jump.
     fn is_steady(&mut self, time: Timestamp, now: Instant) -> bool {
-        let (last, at) = std::mem::replace(&mut self.last, (time, now));
-        let passed = i64::try_from((now - at).as_micros()).unwrap_or(i64::MAX);
-        let moved = time.0.saturating_sub(last.0.saturating_add(passed));
-        self.jump_seconds =
-            (moved.unsigned_abs() > CLOCK_JUMP.as_secs() * 1_000_000).then_some(moved / 1_000_000);
+        let (last_time, last_instant) = std::mem::replace(&mut self.last_reading, (time, now));
+        let elapsed_us = i64::try_from((now - last_instant).as_micros()).unwrap_or(i64::MAX);
+        let drift_us = time
+            .0
+            .saturating_sub(last_time.0.saturating_add(elapsed_us));
+        self.jump_seconds = (drift_us.unsigned_abs() > CLOCK_JUMP.as_secs() * 1_000_000)
+            .then_some(drift_us / 1_000_000);
         if self.jump_seconds.is_some() {
-            self.since = now;
+            self.steady_since = now;
         }
-        now - self.since >= CLOCK_STEADY_TIME
+        now - self.steady_since >= CLOCK_STEADY_TIME
     }
 }
 
@@ -200,13 +202,13 @@ async fn clean_frequent(
     now: Option<Timestamp>,
     cursor: &mut AccountId,
 ) -> u64 {
-    let forgotten = delete_delivered(storage, cursor, IDLE_STEPS_PER_ROUND).await;
+    let delivered = delete_delivered(storage, cursor, IDLE_STEPS_PER_ROUND).await;
     let swept = sweep(storage, now).await;
     let ended = match now {
         Some(now) => end_subscriptions(storage, now).await,
         None => Ok(0),
     };
-    rows_or_warn("deleting delivered messages", forgotten)
+    rows_or_warn("deleting delivered messages", delivered)
         + rows_or_warn("deleting leftover rows", swept)
         + rows_or_warn("deleting expired pubsub subscriptions", ended)
 }
@@ -308,7 +310,7 @@ async fn expire_items(storage: &dyn Storage, now: Timestamp) -> Result<u64, Erro
         after = *last;
         for node in nodes {
             match expire_node_items(storage, node, now).await {
-                Ok(gone) => rows += gone,
+                Ok(deleted) => rows += deleted,
                 // A failure on one node must not stop the others.
                 Err(error) => {
                     tracing::warn!(%error, node, "cannot delete the expired items of a pubsub node; will retry");
@@ -323,7 +325,7 @@ async fn expire_node_items(storage: &dyn Storage, node: i64, now: Timestamp) -> 
     loop {
         match storage.pubsub_expire(node, ITEMS_PER_STEP, now).await? {
             0 => return Ok(rows),
-            gone => rows += gone,
+            deleted => rows += deleted,
         }
         tokio::time::sleep(PAUSE).await;
     }

@@ -25,11 +25,11 @@ pub struct Reloader {
     sources: Sources,
     config: watch::Sender<Arc<Config>>,
     log: LogControl,
-    before: Mutex<Vec<ReloadCallback>>,
+    callbacks: Mutex<Vec<ReloadCallback>>,
     /// Components that were added by command. Configured ones take precedence.
-    added: Mutex<Vec<ExternalComponent>>,
+    stored_components: Mutex<Vec<ExternalComponent>>,
     /// Hosts that were added by command.
-    hosts: Mutex<StoredHostList>,
+    stored_hosts: Mutex<StoredHostList>,
     /// Held from a read of those hosts until they are applied, so that an older list cannot replace a newer one.
     pub(crate) loading_hosts: tokio::sync::Mutex<()>,
     /// Serialises reloads, so that an older file cannot be installed last.
@@ -46,9 +46,9 @@ impl Reloader {
             opened_s2s: config.federation.enabled,
             config: watch::Sender::new(Arc::new(config)),
             log,
-            before: Mutex::default(),
-            added: Mutex::default(),
-            hosts: Mutex::default(),
+            callbacks: Mutex::default(),
+            stored_components: Mutex::default(),
+            stored_hosts: Mutex::default(),
             loading_hosts: tokio::sync::Mutex::default(),
             reloading: Mutex::default(),
         }
@@ -56,7 +56,7 @@ impl Reloader {
 
     /// Registers `callback`, which is called with each new configuration before it is published, and returns warnings.
     pub fn before(&self, callback: impl Fn(&Config) -> Vec<String> + Send + Sync + 'static) {
-        self.before.lock().push(Box::new(callback));
+        self.callbacks.lock().push(Box::new(callback));
     }
 
     /// Runs `work` with the current configuration, and blocks reloads meanwhile.
@@ -111,7 +111,7 @@ impl Reloader {
     /// Every problem found.
     pub fn reload(&self) -> Result<Reload, Error> {
         let _guard = self.reloading.lock();
-        let new = match self.sources.load().and_then(|new| self.complete(new)) {
+        let new = match self.sources.load().and_then(|new| self.with_stored(new)) {
             Ok(new) => new,
             Err(e) => {
                 tracing::error!("configuration not reloaded; keeping the old one: {e}");
@@ -144,12 +144,12 @@ impl Reloader {
 
     /// Adds the stored components and hosts to a newly loaded configuration. Fails if a served host would become invalid, for
     /// example because its traffic class is gone, or if the file adds a host that is being erased.
-    fn complete(&self, config: Config) -> Result<Config, Error> {
-        let config = with_components(config, &self.added.lock());
-        let (config, mut problems) = config.with_stored_hosts(&self.hosts.lock().hosts);
+    fn with_stored(&self, config: Config) -> Result<Config, Error> {
+        let config = with_components(config, &self.stored_components.lock());
+        let (config, mut problems) = config.with_stored_hosts(&self.stored_hosts.lock().hosts);
         let running = self.current();
         problems.retain(|name, _| running.host(name).is_some_and(|host| host.is_stored));
-        for row in &self.hosts.lock().hosts {
+        for row in &self.stored_hosts.lock().hosts {
             let name = &row.name;
             let is_new = config.host(name).is_some() && running.host(name).is_none();
             if is_new && row.state == StoredHostState::Erasing {
@@ -175,22 +175,22 @@ impl Reloader {
 
     /// The version of the stored hosts that is in effect.
     pub fn hosts_version(&self) -> Vec<u8> {
-        self.hosts.lock().version.clone()
+        self.stored_hosts.lock().version.clone()
     }
 
     /// Replaces the hosts that were added by command. This reads certificates, so it blocks.
     pub(crate) fn set_hosts(&self, list: StoredHostList) {
         let _guard = self.reloading.lock();
-        if *self.hosts.lock() != list {
+        if *self.stored_hosts.lock() != list {
             self.install(with_hosts((*self.current()).clone(), &list));
-            *self.hosts.lock() = list;
+            *self.stored_hosts.lock() = list;
         }
     }
 
     /// Publishes a configuration, and returns warnings.
     fn install(&self, new: Config) -> Vec<String> {
         let mut findings = Vec::new();
-        for callback in self.before.lock().iter() {
+        for callback in self.callbacks.lock().iter() {
             findings.extend(callback(&new));
         }
         for finding in &findings {
@@ -201,19 +201,19 @@ impl Reloader {
     }
 
     pub(crate) fn added_components(&self) -> Vec<ExternalComponent> {
-        self.added.lock().clone()
+        self.stored_components.lock().clone()
     }
 
     /// Replaces the components that were added by command.
-    pub(crate) fn add_components(&self, all: Vec<ExternalComponent>) {
+    pub(crate) fn set_components(&self, all: Vec<ExternalComponent>) {
         let _guard = self.reloading.lock();
-        let mut added = self.added.lock();
+        let mut added = self.stored_components.lock();
         let mut config = (*self.current()).clone();
         config.components.retain(|one| !added.contains(one));
         let config = with_components(config, &all);
         *added = all;
         drop(added);
-        let config = with_hosts(config, &self.hosts.lock());
+        let config = with_hosts(config, &self.stored_hosts.lock());
         self.install(config);
     }
 }

@@ -94,6 +94,7 @@ pub type Assignments = BTreeMap<String, Column>;
 pub(super) struct MappedColumn {
     pub index: usize,
     pub column: Column,
+    /// Among competing columns, the lowest rank wins.
     rank: usize,
 }
 
@@ -106,23 +107,24 @@ pub(super) struct Layout {
 impl Layout {
     pub fn new(table: &Table, assignments: &Assignments, host: &str) -> Result<Self, Failure> {
         let mut candidates = candidates(&table.header, assignments)?;
-        candidates.retain(|one| is_usable(one, table, host));
-        candidates.sort_by_key(|one| one.rank);
+        candidates.retain(|mapped| is_usable(mapped, table, host));
+        candidates.sort_by_key(|mapped| mapped.rank);
         let mut used: Vec<MappedColumn> = Vec::new();
-        for one in candidates {
-            // Equal rivals stay for `check` to report, or as two family names.
-            let keeps_equals = one.rank <= FIRST_HEADINGS.len() || one.column == Column::LastName;
-            let rival = used
+        for mapped in candidates {
+            // Competing columns of the same rank are both kept: `check` reports them, or they are two family names.
+            let keeps_equals =
+                mapped.rank <= FIRST_HEADINGS.len() || mapped.column == Column::LastName;
+            let competitor = used
                 .iter()
-                .find(|other| other.column.competes_with(one.column));
-            if rival.is_none_or(|rival| rival.rank == one.rank && keeps_equals) {
-                used.push(one);
+                .find(|other| other.column.competes_with(mapped.column));
+            if competitor.is_none_or(|competitor| competitor.rank == mapped.rank && keeps_equals) {
+                used.push(mapped);
             }
         }
-        used.sort_by_key(|one| one.index);
+        used.sort_by_key(|mapped| mapped.index);
         let is_family_name_first = used
             .iter()
-            .any(|one| is_among(table.header.cell(one.index), FAMILY_NAME_FIRST));
+            .any(|mapped| is_among(table.header.cell(mapped.index), FAMILY_NAME_FIRST));
         let mut layout = Self {
             used,
             is_family_name_first,

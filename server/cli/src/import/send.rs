@@ -60,7 +60,7 @@ pub async fn all(job: Job<'_>, staging: &mut Staging) -> Result<Removals, Failur
         for same_rank in page.chunk_by(Staged::has_rank_of) {
             stream::iter(same_rank)
                 .map(Ok)
-                .try_for_each_concurrent(at_once, |staged| sender.owner(staged))
+                .try_for_each_concurrent(at_once, |staged| sender.send_owner(staged))
                 .await?;
         }
         page = (sender.staging.borrow()).owners(page.last(), OWNERS_PER_PAGE)?;
@@ -115,9 +115,9 @@ impl Sender<'_> {
         self.bar.borrow_mut().show(self.done.get());
     }
 
-    async fn owner(&self, staged: &Staged) -> Result<(), Failure> {
+    async fn send_owner(&self, staged: &Staged) -> Result<(), Failure> {
         let keep = kinds_to_keep(self.job, &self.staging.borrow(), &staged.owner)?;
-        if staged.owner.name.is_empty() || self.batches(staged, &keep).await? {
+        if staged.owner.name.is_empty() || self.send_batches(staged, &keep).await? {
             self.files_and_groups(staged).await?;
         }
         self.advance(OWNER_WEIGHT);
@@ -137,7 +137,7 @@ impl Sender<'_> {
     }
 
     /// Sends all of an owner's records but its uploads. Returns false if the server refuses the owner.
-    async fn batches(&self, staged: &Staged, keep: &[Kind]) -> Result<bool, Failure> {
+    async fn send_batches(&self, staged: &Staged, keep: &[Kind]) -> Result<bool, Failure> {
         let owner = address(&staged.owner);
         let mut cursor = Cursor::new(staged, Kind::Account..=Kind::Offline);
         while !cursor.is_done() {
@@ -145,7 +145,7 @@ impl Sender<'_> {
             if let (Some(Record::Account(account)), Some(origin)) =
                 (records.first_mut(), origins.first())
             {
-                self.prepare(&staged.owner, account, *origin)?;
+                self.set_keys(&staged.owner, account, *origin)?;
             }
             let batch = ImportBatch {
                 owner: owner.clone(),
@@ -161,12 +161,18 @@ impl Sender<'_> {
                 self.staging.borrow_mut().reject(&cursor, reason)?;
                 return Ok(false);
             }
-            self.settle(&staged.owner, &origins, &outcome)?;
+            self.record_outcome(&staged.owner, &origins, &outcome)?;
         }
         Ok(true)
     }
 
-    fn prepare(&self, owner: &Owner, account: &mut Account, origin: Origin) -> Result<(), Failure> {
+    /// Replaces an account's password with keys, and reports an account that ends up without any.
+    fn set_keys(
+        &self,
+        owner: &Owner,
+        account: &mut Account,
+        origin: Origin,
+    ) -> Result<(), Failure> {
         let derived = derive_keys(self.job.config, account, &address(owner));
         let host = self.job.config.host(&owner.host);
         match derived {
@@ -186,17 +192,18 @@ impl Sender<'_> {
         Ok(())
     }
 
-    fn settle(
+    /// Records the server's answer to a batch in the report. The indexes in `outcome` refer to `origins`.
+    fn record_outcome(
         &self,
         owner: &Owner,
         origins: &[Origin],
         outcome: &ImportOutcome,
     ) -> Result<(), Failure> {
-        let default_fate = outcome
+        let default_result = outcome
             .refused
             .as_deref()
             .map_or(RecordOutcome::Unchanged, RecordOutcome::Skipped);
-        let mut fates = vec![default_fate; origins.len()];
+        let mut results = vec![default_result; origins.len()];
         let stored = outcome
             .stored
             .iter()
@@ -205,13 +212,13 @@ impl Sender<'_> {
             .skipped
             .iter()
             .map(|skip| (skip.index, RecordOutcome::Skipped(&skip.reason)));
-        for (index, fate) in stored.chain(skipped) {
-            if let Some(slot) = fates.get_mut(index as usize) {
-                *slot = fate;
+        for (index, result) in stored.chain(skipped) {
+            if let Some(slot) = results.get_mut(index as usize) {
+                *slot = result;
             }
         }
-        for (origin, fate) in origins.iter().zip(fates) {
-            self.staging.borrow_mut().settle(owner, *origin, fate)?;
+        for (origin, result) in origins.iter().zip(results) {
+            self.staging.borrow_mut().settle(owner, *origin, result)?;
         }
         for note in &outcome.notes {
             if let Some(origin) = origins.get(note.index as usize) {
@@ -237,13 +244,13 @@ impl Sender<'_> {
             let (records, origins) = self.staging.borrow().batch(&mut cursor)?;
             for (record, origin) in records.into_iter().zip(origins) {
                 let outcome = match record {
-                    Record::Upload(upload) => self.file(owner, upload).await?,
+                    Record::Upload(upload) => self.send_file(owner, upload).await?,
                     Record::Group {
                         name,
                         members,
                         viewers,
                     } => {
-                        let outcome = self.group(&owner.host, &name, &members).await?;
+                        let outcome = self.send_group(&owner.host, &name, &members).await?;
                         if outcome.refused.is_none() {
                             names.insert(viewers.id.clone(), name.clone());
                             groups.push((format!("{name}@{}", owner.host), viewers));
@@ -252,7 +259,7 @@ impl Sender<'_> {
                     }
                     _ => continue,
                 };
-                self.settle(owner, &[origin], &outcome)?;
+                self.record_outcome(owner, &[origin], &outcome)?;
             }
         }
         for (group, viewers) in groups {
@@ -299,7 +306,7 @@ impl Sender<'_> {
         }
     }
 
-    async fn file(&self, owner: &Owner, upload: Upload) -> Result<ImportOutcome, Failure> {
+    async fn send_file(&self, owner: &Owner, upload: Upload) -> Result<ImportOutcome, Failure> {
         let mut request = ImportFile {
             owner: address(owner),
             upload,
@@ -337,7 +344,7 @@ impl Sender<'_> {
     }
 
     /// Creates a shared group, or adds the members that it lacks.
-    async fn group(
+    async fn send_group(
         &self,
         host: &str,
         name: &str,

@@ -51,13 +51,13 @@ pub(super) async fn require(
     request: Request,
     next: Next,
 ) -> Response {
-    let wanted = request.uri().path_and_query().map(|url| url.as_str());
-    let wanted = wanted
+    let target = request.uri().path_and_query().map(|url| url.as_str());
+    let target = target
         .filter(|url| *url != HOME)
         .unwrap_or_default()
         .to_owned();
     let Some(ticket) = internal.sessions.ticket(request.headers()) else {
-        return Redirect::to(&url(PATH, &[("next", wanted.as_str())])).into_response();
+        return Redirect::to(&url(PATH, &[("next", target.as_str())])).into_response();
     };
     let caller = match internal.session_caller(&ticket, peer).await {
         Ok(caller) => caller,
@@ -65,7 +65,7 @@ pub(super) async fn require(
             return refusal(
                 &internal,
                 &failure,
-                Form::from([("next".to_owned(), wanted)]),
+                Form::from([("next".to_owned(), target)]),
             );
         }
     };

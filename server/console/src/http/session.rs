@@ -182,12 +182,12 @@ impl Internal {
         };
         let is_degraded = matches!(*self.lifecycle.readiness().borrow(), Readiness::Degraded(_));
         let check = has_ended(&parts, ticket, peer);
-        let verdict = if is_degraded {
+        let is_ended = if is_degraded {
             timeout(DEGRADED_TIMEOUT, check).await.ok().flatten()
         } else {
             check.await
         };
-        let Some(grant) = grant.filter(|_| verdict != Some(true)) else {
+        let Some(grant) = grant.filter(|_| is_ended != Some(true)) else {
             self.end_session(&parts, ticket).await;
             return Err(ended());
         };

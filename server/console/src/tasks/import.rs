@@ -100,11 +100,11 @@ pub(super) async fn run(visit: &Visit, entered: &SubmittedForm) -> Result<Outcom
     let columns = tasks::compute(move || spreadsheet::describe(&csv, &host, &assigned)).await?;
     let mut reading = reading_form(visit, entered, &columns);
     match visit.call(input).await {
-        Ok(found) => {
-            let page = preview(visit, entered, &found, problem);
+        Ok(result) => {
+            let page = preview(visit, entered, &result, problem);
             show(with_rows(
                 page.section(Section::new("Columns", reading).class("card columns")),
-                &found,
+                &result,
             ))
         }
         Err(failure) if failure.kind == FailureKind::Usage => {
@@ -185,14 +185,14 @@ fn reading_form(visit: &Visit, entered: &SubmittedForm, columns: &[ColumnInfo]) 
     next_step(visit, entered, "Update preview", fields)
 }
 
-fn preview(visit: &Visit, entered: &SubmittedForm, found: &ImportedUsers, problem: Prose) -> Page {
-    if found.changes.is_empty() && found.groups.is_empty() && found.leavers.is_empty() {
-        let page = Page::new("Nothing to import", &found.summary());
+fn preview(visit: &Visit, entered: &SubmittedForm, result: &ImportedUsers, problem: Prose) -> Page {
+    if result.changes.is_empty() && result.groups.is_empty() && result.leavers.is_empty() {
+        let page = Page::new("Nothing to import", &result.summary());
         return page
             .action(Some(Action::link("Accounts", accounts_page(visit))))
-            .section(warnings(found));
+            .section(warnings(result));
     }
-    let mut fields = confirmations(found);
+    let mut fields = confirmations(result);
     if entered.is_on("confirmed") {
         for field in &mut fields {
             field.refill(&entered.values.all(&field.name));
@@ -200,8 +200,8 @@ fn preview(visit: &Visit, entered: &SubmittedForm, found: &ImportedUsers, proble
     }
     fields.push(Field::new("confirmed", "", "1").control("hidden"));
     let fixed = Details::new([
-        ("New groups", text(found.new_groups.join(", "))),
-        ("Columns not used", text(found.ignored_columns.join(", "))),
+        ("New groups", text(result.new_groups.join(", "))),
+        ("Columns not used", text(result.ignored_columns.join(", "))),
     ]);
     let form = Form {
         problem,
@@ -210,14 +210,14 @@ fn preview(visit: &Visit, entered: &SubmittedForm, found: &ImportedUsers, proble
     };
     Page::new(
         "Preview",
-        &format!("Nothing has been saved yet. {}", found.summary()),
+        &format!("Nothing has been saved yet. {}", result.summary()),
     )
-    .section(warnings(found))
+    .section(warnings(result))
     .section(Section::new("", form).class("card confirmations"))
 }
 
 /// A checkbox for each group and each leaver. The proposed ones are selected.
-fn confirmations(found: &ImportedUsers) -> Vec<Field> {
+fn confirmations(result: &ImportedUsers) -> Vec<Field> {
     let mut groups = Field::new("groups", "Change these groups", "")
         .control("checkboxes")
         .help("Each group keeps its room. Nobody joins or leaves a group that is not selected.");
@@ -228,14 +228,14 @@ fn confirmations(found: &ImportedUsers) -> Vec<Field> {
     )
     .control("checkboxes")
     .help("They can no longer log in. Nothing is deleted, and you can enable them again.");
-    for one in &found.groups {
+    for one in &result.groups {
         let field = match one.kind {
             GroupChangeKind::Absent => &mut leavers,
             _ => &mut groups,
         };
         field.add_choice(&one.group, &one.describe(), one.is_confirmed);
     }
-    let mut sorted = Vec::from_iter(&found.leavers);
+    let mut sorted = Vec::from_iter(&result.leavers);
     sorted.sort_by_key(|one| (!one.is_confirmed, &one.groups));
     for one in sorted {
         let words = one
@@ -251,10 +251,10 @@ fn confirmations(found: &ImportedUsers) -> Vec<Field> {
         );
     }
     let mut fields = vec![groups, leavers];
-    if !found.possible_namesakes.is_empty() {
+    if !result.possible_namesakes.is_empty() {
         let help = format!(
             "Only a name links these accounts to a row in another group: {}. If a row is a newcomer, give it a `User name`.",
-            found.possible_namesakes.join(", ")
+            result.possible_namesakes.join(", ")
         );
         fields.push(
             Field::checkbox("names", "These are the same people, not namesakes", false).help(&help),
@@ -285,9 +285,9 @@ fn finished(visit: &Visit, done: &ImportedUsers) -> Page {
     page.section(warnings(done))
 }
 
-fn warnings(found: &ImportedUsers) -> Option<Section> {
+fn warnings(result: &ImportedUsers) -> Option<Section> {
     let lines = Vec::from_iter(
-        found
+        result
             .warnings
             .iter()
             .map(|one| format!("{}.", capitalized(one))),
@@ -297,13 +297,13 @@ fn warnings(found: &ImportedUsers) -> Option<Section> {
 }
 
 /// Adds the tables of the skipped and the changed rows.
-fn with_rows(page: Page, found: &ImportedUsers) -> Page {
-    let skipped = found
+fn with_rows(page: Page, result: &ImportedUsers) -> Page {
+    let skipped = result
         .skipped
         .iter()
         .map(|row| [text(&row.reason), cell::number(row.line)]);
     let skipped = Section::new("Skipped rows", Table::new(&["Reason", "Line"], skipped, ""));
-    let rows = found.changes.iter().map(|one| {
+    let rows = result.changes.iter().map(|one| {
         let state = if one.is_new {
             cell::badge(Tone::Good, "New")
         } else if one.leaves.is_empty() {
@@ -328,6 +328,6 @@ fn with_rows(page: Page, found: &ImportedUsers) -> Page {
         rows,
         "Everybody in this file is already on the server.",
     );
-    page.section((!found.skipped.is_empty()).then_some(skipped))
+    page.section((!result.skipped.is_empty()).then_some(skipped))
         .section(Section::new("People", changes))
 }

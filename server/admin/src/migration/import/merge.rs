@@ -135,8 +135,8 @@ async fn merge(owner: &mut Owner<'_>, value: &Value, mark: &[u8]) -> Result<bool
     }
     // Keys of an account whose import was interrupted may be overwritten: that import may have stored them, with another salt, and
     // not their mark.
-    let is_ours = value.key == Key::Credentials && owner.is_unfinished;
-    if !is_as_imported(&value.key, current.as_deref(), imported)? && !is_ours {
+    let may_overwrite = value.key == Key::Credentials && owner.is_unfinished;
+    if !is_as_imported(&value.key, current.as_deref(), imported)? && !may_overwrite {
         let reason = match value.key {
             Key::Credentials => "its password was set or changed on Eider, which keeps that one",
             _ => "it was set or changed on Eider, which keeps its own version",
@@ -158,8 +158,11 @@ pub(super) async fn values(
         return Ok(());
     }
     let keys: Vec<String> = values.iter().map(|value| encode(&value.key)).collect();
-    let known = owner.storage.import_marks(owner.id, &keys).await?;
-    let known: HashMap<_, _> = known.into_iter().map(|one| (one.key, one.digest)).collect();
+    let previous = owner.storage.import_marks(owner.id, &keys).await?;
+    let previous: HashMap<_, _> = previous
+        .into_iter()
+        .map(|mark| (mark.key, mark.digest))
+        .collect();
     let mut marks = BTreeMap::new();
     for (value, key) in values.iter().zip(keys) {
         if key.len() > KEY_BYTES_MAX {
@@ -173,7 +176,7 @@ pub(super) async fn values(
             );
             continue;
         }
-        let imported = known.get(&key).cloned().unwrap_or_default();
+        let imported = previous.get(&key).cloned().unwrap_or_default();
         let fingerprint = digest_of(value.fingerprint.as_deref());
         if imported.get(DIGEST_BYTES..) == Some(&fingerprint[..]) && !fingerprint.is_empty() {
             marks.insert(key, imported);

@@ -74,7 +74,7 @@ fn address_account_message(
     stanza: Stanza,
 ) -> Result<(Stanza, Jid, bool), String> {
     let own = owner.jid.to_jid();
-    let given = old
+    let stored_peer = old
         .message
         .peer
         .as_deref()
@@ -91,12 +91,12 @@ fn address_account_message(
             let to = stanza
                 .to()
                 .cloned()
-                .or(given)
+                .or(stored_peer)
                 .unwrap_or_else(|| own.clone());
             (stanza.addressed(&from.unwrap_or(own), &to), to)
         }
         (false, from) => {
-            let from = from.or(given).ok_or("it has no sender")?;
+            let from = from.or(stored_peer).ok_or("it has no sender")?;
             let to = stanza.to().cloned().unwrap_or(own);
             (stanza.addressed(&from, &to), from)
         }
@@ -104,20 +104,20 @@ fn address_account_message(
     Ok((stanza, other, is_outgoing))
 }
 
-/// Adds a message to a commit, as a row with the time `at`.
+/// Adds a message to a commit, as a row with the time `at`. Only rooms have `occupant_ids`.
 fn add(
     owner: &Owner<'_>,
-    speakers: Option<&ImportedOccupantIds>,
+    occupant_ids: Option<&ImportedOccupantIds>,
     old: &OldMessage<'_>,
     at: Timestamp,
     commit: &mut Commit,
 ) -> Result<(), String> {
     let (by, message) = (owner.jid.as_str(), old.message);
     let stanza = convert::stanza(&message.xml, Kind::Message, &owner.config.limits)?;
-    let (stanza, peer, outgoing) = match speakers {
-        Some(speakers) => {
+    let (stanza, peer, outgoing) = match occupant_ids {
+        Some(occupant_ids) => {
             let sender = message.peer.as_deref().and_then(|peer| address(peer).ok());
-            let (stanza, sender) = speakers.reflected(&stanza, sender)?;
+            let (stanza, sender) = occupant_ids.reflected(&stanza, sender)?;
             (stanza, sender, false)
         }
         None => address_account_message(owner, old, stanza)?,
@@ -128,11 +128,11 @@ fn add(
     let id = id.map(|id| stanza_id::fragment(by, &id));
     // An offline message without a time is delivered with that of the import.
     let sent = convert::time((message.is_dated() || !old.is_offline).then_some(message.at));
-    let is_delayed = speakers.is_some() && stanza.has("delay", ns::DELAY);
+    let is_delayed = occupant_ids.is_some() && stanza.has("delay", ns::DELAY);
     let delay = (sent != at && !is_delayed).then(|| delay::fragment(by, sent.0));
     let is_replaced = |child: &Child<'_>| {
         stanza_id::is_by(child, by)
-            || (speakers.is_none() && delay::is_by_host(child, owner.jid.domain()))
+            || (occupant_ids.is_none() && delay::is_by_host(child, owner.jid.domain()))
     };
     let mut stored = stanza.rewrite().strip(&is_replaced);
     for fragment in id.iter().chain(&delay) {
@@ -177,12 +177,12 @@ pub(super) async fn store(
     }
     let storage = owner.storage;
     // Offline messages get their import marks first, so that a crash leaves none unmarked. The digest is not used.
-    let waiting = messages.iter().filter(|old| old.is_offline);
-    let waiting: BTreeMap<_, _> = waiting
+    let offline = messages.iter().filter(|old| old.is_offline);
+    let offline: BTreeMap<_, _> = offline
         .map(|old| (encode(&Key::Offline(old.key.clone())), vec![1]))
         .collect();
-    if !waiting.is_empty() {
-        let marks = waiting
+    if !offline.is_empty() {
+        let marks = offline
             .into_iter()
             .map(|(key, digest)| ImportMark { key, digest });
         storage
@@ -190,15 +190,15 @@ pub(super) async fn store(
             .await?;
     }
     let keys: Vec<String> = messages.iter().map(|old| old.key.clone()).collect();
-    let known = storage.import_positions(owner.id, &keys).await?;
-    let known: HashSet<String> = known.into_iter().map(|(key, _)| key).collect();
+    let imported = storage.import_positions(owner.id, &keys).await?;
+    let imported: HashSet<String> = imported.into_iter().map(|(key, _)| key).collect();
     let mut seen = HashSet::new();
     messages.retain(|old| {
         let is_first = seen.insert(old.key.clone());
         if !is_first {
             outcome.skip(old.index, "an earlier message has the same id".to_owned());
         }
-        is_first && !known.contains(&old.key)
+        is_first && !imported.contains(&old.key)
     });
     if messages.is_empty() {
         return Ok(());
@@ -222,7 +222,7 @@ async fn store_new(
     outcome: &mut ImportOutcome,
 ) -> Result<(), Error> {
     let storage = owner.storage;
-    let speakers = match &owner.values {
+    let occupant_ids = match &owner.values {
         Values::Room(room) => {
             Some(ImportedOccupantIds::load(storage, &owner.jid, owner.id, &room.settings).await?)
         }
@@ -242,9 +242,15 @@ async fn store_new(
         let at = convert::time(Some(old.message.at)).max(not_before);
         let is_late = not_after.is_some_and(|live| at > live) || (old.is_offline && is_in_use);
         let added = if is_late {
-            add(owner, speakers.as_ref(), old, clock::timestamp(), &mut late)
+            add(
+                owner,
+                occupant_ids.as_ref(),
+                old,
+                clock::timestamp(),
+                &mut late,
+            )
         } else {
-            add(owner, speakers.as_ref(), old, at, &mut history).map(|()| not_before = at)
+            add(owner, occupant_ids.as_ref(), old, at, &mut history).map(|()| not_before = at)
         };
         match added {
             Ok(()) => outcome.stored.push(old.index),

@@ -160,7 +160,7 @@ async fn claim(
     }
     let (id, values) = found.ok_or_else(was_removed)?;
     let is_unfinished = is_new || mark.as_deref() == Some(CREATING);
-    let is_ours = match &values {
+    let may_write = match &values {
         _ if is_new => true,
         // A trusted account was added by an administrator or an interrupted import, not registered by a user.
         Values::Account(account) => {
@@ -169,7 +169,7 @@ async fn claim(
         }
         Values::Room(room) => is_unfinished && room.has_placeholder_owner(),
     };
-    if !is_ours {
+    if !may_write {
         return Err(format!("{jid} exists on Eider, and may be somebody else's; remove it, and import with --recreate").into());
     }
     if !is_unfinished {
@@ -212,6 +212,7 @@ impl<'a> Owner<'a> {
         let (jid, host) = locate(config, &batch.owner, batch.is_room)?;
         let is_erased = erased.has(jid.as_str());
         let (id, values, is_unfinished) = claim(storage, host, &jid, batch, is_erased).await?;
+        // The first record of the batch is the one that has created the owner.
         let has_first = is_unfinished && !batch.records.is_empty();
         outcome.stored.extend(has_first.then_some(0));
         Ok(Owner {

@@ -197,12 +197,10 @@ async fn put_node(
     };
     let node = find_or_create_node(storage, limits, service, name, text).await?;
     if node.config != text.as_bytes() {
-        let (keep, along) = (
-            retention(&super::merge::decode(text)?, limits),
-            PubsubExtraChanges::default(),
-        );
+        let keep = retention(&super::merge::decode(text)?, limits);
+        let none = PubsubExtraChanges::default();
         storage
-            .pubsub_configure(service, node.id, text.as_bytes(), node.version, keep, along)
+            .pubsub_configure(service, node.id, text.as_bytes(), node.version, keep, none)
             .await?;
     }
     Ok(())
@@ -221,17 +219,17 @@ async fn publish(
         ..NodeConfig::default()
     };
     let node = find_or_create_node(storage, limits, service, name, &encode(&owner_only)).await?;
-    let terms = PublishConditions {
+    let conditions = PublishConditions {
         keep: retention(&config_of(&node), limits),
         version: node.version,
         service_bytes: limits.pep_bytes,
         replaces_others: true,
     };
-    if terms.keep.items == 0 {
+    if conditions.keep.items == 0 {
         return Err("its node does not store items".to_owned().into());
     }
     storage
-        .pubsub_publish(service, node.id, &item, terms, None)
+        .pubsub_publish(service, node.id, &item, conditions, None)
         .await?;
     Ok(())
 }
@@ -244,7 +242,7 @@ pub(super) async fn put(
     text: Option<&str>,
     at: Timestamp,
 ) -> Result<(), Problem> {
-    let (name, other) = match (key, text) {
+    let (name, id_or_jid) = match (key, text) {
         (Key::Node(name), _) => {
             return put_node(storage, limits, service, name.as_str(), text).await;
         }
@@ -259,18 +257,18 @@ pub(super) async fn put(
             return publish(storage, limits, service, name.as_str(), item).await;
         }
         (
-            Key::Item(name, other)
-            | Key::NodeAffiliation(name, other)
-            | Key::NodeSubscriber(name, other),
+            Key::Item(name, id_or_jid)
+            | Key::NodeAffiliation(name, id_or_jid)
+            | Key::NodeSubscriber(name, id_or_jid),
             _,
-        ) => (name, other),
+        ) => (name, id_or_jid),
         _ => return Err("it does not belong to an account".to_owned().into()),
     };
     let node = storage.pubsub_node(service, name).await?;
     let node = node.ok_or_else(|| "its node does not exist".to_owned())?.id;
     let relation = PubsubRelation {
         node: name.clone(),
-        jid: other.clone(),
+        jid: id_or_jid.clone(),
         subid: String::new(),
         state: text.unwrap_or("none").to_owned(),
         options: Bytes::new(),
@@ -287,7 +285,7 @@ pub(super) async fn put(
         }
         (Key::NodeSubscriber(..), None) => {
             _ = storage
-                .pubsub_unsubscribe(service, node, other, None)
+                .pubsub_unsubscribe(service, node, id_or_jid, None)
                 .await?
         }
         _ => {

@@ -115,8 +115,9 @@ impl Tracker {
                 let summary = condition.summary.replace("{value}", &format!("{value:.0}"));
                 let summary = summary.replace("{subject}", subject);
                 let since = pending.get(&key).copied().unwrap_or(now.instant);
-                if let Some((alert, held)) = self.firing.get_mut(&key) {
-                    (alert.summary, *held) = (summary, now.instant);
+                if let Some((alert, last_held)) = self.firing.get_mut(&key) {
+                    alert.summary = summary;
+                    *last_held = now.instant;
                 } else if has_passed(since, options.seconds(condition)) {
                     let alert = Alert {
                         name: condition.name.to_owned(),
@@ -135,8 +136,9 @@ impl Tracker {
                 }
             }
         }
-        self.firing.retain(|_, (alert, held)| {
-            let has_ended = *held != now.instant && has_passed(*held, options.clear_seconds);
+        self.firing.retain(|_, (alert, last_held)| {
+            let has_ended =
+                *last_held != now.instant && has_passed(*last_held, options.clear_seconds);
             if has_ended {
                 let (state, alert) = (State::Resolved, alert.clone());
                 changes.push(Change { state, alert });

@@ -133,11 +133,11 @@ impl Route {
         }
         let since = attempt.first_at.minus_seconds(SKEW_SECONDS);
         let stanza = Stanza::from_element(&message.clone().with_attr("from", self.sender.as_str()));
-        let leaves_trace = hints::is_kept(&stanza) && self.keeps_messages(context).await?;
+        let would_be_stored = hints::is_kept(&stanza) && self.keeps_messages(context).await?;
         if self.is_stored(context, &stanza, since).await? {
             return Ok(());
         }
-        if attempt.is_repeat && !leaves_trace {
+        if attempt.is_repeat && !would_be_stored {
             return Err(cannot_tell());
         }
         self.send(context, message, Some(since)).await

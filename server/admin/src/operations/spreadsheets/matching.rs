@@ -1,4 +1,4 @@
-//! Makes groups match a list: proposes what becomes of each group and who has left, and keeps to what is confirmed.
+//! Makes groups match a list: proposes what becomes of each group and who has left, and applies only what is confirmed.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -14,9 +14,10 @@ struct Matching<'a> {
     input: &'a UserImport,
     accounts: &'a HostAccounts,
     listed: Listed,
-    /// The accounts that have a row.
-    present: HashSet<String>,
+    with_row: HashSet<String>,
+    /// For each account, the indexes of its groups.
     memberships: HashMap<String, Vec<usize>>,
+    /// The name under which each group continues in the list, if it does.
     successors: Vec<Option<String>>,
     kinds: Vec<GroupChangeKind>,
     is_confirmed: Vec<bool>,
@@ -48,27 +49,27 @@ pub(super) fn apply(
         .listed
         .values_mut()
         .for_each(|listed| listed.retain(|one| !accounts.administrators.contains(one)));
-    let doubtful = sheet
+    let namesakes = sheet
         .people
         .iter()
         .filter(|person| matching.may_be_namesake(person));
     let mut result = ImportedUsers {
-        possible_namesakes: doubtful.map(|person| person.account.clone()).collect(),
+        possible_namesakes: namesakes.map(|person| person.account.clone()).collect(),
         leavers: matching.leavers(&sheet.disabled, groups)?,
         ..ImportedUsers::default()
     };
     sheet
         .warnings
-        .extend(matching.kept_warning(&result.leavers));
+        .extend(matching.unconfirmed_warning(&result.leavers));
     result.groups = matching.change_groups(groups, &result.leavers, year);
-    let closed = matching.closed_names(groups)?;
+    let blocked = matching.blocked_names(groups)?;
     for person in &mut sheet.people {
-        person.groups.retain(|name| !closed.contains(name));
+        person.groups.retain(|name| !blocked.contains(name));
     }
     for change in result
         .groups
         .iter()
-        .filter(|one| !one.is_confirmed && closed.contains(&one.group))
+        .filter(|one| !one.is_confirmed && blocked.contains(&one.group))
     {
         sheet.warnings.push(format!(
             "the group {} is not confirmed, so nobody joins or leaves it",
@@ -101,31 +102,31 @@ impl<'a> Matching<'a> {
             input,
             accounts,
             listed: succession::listed(people),
-            present: people.iter().map(|person| person.account.clone()).collect(),
+            with_row: people.iter().map(|person| person.account.clone()).collect(),
             memberships: succession::memberships(groups),
             successors: succession::successors(groups, people),
             kinds: Vec::new(),
             is_confirmed: Vec::new(),
         };
-        let mut named: HashSet<&String> = input.confirm_groups.iter().collect();
-        let leaving: HashSet<&String> = input.confirm_leavers.iter().collect();
+        let mut to_confirm: HashSet<&String> = input.confirm_groups.iter().collect();
+        let confirmed_leavers: HashSet<&String> = input.confirm_leavers.iter().collect();
         for (group, successor) in groups.iter().zip(&matching.successors) {
             let kind = match successor {
                 Some(name) if *name == group.name => GroupChangeKind::Update,
                 Some(_) => GroupChangeKind::Rename,
                 None if matching.listed.contains_key(&group.name) => GroupChangeKind::Retire,
-                None if group.members.is_disjoint(&matching.present) => GroupChangeKind::Absent,
+                None if group.members.is_disjoint(&matching.with_row) => GroupChangeKind::Absent,
                 None => GroupChangeKind::Unlisted,
             };
-            let is_named = named.remove(&group.name);
+            let is_named = to_confirm.remove(&group.name);
             matching.is_confirmed.push(match kind {
                 // An unlisted group is absent after its change, and repeating that confirmation must disable nobody.
-                GroupChangeKind::Absent => leaving.contains(&group.name),
+                GroupChangeKind::Absent => confirmed_leavers.contains(&group.name),
                 _ => is_named || (kind.is_proposed() && input.accepts_proposal()),
             });
             matching.kinds.push(kind);
         }
-        match named.iter().min() {
+        match to_confirm.iter().min() {
             Some(name) => Err(
                 Failure::usage(format!("there is no group {name:?} to confirm"))
                     .hint("preview the list again"),
@@ -138,7 +139,8 @@ impl<'a> Matching<'a> {
         self.memberships.get(account).map_or(&[], Vec::as_slice)
     }
 
-    /// Whether a row has only its name in common with an account: it is listed in a new group, and has not come with its old one.
+    /// Whether a row might be another person with the account's name. It was matched only by name and is listed in a new group,
+    /// and the account either leaves one of its groups, or has none but has been used.
     fn may_be_namesake(&self, person: &Person) -> bool {
         let Some(info) = self
             .accounts
@@ -152,31 +154,32 @@ impl<'a> Matching<'a> {
         let successors = own
             .iter()
             .filter_map(|index| self.successors[*index].as_ref());
-        let kept = successors
+        let staying_in = successors
             .filter(|name| self.listed[*name].contains(&person.account))
             .count();
         // An unused account without a group can be left from an interrupted import.
         let is_used = info.last_login.is_some() || info.last_seen.is_some();
-        kept < person.groups.len() && (kept < own.len() || (own.is_empty() && is_used))
+        staying_in < person.groups.len() && (staying_in < own.len() || (own.is_empty() && is_used))
     }
 
     /// The enabled accounts that have no row, or a disabled one.
     fn leavers(&self, disabled: &[Person], groups: &[Group]) -> Result<Vec<Leaver>, Failure> {
-        let marked: HashSet<&String> = disabled.iter().map(|person| &person.account).collect();
-        let named = self
+        let disabled_rows: HashSet<&String> =
+            disabled.iter().map(|person| &person.account).collect();
+        let to_confirm = self
             .input
             .confirm_leavers
             .iter()
             .map(|one| crate::address::normal_form(one));
-        let mut named: HashSet<String> = named.collect();
+        let mut to_confirm: HashSet<String> = to_confirm.collect();
         for (group, kind) in groups.iter().zip(&self.kinds) {
             if *kind == GroupChangeKind::Absent {
-                named.remove(&crate::address::normal_form(&group.name));
+                to_confirm.remove(&crate::address::normal_form(&group.name));
             }
         }
         let mut leavers = Vec::new();
         for (account, info) in &self.accounts.all {
-            if self.present.contains(account) || self.accounts.administrators.contains(account) {
+            if self.with_row.contains(account) || self.accounts.administrators.contains(account) {
                 continue;
             }
             let own = self.groups_of(account);
@@ -185,13 +188,13 @@ impl<'a> Matching<'a> {
                 own.iter()
                     .filter(|index| self.kinds[**index] == GroupChangeKind::Absent),
             );
-            let is_missed =
+            let is_missing =
                 absent.is_empty() && own.iter().any(|index| self.kinds[*index].is_proposed());
             let is_proposed =
-                (is_missed || marked.contains(account)) && self.input.accepts_proposal();
+                (is_missing || disabled_rows.contains(account)) && self.input.accepts_proposal();
             let leaves_with_group =
                 !absent.is_empty() && absent.iter().all(|index| self.is_confirmed[**index]);
-            let is_confirmed = named.remove(account) || is_proposed || leaves_with_group;
+            let is_confirmed = to_confirm.remove(account) || is_proposed || leaves_with_group;
             if info.enabled {
                 leavers.push(Leaver {
                     account: account.clone(),
@@ -204,7 +207,7 @@ impl<'a> Matching<'a> {
                 });
             }
         }
-        match named.iter().min() {
+        match to_confirm.iter().min() {
             Some(account) => Err(Failure::usage(format!(
                 "{account} cannot be a leaver: it is in the list, is an administrator, or is neither an address nor a group"
             ))),
@@ -213,15 +216,15 @@ impl<'a> Matching<'a> {
     }
 
     /// A warning about the members of confirmed groups who have no row, but are not confirmed as leavers.
-    fn kept_warning(&self, leavers: &[Leaver]) -> Option<String> {
-        let mut kept = leavers.iter().filter(|one| {
+    fn unconfirmed_warning(&self, leavers: &[Leaver]) -> Option<String> {
+        let mut staying = leavers.iter().filter(|one| {
             let own = self.groups_of(&one.account);
             !one.is_confirmed && own.iter().any(|index| self.is_confirmed[*index])
         });
-        let first = &kept.next()?.account;
+        let first = &staying.next()?.account;
         Some(format!(
             "members who are not in the list, but stay enabled and in their groups: {}, such as {first}",
-            1 + kept.count()
+            1 + staying.count()
         ))
     }
 
@@ -309,19 +312,19 @@ impl<'a> Matching<'a> {
             .get(member)
             .is_some_and(|info| !info.enabled);
         match listed {
-            None => self.present.contains(member),
-            Some(listed) if self.present.contains(member) => !listed.contains(member),
+            None => self.with_row.contains(member),
+            Some(listed) if self.with_row.contains(member) => !listed.contains(member),
             Some(_) => is_disabled || leavers.get(member) == Some(&true),
         }
     }
 
     /// The listed groups that nobody may join, because they depend on a group that is not confirmed.
-    fn closed_names(&self, groups: &[Group]) -> Result<HashSet<String>, Failure> {
+    fn blocked_names(&self, groups: &[Group]) -> Result<HashSet<String>, Failure> {
         let renamed = groups
             .iter()
             .filter_map(|group| Some((&group.name, group.former_name()?)));
         let renamed = BTreeMap::from_iter(renamed);
-        let mut closed = HashSet::new();
+        let mut blocked = HashSet::new();
         for (index, group) in groups.iter().enumerate() {
             if self.is_confirmed[index] || group.from_directory || !self.kinds[index].is_proposed()
             {
@@ -333,9 +336,9 @@ impl<'a> Matching<'a> {
                     "{old} can become {name} only if the change of {name} is confirmed too"
                 )));
             }
-            closed.insert(name.clone());
-            closed.extend(self.successors[index].clone());
+            blocked.insert(name.clone());
+            blocked.extend(self.successors[index].clone());
         }
-        Ok(closed)
+        Ok(blocked)
     }
 }

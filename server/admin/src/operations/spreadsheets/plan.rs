@@ -222,7 +222,7 @@ impl Plan {
         Ok(Some(group.name.clone()))
     }
 
-    /// Renames each group after the one that has its new name: 6a becomes 7a before 5a becomes 6a.
+    /// Orders the renames so that each new name is free in time: 6a becomes 7a before 5a becomes 6a.
     fn rename_groups(&mut self, context: &Context, host: &Host) -> Result<(), Failure> {
         let renamed = self
             .groups
@@ -233,9 +233,9 @@ impl Plan {
             let ready = waiting
                 .iter()
                 .find(|(_, group)| !waiting.contains_key(&group.name));
-            let (current, &group) = ready.unwrap_or(first);
-            let current = current.clone();
-            let mut change = GroupSet::of(format!("{current}@{}", host.name));
+            let (old_name, &group) = ready.unwrap_or(first);
+            let old_name = old_name.clone();
+            let mut change = GroupSet::of(format!("{old_name}@{}", host.name));
             if ready.is_some() {
                 change.rename = Some(group.name.clone());
                 change.add.clone_from(&group.joining);
@@ -244,11 +244,11 @@ impl Plan {
                 // Groups exchange their names, so one needs a third name in between.
                 let is_taken =
                     |name: &str| self.groups.contains_key(name) || waiting.contains_key(name);
-                let spare = succession::spare_name(&current, year(), is_taken);
+                let spare = succession::spare_name(&old_name, year(), is_taken);
                 change.rename = Some(spare.clone());
                 waiting.insert(spare, group);
             }
-            waiting.remove(&current);
+            waiting.remove(&old_name);
             self.requests.push(request(context, change)?);
         }
         Ok(())

@@ -41,8 +41,9 @@ struct Pair<'a> {
     index: usize,
     group: &'a Group,
     name: &'a str,
+    /// The size of the listed group.
     listed: usize,
-    /// Those who are in both.
+    /// The people who are in both groups.
     common: usize,
     /// The listed people who come from other groups.
     from_others: usize,
@@ -67,9 +68,10 @@ impl Pair<'_> {
     /// A group keeps its name if most listed people are in it already. Otherwise the largest share of common people wins.
     fn priority(&self) -> impl Ord + use<> {
         let keeps_name = self.group.name == self.name;
-        let is_settled = keeps_name && (self.common * 2 > self.listed || self.group.from_directory);
+        let mostly_unchanged =
+            keeps_name && (self.common * 2 > self.listed || self.group.from_directory);
         let share = self.common * 10_000 / (self.group.members.len() + self.listed - self.common);
-        (is_settled, share, keeps_name)
+        (mostly_unchanged, share, keeps_name)
     }
 }
 
@@ -81,13 +83,13 @@ pub(super) fn successors(groups: &[Group], people: &[Person]) -> Vec<Option<Stri
     let common_min = 1 + usize::from(people.iter().any(|person| person.is_found_by_name));
     let mut pairs = Vec::new();
     for (name, accounts) in &listed {
-        let known = Vec::from_iter(
+        let in_old_groups = Vec::from_iter(
             accounts
                 .iter()
                 .filter_map(|account| memberships.get(account)),
         );
         let mut common = vec![0; groups.len()];
-        for &index in known.iter().copied().flatten() {
+        for &index in in_old_groups.iter().copied().flatten() {
             common[index] += 1;
         }
         let all = groups.iter().enumerate().map(|(index, group)| Pair {
@@ -96,7 +98,7 @@ pub(super) fn successors(groups: &[Group], people: &[Person]) -> Vec<Option<Stri
             name,
             listed: accounts.len(),
             common: common[index],
-            from_others: known.len() - common[index],
+            from_others: in_old_groups.len() - common[index],
         });
         pairs.extend(all.filter(|pair| pair.is_same_group(common_min)));
     }

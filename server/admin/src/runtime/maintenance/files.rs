@@ -55,7 +55,7 @@ pub fn run(
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let mut monitor = ClockMonitor::new(clock::timestamp(), Instant::now());
-        let (mut batch, mut compared) = (0, Instant::now());
+        let (mut batch, mut compared_at) = (0, Instant::now());
         let mut is_settled = false;
         loop {
             let work = async {
@@ -73,7 +73,7 @@ pub fn run(
                 }
                 log_result(
                     "deleting expired uploads",
-                    remove_ended(&*storage, store, now).await,
+                    remove_expired(&*storage, store, now).await,
                 );
                 // No slot is deleted while the clock is not trusted, so more passes would only look up the same ones.
                 if now.is_some() || !is_settled {
@@ -81,15 +81,13 @@ pub fn run(
                     is_settled = settled.is_ok();
                     log_result("settling old upload slots", settled.map(|()| 0));
                 }
-                if let Some(now) = now.filter(|_| compared.elapsed() >= COMPARE_INTERVAL) {
+                if let Some(now) = now.filter(|_| compared_at.elapsed() >= COMPARE_INTERVAL) {
                     log_result(
                         "reconciling uploaded files with the database",
                         reconcile(&*storage, store, batch, now).await,
                     );
-                    (batch, compared) = (
-                        if batch == LAST_PREFIX { 0 } else { batch + 1 },
-                        Instant::now(),
-                    );
+                    batch = if batch == LAST_PREFIX { 0 } else { batch + 1 };
+                    compared_at = Instant::now();
                 }
             };
             tokio::select! {
@@ -104,8 +102,8 @@ pub fn run(
     })
 }
 
-fn log_result(what: &str, done: Result<usize, Error>) {
-    match done {
+fn log_result(what: &str, result: Result<usize, Error>) {
+    match result {
         Ok(0) => {}
         Ok(files) => tracing::info!(files, "{what}"),
         Err(error) => tracing::warn!(%error, "{what} failed and will be retried"),
@@ -119,14 +117,15 @@ async fn register_direct_uploads(
     quota: u64,
 ) -> Result<(), Error> {
     let arrivals = stream::iter(bucket.arrivals().await?);
-    let taken = arrivals.map(async |id| direct_uploads::take_up(bucket, storage, &id, quota).await);
-    let mut taken = std::pin::pin!(taken.buffer_unordered(ARRIVALS_AT_ONCE));
-    let mut done = Ok(());
+    let registrations =
+        arrivals.map(async |id| direct_uploads::take_up(bucket, storage, &id, quota).await);
+    let mut registrations = std::pin::pin!(registrations.buffer_unordered(ARRIVALS_AT_ONCE));
+    let mut result = Ok(());
     // One failure must not stop the others.
-    while let Some(one) = taken.next().await {
-        done = done.and(one);
+    while let Some(registered) = registrations.next().await {
+        result = result.and(registered);
     }
-    Ok(done?)
+    Ok(result?)
 }
 
 /// Deletes the rows that have no stored file and are over a day old, if the clock is trusted. A slot whose file is in the bucket
@@ -141,7 +140,7 @@ async fn settle_old_slots(
     let time = now.unwrap_or_else(clock::timestamp);
     let mut before = time.minus_seconds(DAY_SECONDS);
     let mut failed: Vec<String> = Vec::new();
-    let mut done: Result<(), Error> = Ok(());
+    let mut result: Result<(), Error> = Ok(());
     if let Backend::Bucket(bucket) = store.backend() {
         let slots = storage
             .upload_unfinished(before, time, SLOTS_PER_STEP)
@@ -149,10 +148,10 @@ async fn settle_old_slots(
         for (id, _) in &slots {
             if let Err(error) = direct_uploads::take_up(bucket, storage, id, quota).await {
                 failed.push(id.clone());
-                done = Err(error.into());
+                result = Err(error.into());
             }
             if failed.len() == FAILED_LOOKUPS_MAX {
-                return done;
+                return result;
             }
         }
         // After a full step, later slots have not been looked up yet.
@@ -163,11 +162,11 @@ async fn settle_old_slots(
     if now.is_some() {
         storage.upload_delete_old(before, &failed).await?;
     }
-    done
+    result
 }
 
 /// Deletes files that were evicted or whose account was removed, and expired files if the clock is trusted.
-pub(crate) async fn remove_ended(
+pub(crate) async fn remove_expired(
     storage: &dyn Storage,
     store: &dyn BlobStore,
     now: Option<Timestamp>,
@@ -200,7 +199,7 @@ async fn reconcile(
     let files = store.list(&prefix).await?;
     let rows = storage.upload_ids(&prefix).await?;
     let in_store: HashSet<&str> = files.iter().map(|(id, _)| id.as_str()).collect();
-    let known: HashSet<&str> = rows.iter().map(|(id, _)| id.as_str()).collect();
+    let in_database: HashSet<&str> = rows.iter().map(|(id, _)| id.as_str()).collect();
     let hour_before = now.minus_seconds(HOUR_SECONDS);
     let lost = rows.iter().filter(|(id, stored_at)| {
         stored_at.is_some_and(|at| at < hour_before) && !in_store.contains(id.as_str())
@@ -215,7 +214,7 @@ async fn reconcile(
     for (id, written) in &files {
         let age = now.to_system().duration_since(*written);
         // This includes partial files. An upload in progress has been written to more recently.
-        if !known.contains(id.as_str()) && age.is_ok_and(|age| age > day) {
+        if !in_database.contains(id.as_str()) && age.is_ok_and(|age| age > day) {
             store.remove(id).await?;
             removed += 1;
         }
@@ -290,11 +289,11 @@ mod tests {
         }
         let (s, store) = (&*storage, &folder);
         assert_eq!(
-            remove_ended(s, store, None).await.unwrap(),
+            remove_expired(s, store, None).await.unwrap(),
             0,
             "what time is it?"
         );
-        assert_eq!(remove_ended(s, store, Some(at(30))).await.unwrap(), 1);
+        assert_eq!(remove_expired(s, store, Some(at(30))).await.unwrap(), 1);
         assert_eq!(reconcile(s, store, 0xab, at(30)).await.unwrap(), 0);
         assert_eq!(reconcile(s, store, 0xaa, at(30)).await.unwrap(), 3);
         let mut left = folder.list("aa").await.unwrap();
