@@ -61,7 +61,7 @@ fn hash(address: &str) -> Hash {
 }
 
 /// Parses an item id as a hexadecimal hash.
-fn read(id: &str) -> Option<Hash> {
+fn parse_id(id: &str) -> Option<Hash> {
     let mut hash = [0; HASH_BYTES];
     hex::decode_to_slice(id, &mut hash).ok()?;
     Some(hash)
@@ -79,7 +79,9 @@ pub fn has(banned: &Hashes, address: &BareJid) -> bool {
 /// The hashes in the ids of the children with this name, which is `item` or `retract`.
 pub fn hashes_of(items: &Element, name: &str) -> Hashes {
     let items = items.children().filter(|item| item.name() == name);
-    items.filter_map(|item| read(item.attr("id")?)).collect()
+    items
+        .filter_map(|item| parse_id(item.attr("id")?))
+        .collect()
 }
 
 /// The stored form of hashes. It is sorted, so equal sets give equal bytes.
@@ -222,24 +224,24 @@ impl BanLists {
     }
 
     /// Applies an update to a list, and returns the entries that are new.
-    pub fn change(&self, source: &Source, news: BanListUpdate, max: usize) -> Hashes {
+    pub fn change(&self, source: &Source, update: BanListUpdate, max: usize) -> Hashes {
         let mut lists = self.0.write();
         let Some(list) = lists.get_mut(source) else {
             return Hashes::default();
         };
-        let before = if news.is_purged {
+        let before = if update.is_purged {
             std::mem::take(&mut list.banned)
         } else {
             Hashes::default()
         };
-        list.banned.retain(|one| !news.gone.contains(one));
+        list.banned.retain(|entry| !update.gone.contains(entry));
         let mut new = Hashes::default();
-        for one in news.added {
+        for entry in update.added {
             if list.banned.len() >= max {
                 break;
             }
-            if list.banned.insert(one) && !before.contains(&one) {
-                new.insert(one);
+            if list.banned.insert(entry) && !before.contains(&entry) {
+                new.insert(entry);
             }
         }
         new
@@ -264,10 +266,10 @@ mod tests {
     #[test]
     fn item_ids_are_hexadecimal_hashes() {
         let id = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
-        assert_eq!(read(id), Some(hash("abc")));
-        assert_eq!(read(&id.to_uppercase()), read(id));
+        assert_eq!(parse_id(id), Some(hash("abc")));
+        assert_eq!(parse_id(&id.to_uppercase()), parse_id(id));
         for other in ["", "abc", &id[1..], &id.replace('f', "g")] {
-            assert_eq!(read(other), None, "{other}");
+            assert_eq!(parse_id(other), None, "{other}");
         }
     }
 

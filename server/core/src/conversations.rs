@@ -83,7 +83,7 @@ impl Conversations {
     ) -> BoxFuture<'a, Result<Listed<Conversation>, Error>> {
         Box::pin(async move {
             let mut listed = self.list_with_deleted(config, account, states).await?;
-            listed.items.retain(|one| !one.state.is_deleted);
+            listed.items.retain(|item| !item.state.is_deleted);
             Ok(listed)
         })
     }
@@ -136,7 +136,7 @@ impl Conversations {
                     items.extend(entries.build(with, None, cache.covered.last, summary));
                 }
             }
-            items.sort_unstable_by_key(|one| Reverse((one.place(), one.owner.0, one.latest)));
+            items.sort_unstable_by_key(|item| Reverse((item.place(), item.owner.0, item.latest)));
             Ok(Listed {
                 items,
                 is_incomplete: update.is_incomplete,
@@ -173,7 +173,7 @@ impl Conversations {
                 last: membership.last,
                 floor: membership.floor,
                 hidden_up_to: readable.after,
-                start: returned.map_or(entry.since, |one| one.after),
+                start: returned.map_or(entry.since, |subscription| subscription.after),
                 blocked: account.blocked_occupants(&membership.jid),
                 is_subscribed: subscription.is_some(),
                 is_members_only: readable.is_members_only,
@@ -200,7 +200,7 @@ impl Conversations {
         &'a self,
         page: &'a [Conversation],
     ) -> BoxFuture<'a, Result<Listed<Option<ArchivedRow>>, Error>> {
-        let window = |one: &Conversation| window_of(one.owner, one.shown);
+        let window = |item: &Conversation| window_of(item.owner, item.shown);
         let windows: Vec<Window> = page.iter().map(window).collect();
         Box::pin(async move {
             let mut messages = Listed {

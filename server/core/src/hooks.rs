@@ -170,17 +170,17 @@ impl Shared {
         let added = self.added.lock();
         let config = self.config.borrow().clone();
         let before = self.running.read().clone();
-        let (mut after, mut wanted) = (Vec::new(), 0);
+        let (mut after, mut wanted_bits) = (Vec::new(), 0);
         for definition in Definition::all(&config, &added) {
             let hook = &definition.hook;
-            wanted = hook
+            wanted_bits = hook
                 .events
                 .iter()
-                .fold(wanted, |bits, kind| bits | event_bit(*kind));
-            wanted = hook
+                .fold(wanted_bits, |bits, kind| bits | event_bit(*kind));
+            wanted_bits = hook
                 .filters
                 .iter()
-                .fold(wanted, |bits, kind| bits | filter_bit(*kind));
+                .fold(wanted_bits, |bits, kind| bits | filter_bit(*kind));
             let old = before
                 .iter()
                 .find(|old| old.definition.queue == definition.queue);
@@ -190,7 +190,7 @@ impl Shared {
             });
         }
         *self.running.write() = after.clone();
-        self.wanted.store(wanted, Ordering::Relaxed);
+        self.wanted.store(wanted_bits, Ordering::Relaxed);
         for old in &before {
             if !after.iter().any(|new| Arc::ptr_eq(new, old)) {
                 old.stop.cancel();

@@ -161,9 +161,9 @@ impl Presence {
     }
 
     /// Makes the loaded rooms of all members drop the affiliations of a removed account, or of an erased host's domain.
-    pub(crate) async fn end_affiliations(&self, gone: &BareJid) {
+    pub(crate) async fn end_affiliations(&self, removed: &BareJid) {
         if let Some(rooms) = self.rooms.get() {
-            rooms.account_gone(gone).await;
+            rooms.account_gone(removed).await;
         }
     }
 
@@ -228,11 +228,11 @@ impl Presence {
             }
             (None, Some(_)) => Err(StanzaError::new(StanzaCondition::BadRequest)),
             (None, None) if kind == PresenceType::Available => {
-                self.available(config, from, stanza).await
+                self.handle_available(config, from, stanza).await
             }
             (None, None) => {
                 if kind == PresenceType::Unavailable {
-                    self.unavailable(from, stanza).await;
+                    self.handle_unavailable(from, stanza).await;
                 }
                 Ok(())
             }
@@ -240,7 +240,7 @@ impl Presence {
     }
 
     /// RFC 6121 §4.2.2 and §4.4.2: broadcasts available presence.
-    async fn available(
+    async fn handle_available(
         &self,
         config: &Config,
         from: &Arc<SessionHandle>,
@@ -248,7 +248,7 @@ impl Presence {
     ) -> Result<(), StanzaError> {
         let priority = priority(stanza)?;
         // Initial presence needs the roster at once. It is read first, so that a failure leaves nothing half done.
-        let before = match from.priority() {
+        let preloaded = match from.priority() {
             None => self
                 .load_account(&from.bare)
                 .await
@@ -259,11 +259,11 @@ impl Presence {
         from.set_hides_avatar(vcard::parse_update(update.as_ref()) == vcard::Update::NoPhoto);
         let stamped = self.stamped(config, from, stanza).await;
         let stamped = with_caps(from, stamped.rewrite().no_to().build());
-        let has_record = from.priority().is_none() && self.record_arrival(from, &before).await;
-        let initial = self.sessions.with(from.bare.as_str(), |_| {
-            let initial = from.priority().is_none();
+        let has_record = from.priority().is_none() && self.record_arrival(from, &preloaded).await;
+        let is_initial = self.sessions.with(from.bare.as_str(), |_| {
+            let is_initial = from.priority().is_none();
             from.set_presence(Some((stamped.clone(), priority)));
-            initial
+            is_initial
         });
         from.set_arriving(false);
         self.sessions.hooks.presence(&from.full, &stamped);
@@ -275,8 +275,8 @@ impl Presence {
             Ok(own) => self.broadcast(own, &from.privacy, &stamped, None).await,
             Err(_) => self.backlog.defer(from),
         }
-        if initial {
-            let own = own.unwrap_or(before);
+        if is_initial {
+            let own = own.unwrap_or(preloaded);
             let mut subscribers = own.contacts.iter().filter(|contact| contact.state.from());
             // Write a session record (`records.rs`) if a contact would still show the session as available after a crash of this
             // process. In a cluster, any contact might.
@@ -286,10 +286,10 @@ impl Presence {
                 self.records.note(from);
             }
             self.send_initial_presences(from, &own).await;
-            self.show_requests(from, own.cache.as_deref()).await;
+            self.send_requests(from, own.cache.as_deref()).await;
         }
         for watcher in self.watchers() {
-            watcher.available(from, &stamped, initial);
+            watcher.available(from, &stamped, is_initial);
         }
         Ok(())
     }
@@ -311,19 +311,20 @@ impl Presence {
     pub async fn announce_again(&self, account: &BareJid) {
         let config = self.config.borrow().clone();
         for session in self.sessions.of(account.as_str()) {
-            let Some((sent, priority)) = session.presence().zip(session.priority()) else {
+            let Some((previous, priority)) = session.presence().zip(session.priority()) else {
                 continue;
             };
             if session.hides_avatar() {
                 continue;
             }
-            let bare = sent
+            let without_hash = previous
                 .rewrite()
                 .strip(&|child| child.is("x", ns::VCARD_UPDATE))
                 .build();
-            let stamped = self.stamped(&config, &session, &bare).await;
+            let stamped = self.stamped(&config, &session, &without_hash).await;
             let has_changed = self.sessions.with(account.as_str(), |_| {
-                let has_changed = session.presence().as_ref() == Some(&sent) && stamped != sent;
+                let has_changed =
+                    session.presence().as_ref() == Some(&previous) && stamped != previous;
                 if has_changed {
                     session.set_presence(Some((stamped.clone(), priority)));
                 }
@@ -343,7 +344,7 @@ impl Presence {
     }
 
     /// RFC 6121 §4.5.2: handles unavailable presence that the client has sent.
-    async fn unavailable(&self, from: &Arc<SessionHandle>, stanza: &Stanza) {
+    async fn handle_unavailable(&self, from: &Arc<SessionHandle>, stanza: &Stanza) {
         let stamped = stanza.rewrite().from(from.full.clone()).no_to().build();
         let addressed = stamped.rewrite().to(from.full.clone()).build();
         send_as_answer(from, addressed);
@@ -362,13 +363,13 @@ impl Presence {
             let was_available = from.priority().is_some();
             let was_shown = from.presence().is_some();
             from.set_presence(None);
-            let others = entry.is_some_and(|entry| {
+            let has_other_visible = entry.is_some_and(|entry| {
                 let mut sessions = entry.sessions.iter();
                 sessions.any(|other| {
                     other.key != from.key && other.priority().is_some() && !other.is_hiding()
                 })
             });
-            (was_shown, was_available, !others)
+            (was_shown, was_available, !has_other_visible)
         });
         let status = stanza.child("status", ns::CLIENT);
         let status = status.map(|status| status.text()).unwrap_or_default();
@@ -507,13 +508,13 @@ impl Presence {
         if owner == viewer {
             return Some(true);
         }
-        let shown = self.sessions.with(owner.as_str(), |entry| {
+        let has_directed = self.sessions.with(owner.as_str(), |entry| {
             entry.is_some_and(|entry| {
                 let mut sessions = entry.sessions.iter();
                 sessions.any(|handle| handle.has_directed(viewer.as_str()))
             })
         });
-        if shown {
+        if has_directed {
             return Some(true);
         }
         let Some(cache) = self.cache.cached(owner.as_str())? else {
@@ -543,8 +544,8 @@ fn refuses(cache: Option<&CachedAccount>, jid: &Jid) -> bool {
 /// XEP-0115 §8.4: a client may leave out capabilities that have not changed. They are added again, because the first presence
 /// that a contact gets must have them.
 fn with_caps(from: &SessionHandle, presence: Stanza) -> Stanza {
-    let before = from.presence().filter(|_| !presence.has("c", ns::CAPS));
-    let Some(caps) = before.and_then(|before| before.child("c", ns::CAPS)) else {
+    let previous = from.presence().filter(|_| !presence.has("c", ns::CAPS));
+    let Some(caps) = previous.and_then(|previous| previous.child("c", ns::CAPS)) else {
         return presence;
     };
     let caps = Fragment::new(&caps);
@@ -565,10 +566,10 @@ fn priority(stanza: &Stanza) -> Result<i8, StanzaError> {
 
 /// An unavailable presence from `from`, without children.
 pub fn unavailable_of(from: &Jid) -> Stanza {
-    let gone = Element::new("presence", ns::CLIENT)
+    let presence = Element::new("presence", ns::CLIENT)
         .with_attr("from", from.as_str())
         .with_attr("type", "unavailable");
-    Stanza::from_element(&gone)
+    Stanza::from_element(&presence)
 }
 
 /// Sends a presence that the session has requested, by its own presence or a probe. It is queued even if the mailbox is full.

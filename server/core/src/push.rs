@@ -86,13 +86,13 @@ pub struct Push {
     metrics: Arc<Metrics>,
     queue: Mutex<Queue>,
     /// Keeps the writes of markers in order.
-    flushing: tokio::sync::Mutex<()>,
+    flush_lock: tokio::sync::Mutex<()>,
     /// Limits background loads of accounts to `LOADING_MAX`.
-    loading: Arc<Semaphore>,
+    load_permits: Arc<Semaphore>,
     /// Limits background writes for declined invitations and read chats to `RECORDING_MAX`.
-    recording: Arc<Semaphore>,
+    record_permits: Arc<Semaphore>,
     /// Limits concurrent reads of conversation lists to `LISTS_MAX`.
-    listing: Semaphore,
+    list_permits: Semaphore,
     /// Stores the state of a user's conversations, for example muted or left.
     states: StateWriter,
     /// Serialise the updates of an account's *omitted rooms*: those that an app has muted by leaving them out of the room list in
@@ -153,10 +153,10 @@ impl Push {
             remote_domains: remote_domains.clone(),
             metrics: metrics.clone(),
             queue: Mutex::default(),
-            flushing: tokio::sync::Mutex::default(),
-            loading: Arc::new(Semaphore::new(LOADING_MAX)),
-            recording: Arc::new(Semaphore::new(RECORDING_MAX)),
-            listing: Semaphore::new(LISTS_MAX),
+            flush_lock: tokio::sync::Mutex::default(),
+            load_permits: Arc::new(Semaphore::new(LOADING_MAX)),
+            record_permits: Arc::new(Semaphore::new(RECORDING_MAX)),
+            list_permits: Semaphore::new(LISTS_MAX),
             states: StateWriter::new(accounts.clone(), sessions.clone()),
             list_locks: Default::default(),
             services: direct::Services::default(),
@@ -234,8 +234,8 @@ impl Push {
     }
 
     /// Wakes the devices if the request is new to the user, and otherwise removes its markers.
-    pub(crate) fn end_request(self: &Arc<Self>, begun: Option<(Wake, bool)>, is_new: bool) {
-        match begun {
+    pub(crate) fn end_request(self: &Arc<Self>, pending: Option<(Wake, bool)>, is_new: bool) {
+        match pending {
             Some((wake, is_marked)) if is_new => self.wake(&wake, is_marked),
             Some((wake, _)) => {
                 let mut queue = self.queue.lock();
@@ -253,7 +253,7 @@ impl Push {
     where
         F: FnOnce(&CachedAccount) -> Option<Wake> + Send + 'static,
     {
-        let Ok(permit) = self.loading.clone().try_acquire_owned() else {
+        let Ok(permit) = self.load_permits.clone().try_acquire_owned() else {
             return self.metrics.push("dropped");
         };
         let this = self.clone();

@@ -265,7 +265,7 @@ impl Rosters {
         match put.await {
             Ok(version) => {
                 let merged = |view: Option<&View>| merged_item(view, &item.jid, Some(item.clone()));
-                self.update(account, |contacts| contacts.with(&merged(None)));
+                self.update_cache(account, |contacts| contacts.with(&merged(None)));
                 Ok(Some(match self.groups.view(account) {
                     Some(view) => shared_push(version, &merged(Some(&view))),
                     None => push(version, item_element(item)),
@@ -297,7 +297,7 @@ impl Rosters {
             .roster_remove(account, &item.jid)
             .await
             .inspect_err(|_| self.forget(account))?;
-        self.update(account, |contacts| contacts.without(&item.jid));
+        self.update_cache(account, |contacts| contacts.without(&item.jid));
         let version = version.ok_or(Error::NotFound)?;
         let mut removal = Removal {
             push: match self.groups.view(account) {
@@ -375,7 +375,7 @@ impl Rosters {
             }
             let decision = subscription::outbound(before, request);
             let Some(pushed) = self
-                .apply(account, contact, item, before, decision.next, limits)
+                .store_change(account, contact, item, before, decision.next, limits)
                 .await?
             else {
                 continue;
@@ -407,7 +407,7 @@ impl Rosters {
             let (item, before) = self.read(account, contact).await?;
             let decision = subscription::inbound(before, request);
             let Some(pushed) = self
-                .apply(account, contact, item, before, decision.next, limits)
+                .store_change(account, contact, item, before, decision.next, limits)
                 .await?
             else {
                 continue;
@@ -439,7 +439,7 @@ impl Rosters {
 
     /// Stores the change from `before` to `next`, and returns its roster push if the item changed. The outer `None` means that a
     /// concurrent change conflicted.
-    async fn apply(
+    async fn store_change(
         &self,
         account: AccountId,
         contact: &BareJid,
@@ -462,11 +462,11 @@ impl Rosters {
         // A subscription that only a group gives is not stored, because it must end with the group.
         let shared = self.shared_state(account, contact.as_str()).await?;
         let own = merged_item(None, contact.as_str(), item.clone());
-        let was = state_of(&own, false);
-        let to = next.state.to() && (was.to() || !shared.to());
-        let from = next.state.from() && (was.from() || !shared.from());
+        let stored_before = state_of(&own, false);
+        let to = next.state.to() && (stored_before.to() || !shared.to());
+        let from = next.state.from() && (stored_before.from() || !shared.from());
         let state = State::new(to, from, next.state.pending_out(), false);
-        if shared != State::None && (state, next.approved) == (was, own.approved) {
+        if shared != State::None && (state, next.approved) == (stored_before, own.approved) {
             return Ok(Some(None));
         }
         let written = RosterItem {
@@ -509,15 +509,15 @@ impl Rosters {
     }
 
     /// Applies a stored change to the cache. A load that is in progress then inserts no stale entry.
-    fn update(&self, account: AccountId, change: impl FnOnce(&Contacts) -> Contacts) {
+    fn update_cache(&self, account: AccountId, change: impl FnOnce(&Contacts) -> Contacts) {
         if let Some((_, contacts)) = self.contacts.remove(&account) {
             self.contacts.insert(account, change(&contacts));
         }
-        self.changed(account);
+        self.notify_other_members(account);
     }
 
     /// Invalidates the roster on other members, which read it for PEP's last items and access checks.
-    fn changed(&self, account: AccountId) {
+    fn notify_other_members(&self, account: AccountId) {
         self.peers
             .tell_all(|| Some(messages::RosterChanged { account: account.0 }));
     }
@@ -525,7 +525,7 @@ impl Rosters {
     /// Invalidates the cached contacts of a removed or changed account on all members.
     pub fn forget(&self, account: AccountId) {
         self.forget_locally(account);
-        self.changed(account);
+        self.notify_other_members(account);
     }
 
     /// Invalidates an account's cached contacts on this member only.

@@ -176,9 +176,7 @@ impl Sessions {
             shards,
         }
     }
-}
 
-impl Sessions {
     fn shard(&self, bare: &str) -> &Shard {
         let hash = self.hasher.hash_one(bare);
         &self.shards[usize::try_from(hash % SHARDS as u64).expect("less than SHARDS")]

@@ -140,14 +140,14 @@ impl Correspondents {
         } else {
             from.bare_str()
         };
-        if !self.contains(account.id, from) {
+        if !self.has_written(account.id, from) {
             self.add(account.id, from);
         }
     }
 
     /// Whether a stanza to somebody who is not a contact is known to be allowed, and changes no count.
     pub fn is_free(&self, spam: &Spam, account: &CachedAccount, to: &Addressee) -> bool {
-        self.contains(account.id, to.jid.as_str())
+        self.has_written(account.id, to.jid.as_str())
             || Limits::of(account, spam).is_none_or(|limits| {
                 (!to.is_message || limits.messages == 0)
                     && self.decisions.is_counted((account.id, limits), to)
@@ -155,7 +155,7 @@ impl Correspondents {
     }
 
     /// Whether `jid` is known to have written to the account.
-    fn contains(&self, account: AccountId, jid: &str) -> bool {
+    fn has_written(&self, account: AccountId, jid: &str) -> bool {
         self.pairs
             .get(&self.hasher.hash_one((account, jid)))
             .is_some()
@@ -165,8 +165,8 @@ impl Correspondents {
         self.pairs.insert(self.hasher.hash_one((account, jid)), ());
     }
 
-    /// Like [`Correspondents::contains`], but also searches the account's archive.
-    async fn find(
+    /// Like [`Correspondents::has_written`], but also searches the account's archive.
+    async fn search_archive(
         &self,
         storage: &dyn Storage,
         account: AccountId,
@@ -182,12 +182,13 @@ impl Correspondents {
             .map_err(|error| storage_error(&error))?
             .rows;
         let mut received = rows.into_iter().filter(|row| !row.flags.outgoing);
-        let has_written = received
-            .any(|row| Stanza::parse_stored(row.bytes).is_ok_and(|one| is_from_person(&one)));
-        if has_written {
+        let is_found = received.any(|row| {
+            Stanza::parse_stored(row.bytes).is_ok_and(|message| is_from_person(&message))
+        });
+        if is_found {
             self.add(account, jid.as_str());
         }
-        Ok(has_written)
+        Ok(is_found)
     }
 
     fn warn_of_shared_limit(&self, host: &str) {
@@ -221,11 +222,11 @@ impl Correspondents {
             return limits.check(refusal);
         }
         let is_counted = self.decisions.is_counted(sender, to);
-        if !is_counted && self.find(storage, account.id, &to.jid).await? {
+        if !is_counted && self.search_archive(storage, account.id, &to.jid).await? {
             return Ok(());
         }
         let exists = is_counted || may_exist(storage, to).await?;
-        let approach = StrangerAttempt {
+        let attempt = StrangerAttempt {
             account: account.id,
             host: account.bare().domain().to_owned(),
             stranger: to.jid.as_str().to_owned(),
@@ -239,11 +240,14 @@ impl Correspondents {
                 .saturating_add(u32::from(to.is_request && limits.messages > 0)),
             shared_max: limits.shared.filter(|_| exists),
         };
-        let answer = storage.stranger_approach(&approach).await;
+        let answer = storage.stranger_approach(&attempt).await;
         let answer = answer.map_err(|error| storage_error(&error))?;
         let verdict = limits.check(answer);
         // A reply is not noted here if it arrives while another member serves the account.
-        if verdict.is_err() && is_counted && self.find(storage, account.id, &to.jid).await? {
+        if verdict.is_err()
+            && is_counted
+            && self.search_archive(storage, account.id, &to.jid).await?
+        {
             return Ok(());
         }
         if exists || verdict.is_err() {
@@ -252,7 +256,7 @@ impl Correspondents {
         if answer == StrangerVerdict::First && exists {
             metrics.strangers_reached.inc();
         } else if answer == StrangerVerdict::SharedLimit {
-            self.warn_of_shared_limit(&approach.host);
+            self.warn_of_shared_limit(&attempt.host);
         }
         verdict
     }

@@ -32,19 +32,19 @@ use crate::spam::Correspondents;
 
 /// How long a full backlog's size is cached. It is then read again, because recent acknowledgements may not have been stored when
 /// it was read.
-const FULL_TOTAL_TTL: Duration = Duration::from_secs(5);
+const FULL_BACKLOG_TTL: Duration = Duration::from_secs(5);
 
 /// The size of an account's offline backlog, which is the stored messages that no client has acknowledged. It is read from the
 /// database once, and then counted in memory.
 #[derive(Debug, Default)]
 pub struct Owed {
-    count: Mutex<Count>,
+    count: Mutex<BacklogSize>,
     /// Lets only one task read the total at a time. Tasks that waited use its result.
     reading: tokio::sync::Mutex<()>,
 }
 
 #[derive(Debug, Default)]
-struct Count {
+struct BacklogSize {
     /// The total in the database plus the messages stored since, and the time when it was read.
     total: Option<(DebtTotals, Instant)>,
     /// Messages that are submitted but not yet committed.
@@ -53,7 +53,7 @@ struct Count {
 
 /// The offline limit for either archived or unarchived messages.
 #[derive(Debug, Clone, Copy)]
-pub struct Bound {
+pub struct OfflineLimit {
     /// Whether the limit is the one for archived messages.
     pub archived: bool,
     /// The maximum number of messages.
@@ -64,20 +64,20 @@ pub struct Bound {
 
 impl Owed {
     /// Whether one more message fits within the limit. `None` if the total must be read first.
-    pub fn has_room(&self, bytes: u64, bound: &Bound, now: Instant) -> Option<bool> {
+    pub fn has_room(&self, bytes: u64, limit: &OfflineLimit, now: Instant) -> Option<bool> {
         let count = self.count.lock();
         let (total, read_at) = count.total.as_ref()?;
-        let (total, submitted) = (total.of(bound.archived), count.submitted.of(bound.archived));
-        let has_room = total.rows + submitted.rows < bound.rows_max
-            && total.bytes + submitted.bytes + bytes <= bound.bytes_max;
-        (has_room || now < *read_at + FULL_TOTAL_TTL).then_some(has_room)
+        let (total, submitted) = (total.of(limit.archived), count.submitted.of(limit.archived));
+        let has_room = total.rows + submitted.rows < limit.rows_max
+            && total.bytes + submitted.bytes + bytes <= limit.bytes_max;
+        (has_room || now < *read_at + FULL_BACKLOG_TTL).then_some(has_room)
     }
 
     fn is_fresh(&self, now: Instant) -> bool {
         let count = self.count.lock();
         count
             .total
-            .is_some_and(|(_, read_at)| now < read_at + FULL_TOTAL_TTL)
+            .is_some_and(|(_, read_at)| now < read_at + FULL_BACKLOG_TTL)
     }
 
     fn set_total(&self, total: DebtTotals, now: Instant) {
@@ -135,7 +135,7 @@ impl Counted {
         }
     }
 
-    fn remove_submitted(&self, count: &mut Count) {
+    fn remove_submitted(&self, count: &mut BacklogSize) {
         let submitted = count.submitted.of_mut(self.archived);
         submitted.rows -= 1;
         submitted.bytes -= self.bytes;
@@ -304,10 +304,10 @@ impl AccountCache {
     /// Fails if the query fails.
     pub async fn load(&self, account: &BareJid) -> Result<MaybeAccount, eider_storage::Error> {
         let guard = match self.cache.get_value_or_guard_async(account).await {
-            Ok(known) => return Ok(known),
+            Ok(cached) => return Ok(cached),
             Err(guard) => guard,
         };
-        let known = match account.localpart() {
+        let record = match account.localpart() {
             Some(localpart) => {
                 self.storage
                     .account_login(account.domain(), localpart)
@@ -315,28 +315,28 @@ impl AccountCache {
             }
             None => None,
         };
-        let push = match &known {
+        let push = match &record {
             Some(record) if record.has_push => {
                 let devices = Devices::load(&*self.storage, record.id, account);
                 Some(Box::new(devices.await?))
             }
             _ => None,
         };
-        let privacy = match &known {
+        let privacy = match &record {
             Some(record) if record.privacy_lists.is_some() => {
                 let lists = CachedLists::load(&*self.storage, &self.config, account, record);
                 Some(Box::pin(lists).await?)
             }
             _ => None,
         };
-        let states = match &known {
+        let states = match &record {
             Some(record) if record.has_conversation_states => {
                 let states = Box::pin(States::read(&*self.storage, record.id));
                 Some(Box::new(states.await?))
             }
             _ => None,
         };
-        let known: MaybeAccount = known.map(|mut record| {
+        let loaded: MaybeAccount = record.map(|mut record| {
             exempt_server_admin(&self.config.borrow(), account.as_str(), &mut record.status);
             Arc::new(CachedAccount::new(
                 account.clone(),
@@ -348,8 +348,8 @@ impl AccountCache {
             ))
         });
         // The insert fails if `forget` was called in the meantime. The next reader then queries the database again.
-        let _ = guard.insert(known.clone());
-        Ok(known)
+        let _ = guard.insert(loaded.clone());
+        Ok(loaded)
     }
 
     /// Like [`AccountCache::load`], but an address that is not on a host of this server costs no query.
@@ -472,8 +472,8 @@ mod tests {
         assert!(!blocks("anna@localhost") && !blocks("anna@localhost/other"));
     }
 
-    fn bound(archived: bool, rows_max: u64) -> Bound {
-        Bound {
+    fn limit(archived: bool, rows_max: u64) -> OfflineLimit {
+        OfflineLimit {
             archived,
             rows_max,
             bytes_max: 100,
@@ -484,7 +484,7 @@ mod tests {
     fn a_message_dropped_before_its_commit_no_longer_counts() {
         let cached = cached(&[]);
         let now = Instant::now();
-        let has_room = || cached.owed.has_room(0, &bound(true, 1), now);
+        let has_room = || cached.owed.has_room(0, &limit(true, 1), now);
         cached.owed.settle(now);
         let uncommitted = Counted::new(cached.clone(), true, 10);
         assert_eq!(has_room(), Some(false));
@@ -492,10 +492,10 @@ mod tests {
         assert_eq!(has_room(), Some(true));
         let stored = Counted::new(cached.clone(), true, 10);
         stored.stored();
-        assert_eq!(cached.owed.has_room(0, &bound(true, 2), now), Some(true));
+        assert_eq!(cached.owed.has_room(0, &limit(true, 2), now), Some(true));
         drop(stored);
         assert_eq!(has_room(), Some(false));
-        let other = cached.owed.has_room(0, &bound(false, 1), now);
+        let other = cached.owed.has_room(0, &limit(false, 1), now);
         assert_eq!(other, Some(true), "each kind has its own bound");
     }
 
@@ -506,10 +506,10 @@ mod tests {
         let mut total = DebtTotals::default();
         total.archived.rows = 9;
         cached.owed.set_total(total, now);
-        let has_room = |rows_max, now| cached.owed.has_room(0, &bound(true, rows_max), now);
+        let has_room = |rows_max, now| cached.owed.has_room(0, &limit(true, rows_max), now);
         assert_eq!(has_room(9, now), Some(false));
         assert!(cached.owed.is_fresh(now));
-        let later = now + FULL_TOTAL_TTL;
+        let later = now + FULL_BACKLOG_TTL;
         assert_eq!(has_room(9, later), None);
         assert!(!cached.owed.is_fresh(later));
         assert_eq!(has_room(10, later), Some(true));

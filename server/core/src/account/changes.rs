@@ -349,14 +349,14 @@ impl AccountChanges {
     ) -> Result<usize, Error> {
         let this = self.clone();
         run_to_completion(async move {
-            let ended = this.apply_change(&config, &account, &change, requester.as_deref(), None);
-            let ended = ended.await;
+            let closed = this.apply_change(&config, &account, &change, requester.as_deref(), None);
+            let closed = closed.await;
             this.recheck_hooks(&account).await;
-            let ended = ended?;
+            let closed = closed?;
             if matches!(change, Change::Remove) {
-                this.forget(account.jid(), requester).await;
+                this.delete_pubsub_data(account.jid(), requester).await;
             }
-            Ok(ended)
+            Ok(closed)
         })
         .await
     }
@@ -364,18 +364,18 @@ impl AccountChanges {
     /// Deletes a removed account's pubsub subscriptions and affiliations after its sessions have ended, so that the name's next
     /// owner does not inherit them. If `requester` is set, this runs in the background: that session ends only once it is
     /// answered.
-    async fn forget(&self, jid: String, requester: Option<Arc<SessionHandle>>) {
+    async fn delete_pubsub_data(&self, jid: String, requester: Option<Arc<SessionHandle>>) {
         let storage = self.storage.clone();
-        let forget = async move {
+        let delete = async move {
             if let Err(error) = storage.pubsub_forget(&jid).await {
                 tracing::warn!(account = jid, %error, "cannot delete the pubsub subscriptions and affiliations of a removed account");
             }
         };
         match requester {
-            None => forget.await,
+            None => delete.await,
             Some(requester) => drop(tasks::spawn(async move {
                 requester.ended().cancelled().await;
-                forget.await;
+                delete.await;
             })),
         }
     }
@@ -410,10 +410,10 @@ impl AccountChanges {
                 {
                     events.extend(leftovers::delete(self, storage, config, &jid).await?);
                 }
-                self.leaving(&jid).await;
+                self.notify_contacts_of_removal(&jid).await;
             }
             let before = self.before_new_policy(&jid, change).await?;
-            let done = match invitation {
+            let stored = match invitation {
                 Some(id) => {
                     invited::change_stored(storage, config, account, change, id, &events).await
                 }
@@ -428,7 +428,7 @@ impl AccountChanges {
                 self.sessions.revocations.note();
             }
             self.recheck_sessions(&jid, before).await;
-            if let Err(error) = done {
+            if let Err(error) = stored {
                 if !self.is_usable(account).await {
                     end(&self.sessions.of(&jid), Kick::AccountGone).await;
                 }
@@ -439,19 +439,19 @@ impl AccountChanges {
             };
             let mut handles = self.sessions.of(&jid);
             handles.retain(|handle| requester.is_none_or(|requester| requester.key != handle.key));
-            let ended = end(&handles, reason).await;
+            let closed = end(&handles, reason).await;
             if matches!(
                 change,
                 Change::Password(_) | Change::Update(StatusUpdate::DisabledBySource(true))
             ) {
                 self.push().password_changed(&jid, requester).await;
             }
-            Ok(ended)
+            Ok(closed)
         })
     }
 
     /// Notifies the contacts of an account that is about to be removed.
-    async fn leaving(&self, account: &str) {
+    async fn notify_contacts_of_removal(&self, account: &str) {
         let Ok(bare) = account.parse::<BareJid>() else {
             return;
         };
@@ -476,14 +476,14 @@ pub(super) fn no_answer() -> eider_storage::Error {
 
 /// Closes these sessions, waits until they have ended, and returns their number.
 pub(super) async fn end(handles: &[Arc<SessionHandle>], kick: Kick) -> usize {
-    let mut ended = 0;
+    let mut closed = 0;
     for handle in handles {
         if handle.mailbox.control(Control::Kick(kick)).is_ok() {
             handle.ended().cancelled().await;
-            ended += 1;
+            closed += 1;
         }
     }
-    ended
+    closed
 }
 
 async fn change_stored(
@@ -493,7 +493,7 @@ async fn change_stored(
     change: &Change,
     events: &[HookEvent],
 ) -> Result<(), Error> {
-    let done = match change {
+    let is_found = match change {
         Change::Add(password) => {
             let new = NewAccount::with_password(password);
             return create(storage, config, account, &new, events).await;
@@ -532,7 +532,8 @@ async fn change_stored(
             storage.account_set_disabled(id, !on, events).await?
         }
     };
-    done.then_some(())
+    is_found
+        .then_some(())
         .ok_or_else(|| Error::Missing(account.jid()))
 }
 

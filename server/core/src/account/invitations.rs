@@ -288,11 +288,11 @@ impl Invitations {
     }
 
     /// Checks the name that an administrator has chosen for an invitee.
-    async fn check_is_new(&self, config: &Config, named: &BareJid) -> Result<(), Error> {
-        if self.exists(named).await? {
+    async fn check_is_new(&self, config: &Config, invitee: &BareJid) -> Result<(), Error> {
+        if self.exists(invitee).await? {
             return Err(Error::NameTaken);
         }
-        if Account::of(named)
+        if Account::of(invitee)
             .would_inherit(&*self.storage, config)
             .await?
         {
@@ -326,8 +326,8 @@ impl Invitations {
         peer: IpAddr,
     ) -> Result<BareJid, Error> {
         match self.find(token).await? {
-            found if found.kind == Kind::Reset => Err(Error::Invalid),
-            found => self.accept(&found, name, password, peer).await,
+            invitation if invitation.kind == Kind::Reset => Err(Error::Invalid),
+            invitation => self.accept(&invitation, name, password, peer).await,
         }
     }
 
@@ -337,7 +337,9 @@ impl Invitations {
     /// If the token or the password cannot be used, or the database or the account's home fails.
     pub async fn reset(&self, token: &str, password: &str, peer: IpAddr) -> Result<BareJid, Error> {
         match self.find(token).await? {
-            found if found.kind == Kind::Reset => self.accept(&found, "", password, peer).await,
+            invitation if invitation.kind == Kind::Reset => {
+                self.accept(&invitation, "", password, peer).await
+            }
             _ => Err(Error::Invalid),
         }
     }
@@ -441,10 +443,9 @@ impl Invitations {
             return false;
         };
         let found = self.storage.account_show(&invitation.host, name).await;
-        found
-            .ok()
-            .flatten()
-            .is_some_and(|one| one.status.last_login.is_none() && one.last_activity.is_none())
+        found.ok().flatten().is_some_and(|account| {
+            account.status.last_login.is_none() && account.last_activity.is_none()
+        })
     }
 
     /// Whether the account was created in the last minutes.
@@ -457,7 +458,7 @@ impl Invitations {
         found
             .ok()
             .flatten()
-            .is_some_and(|one| one.created_at > since)
+            .is_some_and(|account| account.created_at > since)
     }
 
     /// Gives an invited account the display name that its user has entered, if any. Returns its first group's room.
@@ -482,8 +483,8 @@ impl Invitations {
     pub async fn finish_pending(&self) {
         loop {
             match self.storage.invitation_pending(RETRY_BATCH).await {
-                Ok(all) => {
-                    for pending in &all {
+                Ok(invitations) => {
+                    for pending in &invitations {
                         self.changes.presence.finish_invitation(pending).await;
                     }
                 }
@@ -494,7 +495,7 @@ impl Invitations {
     }
 
     /// Whether an invitation holds this name for its invitee (XEP-0401 §6.2).
-    async fn reserves(&self, account: &Account) -> Result<bool, eider_storage::Error> {
+    async fn is_reserved(&self, account: &Account) -> Result<bool, eider_storage::Error> {
         let (host, now) = (&account.host, clock::timestamp());
         let reserves = self
             .storage
@@ -517,7 +518,7 @@ impl Invitations {
         let is_taken = config.registration.reserved.contains(&account.localpart)
             || self.exists(jid).await?
             || account.is_protected(&*self.storage, config).await?
-            || self.reserves(&account).await?;
+            || self.is_reserved(&account).await?;
         Ok(!is_taken)
     }
 

@@ -134,8 +134,9 @@ impl Scan {
             self.process(row, account, ids);
             self.window.before = row.pos;
             self.rows_read += 1;
-            let has_all = row.pos.0 <= self.read_up_to || self.found.unread.len() == UNREAD_MAX;
-            if self.found.latest.is_some() && has_all {
+            let is_past_unread =
+                row.pos.0 <= self.read_up_to || self.found.unread.len() == UNREAD_MAX;
+            if self.found.latest.is_some() && is_past_unread {
                 self.is_done = true;
                 return;
             }
@@ -166,14 +167,14 @@ impl Scan {
         let is_room = self.is_room();
         let is_own = row.peer == account || (!is_room && row.flags.outgoing);
         // A room checks who may retract a message, and leaves a tombstone. In a chat, each side can only retract its own.
-        let side = is_own && !is_room;
+        let is_own_side = is_own && !is_room;
         let (mut is_retracted, mut is_marked) = (false, false);
         for id in self.ids_of(row, &stanza, ids).into_iter().flatten() {
-            is_marked |= !side && self.marked.contains(&id);
-            is_retracted |= self.retracted.remove(&(id, side)) && !is_room;
+            is_marked |= !is_own_side && self.marked.contains(&id);
+            is_retracted |= self.retracted.remove(&(id, is_own_side)) && !is_room;
         }
         self.retracted
-            .extend(retraction::target(&stanza).map(|id| (id, side)));
+            .extend(retraction::target(&stanza).map(|id| (id, is_own_side)));
         if is_own {
             self.marked.extend(marked_id(&stanza));
         }

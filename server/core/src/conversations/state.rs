@@ -145,14 +145,14 @@ impl States {
     /// The stored form of the lists.
     pub(super) fn lists(&self, now: Timestamp) -> [Element; 3] {
         let mut flags = Element::new(FLAGS, ns::EIDER_CONVERSATIONS);
-        for (jid, one) in &self.flags {
-            if *one != Flags::default() {
+        for (jid, chat_flags) in &self.flags {
+            if *chat_flags != Flags::default() {
                 let entry = Element::new("chat", ns::EIDER_CONVERSATIONS)
                     .with_attr("jid", jid.as_str())
-                    .with_attr_opt("deleted", one.deleted.as_deref())
-                    .with_attr_opt("archived", one.archived.as_deref())
-                    .with_attr_opt("unread", one.unread.as_deref())
-                    .with_attr_opt("pinned", one.is_pinned.then_some("true"));
+                    .with_attr_opt("deleted", chat_flags.deleted.as_deref())
+                    .with_attr_opt("archived", chat_flags.archived.as_deref())
+                    .with_attr_opt("unread", chat_flags.unread.as_deref())
+                    .with_attr_opt("pinned", chat_flags.is_pinned.then_some("true"));
                 flags.push(entry);
             }
         }
@@ -188,12 +188,12 @@ impl States {
 
     /// Whether the user has left a room and not joined it since.
     pub fn awaits_join(&self, room: &str) -> bool {
-        self.left.iter().any(|one| one == room)
+        self.left.iter().any(|left| left == room)
     }
 
     /// Whether a room without a subscription counts as left. A bookmark that joins automatically shows that the user will be back.
     pub fn has_left(&self, room: &str, bookmark: Option<&Bookmarked>) -> bool {
-        self.awaits_join(room) && bookmark.is_none_or(|one| !one.autojoin)
+        self.awaits_join(room) && bookmark.is_none_or(|bookmark| !bookmark.autojoin)
     }
 
     /// Whether reading this chat has to remove a mark.
@@ -215,7 +215,8 @@ impl States {
         is_subscribed: bool,
         now: Timestamp,
     ) -> State {
-        let is_never = bookmark.is_some_and(|one| one.setting.notify == Some(Notify::Never));
+        let is_never =
+            bookmark.is_some_and(|bookmark| bookmark.setting.notify == Some(Notify::Never));
         State {
             mute: if is_never {
                 Mute::Always
@@ -223,8 +224,8 @@ impl States {
                 self.mute(chat, now)
             },
             has_left: !is_subscribed && self.has_left(chat, bookmark),
-            is_pinned: bookmark.is_some_and(|one| one.is_pinned)
-                || self.flags.get(chat).is_some_and(|one| one.is_pinned),
+            is_pinned: bookmark.is_some_and(|bookmark| bookmark.is_pinned)
+                || self.flags.get(chat).is_some_and(|flags| flags.is_pinned),
             ..State::default()
         }
     }

@@ -70,14 +70,16 @@ impl<'a> Update<'a> {
 
     /// Brings the cache up to date: plans a scan for each chat and room that has changed, and runs the scans.
     pub async fn run(&mut self, rooms: &[Room]) -> Result<(), Error> {
-        let mut known = std::mem::take(&mut self.cache.rooms);
+        let mut cached_rooms = std::mem::take(&mut self.cache.rooms);
         let mut owners = vec![self.account];
         for room in rooms {
-            let is_unchanged = known
+            let is_unchanged = cached_rooms
                 .get(&room.id.0)
-                .is_some_and(|(then, summary)| summary.latest.is_some() && then.is_current(room));
+                .is_some_and(|(old, summary)| summary.latest.is_some() && old.is_current(room));
             if is_unchanged {
-                self.cache.rooms.extend(known.remove_entry(&room.id.0));
+                self.cache
+                    .rooms
+                    .extend(cached_rooms.remove_entry(&room.id.0));
             } else {
                 owners.push(room.id);
             }
@@ -91,17 +93,17 @@ impl<'a> Update<'a> {
             let Some(head) = heads.get(&room.id) else {
                 continue;
             };
-            let now = SummarisedState::of_room(head, room);
-            let (then, summary) = known.remove(&room.id.0).unwrap_or_default();
-            let is_valid = then.precedes(&now) && !then.has_expired(&summary, &now);
+            let new = SummarisedState::of_room(head, room);
+            let (old, summary) = cached_rooms.remove(&room.id.0).unwrap_or_default();
+            let is_valid = old.precedes(&new) && !old.has_expired(&summary, &new);
             let mut summary = is_valid.then_some(summary);
-            if !is_valid || then.last < now.last {
+            if !is_valid || old.last < new.last {
                 let scan = Scan::room(room, head.last);
-                self.scans.push(scan.reusing(summary.take(), then.last));
+                self.scans.push(scan.reusing(summary.take(), old.last));
             }
             self.cache
                 .rooms
-                .insert(room.id.0, (now, summary.unwrap_or_default()));
+                .insert(room.id.0, (new, summary.unwrap_or_default()));
         }
         self.apply_displayed(rooms).await?;
         while !self.scans.is_empty() {
@@ -111,11 +113,11 @@ impl<'a> Update<'a> {
     }
 
     /// Starts a scan for each chat that has changed.
-    async fn plan_chats(&mut self, now: SummarisedState) -> Result<(), Error> {
-        let then = std::mem::replace(&mut self.cache.covered, now);
+    async fn plan_chats(&mut self, new: SummarisedState) -> Result<(), Error> {
+        let old = std::mem::replace(&mut self.cache.covered, new);
         let mut changed = None;
-        if then.last > 0 && then.precedes(&now) {
-            changed = self.peers_between(then.last, now.last).await?;
+        if old.last > 0 && old.precedes(&new) {
+            changed = self.peers_between(old.last, new.last).await?;
         } else {
             self.cache.chats.clear();
         }
@@ -128,12 +130,12 @@ impl<'a> Update<'a> {
             }
         };
         let chats = &mut self.cache.chats;
-        let expired = chats.extract_if(|_, summary| then.has_expired(summary, &now));
+        let expired = chats.extract_if(|_, summary| old.has_expired(summary, &new));
         changed.extend(expired.map(|(with, _)| with));
         for with in changed {
             let earlier = chats.remove(&with);
-            let scan = Scan::chat(self.account, with, Position(now.last));
-            self.scans.push(scan.reusing(earlier, then.last));
+            let scan = Scan::chat(self.account, with, Position(new.last));
+            self.scans.push(scan.reusing(earlier, old.last));
         }
         Ok(())
     }
@@ -194,13 +196,13 @@ impl<'a> Update<'a> {
     async fn apply_displayed(&mut self, rooms: &[Room]) -> Result<(), Error> {
         let Cache {
             chats,
-            rooms: known,
+            rooms: cached_rooms,
             ..
         } = &mut self.cache;
         let owners: HashMap<_, _> = rooms.iter().map(|room| (&room.jid, room.id)).collect();
         let summaries = rooms
             .iter()
-            .filter_map(|room| Some((&room.jid, &known.get(&room.id.0)?.1)));
+            .filter_map(|room| Some((&room.jid, &cached_rooms.get(&room.id.0)?.1)));
         let unread = summaries
             .chain(chats.iter())
             .filter(|(_, summary)| !summary.unread.is_empty());
@@ -210,7 +212,7 @@ impl<'a> Update<'a> {
             return Ok(());
         }
         let storage = &*self.service.storage;
-        let mut read = HashMap::new();
+        let mut read_positions = HashMap::new();
         for item in storage
             .pubsub_items_by_id(self.jid, ns::DISPLAYED, &wanted)
             .await?
@@ -219,15 +221,15 @@ impl<'a> Update<'a> {
             let id = displayed_id(&item);
             let found = self.service.ids.find(storage, owner, id.as_slice()).await?;
             let up_to = found.into_values().next().unwrap_or_default().0;
-            let room = known.get_mut(&owner.0).map(|(_, summary)| summary);
+            let room = cached_rooms.get_mut(&owner.0).map(|(_, summary)| summary);
             if let Some(summary) = room.or(chats.get_mut(&item.id)) {
                 summary.mark_read(up_to);
                 self.cost += usize::from(summary.unread.is_empty());
             }
-            read.insert(item.id, (owner, up_to));
+            read_positions.insert(item.id, (owner, up_to));
         }
         for scan in &mut self.scans {
-            let read = read
+            let read = read_positions
                 .get(&scan.with)
                 .filter(|(owner, _)| *owner == scan.window.owner);
             scan.read_up_to = scan.read_up_to.max(read.map_or(0, |(_, up_to)| *up_to));

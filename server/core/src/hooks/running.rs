@@ -140,7 +140,7 @@ impl Running {
             is_failing: AtomicBool::new(false),
             last_error: Mutex::default(),
         });
-        if let Some(problem) = running.pause() {
+        if let Some(problem) = running.pause_reason() {
             tracing::warn!(hook = running.definition.hook.name, "{problem}");
             return running;
         }
@@ -156,14 +156,14 @@ impl Running {
     }
 
     /// Describes why it is paused, if it is.
-    fn pause(&self) -> Option<String> {
+    fn pause_reason(&self) -> Option<String> {
         let lapse = self.definition.paused?;
         Some(format!("the hook is paused, because {lapse}"))
     }
 
     /// Sends an event and returns the answer. The caller reports the result with [`Running::succeeded`] or [`Running::failed`].
     pub(super) async fn call(&self, event: &HookEvent) -> Result<Bytes, String> {
-        if let Some(problem) = self.pause() {
+        if let Some(problem) = self.pause_reason() {
             return Err(problem);
         }
         let milliseconds = self.definition.hook.timeout_ms;
@@ -212,7 +212,7 @@ impl Running {
 
     /// Its state on this member.
     pub fn state(&self) -> HookState {
-        let problem = self.pause().or_else(|| self.target.problem());
+        let problem = self.pause_reason().or_else(|| self.target.problem());
         HookState {
             queue: self.definition.queue.clone(),
             waiting: self.state.memory.lock().count() as u64,

@@ -154,10 +154,10 @@ impl LocalDelivery {
                     debt: row.debt,
                 })
         };
-        let mut bounced = false;
+        let mut must_bounce = false;
         if let Some(recipients) = message.recipients {
             let stored = stored(false);
-            let accepted = self.message(&Incoming {
+            let accepted = self.deliver_incoming(&Incoming {
                 stanza: &message.stanza,
                 to: &message.to,
                 recipients,
@@ -165,7 +165,7 @@ impl LocalDelivery {
                 stored,
             });
             // Bounce if the resource has gone since the pipeline checked it, and the message is not stored for later delivery.
-            bounced = !accepted && !stored.is_some_and(|stored| stored.debt);
+            must_bounce = !accepted && !stored.is_some_and(|stored| stored.debt);
         }
         if let Some(push) = &self.push {
             push.wake_for(message, positions);
@@ -185,7 +185,7 @@ impl LocalDelivery {
         if message.carbons.sent && message.from.bare_str() != message.to.bare_str() {
             self.sent_carbons(&message.from, &message.stanza, stored(true));
         }
-        if bounced {
+        if must_bounce {
             self.bounce_undelivered(&message.stanza);
         } else if let Some(notification) = &message.notification {
             self.reply(notification.clone());
@@ -193,7 +193,7 @@ impl LocalDelivery {
     }
 
     /// Delivers a message. Returns true if at least one resource accepted it.
-    fn message(&self, incoming: &Incoming<'_>) -> bool {
+    fn deliver_incoming(&self, incoming: &Incoming<'_>) -> bool {
         let stanza = self.identified(incoming.stanza, incoming.to.bare_str(), incoming.stored);
         self.sessions
             .with(incoming.to.bare_str(), |entry| match entry {

@@ -32,7 +32,7 @@ use crate::sessions::mailbox::Refused;
 use crate::spam::remote_strangers::Strangers;
 
 /// The most remote contacts that are remembered as available.
-const PRESENT_MAX: usize = 100_000;
+const AVAILABLE_CONTACTS_MAX: usize = 100_000;
 /// The most clients that are remembered for one remote contact.
 const CLIENTS_MAX: usize = 20;
 /// The number of visitors at which unused entries are first removed.
@@ -46,10 +46,10 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
 /// The visitors that are still referenced, for example by a room or by a request in progress.
 #[derive(Default)]
 struct Visitors {
-    known: HashMap<Jid, Weak<SessionHandle>, RandomState>,
+    handles: HashMap<Jid, Weak<SessionHandle>, RandomState>,
     /// The clients of remote contacts that have sent available presence here.
-    present: HashMap<BareJid, Vec<Arc<SessionHandle>>, RandomState>,
-    /// The size of `known` at which unused entries are next removed.
+    available_clients: HashMap<BareJid, Vec<Arc<SessionHandle>>, RandomState>,
+    /// The size of `handles` at which unused entries are next removed.
     prune_at: usize,
 }
 
@@ -63,7 +63,7 @@ pub struct RemoteDomains {
     request_permits: Semaphore,
     strangers: Strangers,
     /// The highest outbox sequence number that this member has assigned or seen.
-    last: Mutex<i64>,
+    last_sequence_number: Mutex<i64>,
     /// Finds a domain's home: the one cluster member that has the outgoing queue for it.
     peers: Peers,
 }
@@ -79,7 +79,7 @@ impl RemoteDomains {
             answers: Arc::default(),
             request_permits: Semaphore::new(REQUESTS_MAX),
             strangers: Strangers::default(),
-            last: Mutex::default(),
+            last_sequence_number: Mutex::default(),
             peers,
         }
     }
@@ -137,14 +137,15 @@ impl RemoteDomains {
     }
 
     /// Continues the outbox sequence above this number, which was reached before a restart or by the domain's previous home.
-    pub fn number_above(&self, given: i64) {
-        let mut last = self.last.lock();
-        *last = given.max(*last);
+    pub fn number_above(&self, reached: i64) {
+        let mut last = self.last_sequence_number.lock();
+        *last = reached.max(*last);
     }
 
     /// Assigns the outbox sequence number for the next message to this domain.
     pub fn number(&self, domain: &str) -> i64 {
-        let (slot, mut last) = (self.peers.slot_of_domain(domain), self.last.lock());
+        let slot = self.peers.slot_of_domain(domain);
+        let mut last = self.last_sequence_number.lock();
         *last = if self.peers.is_member() {
             slot.number_after(*last)
         } else {
@@ -190,7 +191,9 @@ impl RemoteDomains {
     /// # Errors
     /// Returns the error for the stanza's sender.
     pub fn deliver(&self, outbound: Outbound) -> Result<(), StanzaError> {
-        self.deliver_by(outbound, |route, outbound| self.send_by(route, outbound))
+        self.deliver_checked(outbound, |route, outbound| {
+            self.send_or_forward(route, outbound)
+        })
     }
 
     /// Like [`RemoteDomains::deliver`], but never forwards to another member. The caller must be the domain's home.
@@ -198,12 +201,16 @@ impl RemoteDomains {
     /// # Errors
     /// Returns the error for the stanza's sender.
     pub fn deliver_locally(&self, outbound: Outbound) -> Result<(), StanzaError> {
-        self.deliver_by(outbound, |route, outbound| route.send(outbound))
+        self.deliver_checked(outbound, |route, outbound| route.send(outbound))
     }
 
-    fn send_by(&self, route: &dyn OutboundRoute, outbound: Outbound) -> Result<(), Refused> {
+    fn send_or_forward(
+        &self,
+        route: &dyn OutboundRoute,
+        outbound: Outbound,
+    ) -> Result<(), Refused> {
         match self.enter(&outbound.stanza) {
-            Ok(_stay) => route.send(outbound),
+            Ok(_guard) => route.send(outbound),
             Err(slot) => {
                 let peer_message = messages::Outward {
                     stanza: outbound.stanza,
@@ -216,7 +223,7 @@ impl RemoteDomains {
     }
 
     /// Checks that there is a route and that the federation rules allow the stanza, and then passes it to `send`.
-    fn deliver_by(
+    fn deliver_checked(
         &self,
         outbound: Outbound,
         send: impl FnOnce(&dyn OutboundRoute, Outbound) -> Result<(), Refused>,
@@ -261,7 +268,7 @@ impl RemoteDomains {
             return Err(StanzaError::new(condition));
         }
         let is_stored = match self.enter(&stanza) {
-            Ok(_stay) => match self.submit(stanza, None) {
+            Ok(_guard) => match self.submit_to_outbox(stanza, None) {
                 Some(stored) => matches!(stored.await, Ok(Ok(_))),
                 None => false,
             },
@@ -282,10 +289,10 @@ impl RemoteDomains {
 
     /// Does the work of [`RemoteDomains::keep`] at the domain's home, on behalf of another member.
     pub fn keep_locally(&self, stanza: Stanza, receipt: Receipt) {
-        drop(self.submit(stanza, Some(receipt)));
+        drop(self.submit_to_outbox(stanza, Some(receipt)));
     }
 
-    fn submit(
+    fn submit_to_outbox(
         &self,
         stanza: Stanza,
         receipt: Option<Receipt>,
@@ -303,44 +310,45 @@ impl RemoteDomains {
     /// The handle of a remote sender. The same handle is returned for as long as it is referenced.
     pub fn visitor(self: &Arc<Self>, jid: &Jid) -> Arc<SessionHandle> {
         let mut visitors = self.visitors.lock();
-        if let Some(known) = visitors.known.get(jid).and_then(Weak::upgrade) {
+        if let Some(known) = visitors.handles.get(jid).and_then(Weak::upgrade) {
             return known;
         }
-        if visitors.known.len() >= visitors.prune_at.max(VISITORS_MIN) {
+        if visitors.handles.len() >= visitors.prune_at.max(VISITORS_MIN) {
             visitors
-                .known
+                .handles
                 .retain(|_, visitor| visitor.strong_count() > 0);
-            visitors.prune_at = visitors.known.len() * 2;
+            visitors.prune_at = visitors.handles.len() * 2;
         }
         let visitor = Arc::new(SessionHandle::visitor(jid.clone(), self.clone()));
         visitor.set_weight(SERVICE_WEIGHT);
         let weak = Arc::downgrade(&visitor);
-        visitors.known.insert(jid.clone(), weak);
+        visitors.handles.insert(jid.clone(), weak);
         visitor
     }
 
     /// Records whether a remote client is available. Returns true if that has changed.
     pub fn note(&self, visitor: &Arc<SessionHandle>, is_available: bool) -> bool {
         let mut visitors = self.visitors.lock();
-        let present = &mut visitors.present;
-        let is_known = present
+        let available_clients = &mut visitors.available_clients;
+        let is_known = available_clients
             .get(&visitor.bare)
             .is_some_and(|clients| clients.iter().any(|client| client.key == visitor.key));
         if is_available && !is_known {
-            let has_room = present.len() < PRESENT_MAX || present.contains_key(&visitor.bare);
+            let has_room = available_clients.len() < AVAILABLE_CONTACTS_MAX
+                || available_clients.contains_key(&visitor.bare);
             if has_room {
-                let clients = present.entry(visitor.bare.clone()).or_default();
+                let clients = available_clients.entry(visitor.bare.clone()).or_default();
                 if clients.len() < CLIENTS_MAX {
                     clients.push(visitor.clone());
                 }
             }
         } else if !is_available
             && is_known
-            && let Some(clients) = present.get_mut(&visitor.bare)
+            && let Some(clients) = available_clients.get_mut(&visitor.bare)
         {
             clients.retain(|client| client.key != visitor.key);
             if clients.is_empty() {
-                present.remove(&visitor.bare);
+                available_clients.remove(&visitor.bare);
             }
         }
         is_available != is_known
@@ -349,13 +357,17 @@ impl RemoteDomains {
     /// The available clients of a remote contact.
     pub fn present(&self, contact: &BareJid) -> Vec<Arc<SessionHandle>> {
         let visitors = self.visitors.lock();
-        visitors.present.get(contact).cloned().unwrap_or_default()
+        visitors
+            .available_clients
+            .get(contact)
+            .cloned()
+            .unwrap_or_default()
     }
 
     /// Reports how many remote contacts are known to be available.
     pub fn measure(&self, metrics: &Metrics) {
-        let present = self.visitors.lock().present.len();
-        metrics.limit("available_remote_contacts", present, PRESENT_MAX);
+        let present = self.visitors.lock().available_clients.len();
+        metrics.limit("available_remote_contacts", present, AVAILABLE_CONTACTS_MAX);
     }
 }
 
@@ -366,7 +378,7 @@ impl OutboundRoute for RemoteDomains {
             self.route(to.domain())
                 .filter(|route| route.allows(from, to))
         });
-        self.send_by(&*route.ok_or(Refused::Closed)?, outbound)
+        self.send_or_forward(&*route.ok_or(Refused::Closed)?, outbound)
     }
 
     fn allows(&self, from: &Jid, to: &Jid) -> bool {

@@ -25,7 +25,7 @@ use smallvec::SmallVec;
 use tokio::time::Instant;
 
 use self::outgoing::Outgoing;
-use crate::account::cache::{AccountCache, Bound, CachedAccount, Counted, MaybeAccount};
+use crate::account::cache::{AccountCache, CachedAccount, Counted, MaybeAccount, OfflineLimit};
 use crate::destination::Destination;
 use crate::messages::delivery::{Recipients, Verdict, message_verdict};
 use crate::messages::federation::RemoteDomains;
@@ -103,7 +103,7 @@ impl Pipeline {
         sides: Sides,
     ) -> Next {
         let (sender, recipient) = match self.cached_accounts(config, from, to, destination, sides) {
-            Ok(known) => known,
+            Ok(accounts) => accounts,
             Err(missing) => return Next::Load(missing),
         };
         let outgoing = Outgoing {
@@ -124,13 +124,13 @@ impl Pipeline {
         if let Destination::Component(Component::Rooms, host) = destination {
             return self.to_room(host, &outgoing, stanza);
         }
-        let with_rules = (stanza.has("amp", ns::AMP)).then(|| (stanza.clone(), recipient.clone()));
+        let amp_input = (stanza.has("amp", ns::AMP)).then(|| (stanza.clone(), recipient.clone()));
         let mut next = match destination.host() {
             _ if sides == Sides::Sender => self.to_other_member(&outgoing, stanza),
             Some(host) => self.incoming(host, &outgoing, recipient, stanza),
             None => self.to_remote_domain(&outgoing, stanza),
         };
-        if let Some((stanza, recipient)) = with_rules {
+        if let Some((stanza, recipient)) = amp_input {
             next = self.apply_rules(&outgoing, recipient.as_deref(), &stanza, next);
         }
         if let Next::Deliver(message) | Next::Commit(message) = &mut next {
@@ -173,7 +173,7 @@ impl Pipeline {
                 received: false,
                 ..copies(host, out, &stanza)
             },
-            text: self.text(out, &rows, &stanza),
+            text: self.text_to_index(out, &rows, &stanza),
             resend_key: out
                 .sender
                 .filter(|_| is_storable && rows.is_empty())
@@ -214,7 +214,7 @@ impl Pipeline {
     }
 
     /// The text for the full-text index, if that is enabled and the message is archived.
-    fn text(&self, out: &Outgoing<'_>, rows: &[Row], stanza: &Stanza) -> Option<String> {
+    fn text_to_index(&self, out: &Outgoing<'_>, rows: &[Row], stanza: &Stanza) -> Option<String> {
         let is_indexed = out.config.archive.full_text && rows.iter().any(|row| row.archived);
         is_indexed.then(|| hints::readable_text(stanza)).flatten()
     }
@@ -277,8 +277,7 @@ impl Pipeline {
         if to.is_none() && !is_anonymous {
             return refuse(&stanza, StanzaCondition::ServiceUnavailable);
         }
-        let known = to;
-        let recipient = known.as_deref();
+        let recipient = to.as_deref();
         if let Some(cached) = recipient {
             if self.refuses(out, cached, &stanza) {
                 return refuse(&stanza, StanzaCondition::ServiceUnavailable);
@@ -309,15 +308,15 @@ impl Pipeline {
             rows.iter_mut().for_each(|row| row.archived &= !row.debt);
         }
         let offline_row = rows.iter().find(|row| row.debt).filter(|_| !is_online);
-        let waiting = offline_row.and_then(|row| Some((known?, row.archived)));
+        let offline_account = offline_row.and_then(|row| Some((to?, row.archived)));
         let mut over_bound = false;
-        if let Some((cached, archived)) = &waiting {
-            match within_offline_bounds(out.config, cached, *archived, &stanza) {
+        if let Some((cached, archived)) = &offline_account {
+            match within_offline_limits(out.config, cached, *archived, &stanza) {
                 Some(within) => over_bound = !within,
                 None => return Next::LoadOwed(out.to.bare()),
             }
         }
-        let text = self.text(out, &rows, &stanza);
+        let text = self.text_to_index(out, &rows, &stanza);
         let resend_key = out.resend_key(&rows, &stanza);
         let message = Message {
             carbons: copies(host, out, &stanza),
@@ -325,9 +324,11 @@ impl Pipeline {
             rows,
             text,
             resend_key,
-            owed: waiting.filter(|_| !over_bound).map(|(cached, archived)| {
-                Counted::new(cached, archived, stanza.as_bytes().len() as u64)
-            }),
+            owed: offline_account
+                .filter(|_| !over_bound)
+                .map(|(cached, archived)| {
+                    Counted::new(cached, archived, stanza.as_bytes().len() as u64)
+                }),
             over_bound,
             wakes: Vec::from_iter(wake),
             ..Message::new(stanza, out.from.clone(), out.to.clone())
@@ -427,7 +428,7 @@ fn copies(host: &Host, out: &Outgoing<'_>, stanza: &Stanza) -> Copies {
 
 /// XEP-0160 §2: whether the message fits within the account's offline limits, or `None` if its backlog must be loaded first.
 /// Undelivered messages are never deleted, so nothing else limits the archive of a user who never returns.
-fn within_offline_bounds(
+fn within_offline_limits(
     config: &Config,
     cached: &CachedAccount,
     archived: bool,
@@ -443,12 +444,12 @@ fn within_offline_bounds(
     } else {
         (limits.offline_messages, limits.offline_bytes)
     };
-    let bound = Bound {
+    let limit = OfflineLimit {
         archived,
         rows_max: rows_max.into(),
         bytes_max,
     };
-    cached.owed.has_room(bytes, &bound, Instant::now())
+    cached.owed.has_room(bytes, &limit, Instant::now())
 }
 
 /// Refuses a message. A headline is always dropped silently, as it is if its addressee is offline (RFC 6121 §8.5.2.2.1).

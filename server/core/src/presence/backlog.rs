@@ -33,13 +33,13 @@ const INCOMING_BYTES: usize = 32 * 1024 * 1024;
 const CONCURRENCY: usize = 16;
 
 /// The account of a session whose presence waits, and the privacy state that applies if the session has ended by then.
-type Sender = (AccountId, Option<Arc<Privacy>>);
+type DeferredSender = (AccountId, Option<Arc<Privacy>>);
 
 /// The outgoing and incoming presence that waits for the database.
 #[derive(Default)]
 pub(super) struct Backlog {
     /// By the full JID of the session, which may have ended.
-    outgoing: Mutex<HashMap<Jid, Sender>>,
+    outgoing: Mutex<HashMap<Jid, DeferredSender>>,
     /// By recipient.
     incoming: Mutex<HashMap<BareJid, Vec<Delivery>>>,
     incoming_bytes: AtomicUsize,
@@ -56,7 +56,7 @@ impl Backlog {
         }
     }
 
-    fn defer_jid(&self, jid: Jid, sender: Sender) {
+    fn defer_jid(&self, jid: Jid, sender: DeferredSender) {
         let mut outgoing = self.outgoing.lock();
         if outgoing.len() < OUTGOING_MAX {
             outgoing.insert(jid, sender);
@@ -190,8 +190,8 @@ impl Presence {
     }
 
     /// Sends contacts the present state of a full JID: the presence of its session, or else unavailable.
-    async fn broadcast_current(&self, jid: &Jid, sender: &Sender) -> Result<(), Error> {
-        let (account, ended) = (sender.0, PrivacyCell::of(sender.1.clone()));
+    async fn broadcast_current(&self, jid: &Jid, sender: &DeferredSender) -> Result<(), Error> {
+        let (account, privacy_at_end) = (sender.0, PrivacyCell::of(sender.1.clone()));
         let session = || self.sessions.find(&jid.to_full()?);
         let current = || session()?.presence();
         loop {
@@ -209,7 +209,9 @@ impl Presence {
             }
             let stanza = presence.clone().unwrap_or_else(|| unavailable_of(jid));
             let live = session().filter(|_| presence.is_some());
-            let privacy = live.as_ref().map_or(&ended, |one| &one.privacy);
+            let privacy = live
+                .as_ref()
+                .map_or(&privacy_at_end, |session| &session.privacy);
             self.broadcast(&own, privacy, &stanza, None).await;
             // If the presence has changed meanwhile, this broadcast may have overtaken the newer one, so repeat it.
             if current() == presence {

@@ -5,7 +5,7 @@
 //!
 //! A *viewer* is a session that is sent somebody's presence. A session's `priority()` is `None` while it is unavailable. In a
 //! cluster, each account belongs to a *slot*, which one member (its *home*) serves. `peers.enter` returns either a guard
-//! (`_stay`) that keeps the account on this member, or the slot to which the work must be sent.
+//! that keeps the account on this member, or the slot to which the work must be sent.
 
 use std::sync::Arc;
 
@@ -39,7 +39,7 @@ pub(super) enum Prelude {
     /// Unavailable presence, if the contact is offline.
     UnavailableIfOffline,
     /// Unavailable presence in any case, which clears all of the contact's earlier presence.
-    Gone,
+    AlwaysUnavailable,
     /// Nothing, and each available resource is shown as unavailable, because the viewer's privacy list now denies it.
     Withdrawn,
 }
@@ -49,18 +49,18 @@ impl Prelude {
     pub(super) fn from_number(number: u8) -> Prelude {
         let mut all = [
             Prelude::UnavailableIfOffline,
-            Prelude::Gone,
+            Prelude::AlwaysUnavailable,
             Prelude::Withdrawn,
         ]
         .into_iter();
-        all.find(|one| *one as u8 == number)
+        all.find(|prelude| *prelude as u8 == number)
             .unwrap_or(Prelude::Nothing)
     }
 }
 
 fn show_unavailable(from: &Jid, viewer: &SessionHandle) {
-    let gone = unavailable_of(from);
-    send_as_answer(viewer, gone.rewrite().to(viewer.full.clone()).build());
+    let presence = unavailable_of(from);
+    send_as_answer(viewer, presence.rewrite().to(viewer.full.clone()).build());
 }
 
 /// RFC 6121 §4.3.1: asks another server for the presence of a contact.
@@ -107,8 +107,8 @@ impl Presence {
             to: to.clone(),
             stanza: stanza.clone(),
         };
-        let subscribed = own.contacts.iter().filter(|contact| contact.state.from());
-        for (number, contact) in subscribed.enumerate() {
+        let subscribers = own.contacts.iter().filter(|contact| contact.state.from());
+        for (number, contact) in subscribers.enumerate() {
             if number % CONTACTS_AT_ONCE == CONTACTS_AT_ONCE - 1 {
                 tokio::task::yield_now().await;
             }
@@ -121,7 +121,7 @@ impl Presence {
                 continue;
             }
             match peers.enter(&to) {
-                Ok(_stay) if self.send_to_contact(&contact.jid, from, stanza, while_current) => {}
+                Ok(_guard) if self.send_to_contact(&contact.jid, from, stanza, while_current) => {}
                 Ok(_) => uncached.push(&contact.jid),
                 Err(slot) => answers.push(peers.ask(slot, &presence(&contact.jid))),
             }
@@ -129,7 +129,7 @@ impl Presence {
         for contact in uncached {
             // The contact may have moved to another member by now, and must not move while the database is read.
             match peers.enter(&contact.to_jid()) {
-                Ok(_stay) => {
+                Ok(_guard) => {
                     self.load_and_send(contact, from, stanza, while_current)
                         .await
                 }
@@ -175,12 +175,12 @@ impl Presence {
         // `None` if `to` has no sessions here, so it is offline or remote. Otherwise this is the return value.
         let is_handled = self.sessions.with(to.as_str(), |entry| {
             let entry = entry?;
-            let Some(known) = self.cache.cached(to.as_str()) else {
+            let Some(cached) = self.cache.cached(to.as_str()) else {
                 return Some(false);
             };
             self.backlog
-                .release(to.as_str(), Some(entry), known.as_deref());
-            if refuses(known.as_deref(), from) || !while_current.is_none_or(is_current) {
+                .release(to.as_str(), Some(entry), cached.as_deref());
+            if refuses(cached.as_deref(), from) || !while_current.is_none_or(is_current) {
                 return Some(true);
             }
             let mut addressed: Option<Stanza> = None;
@@ -212,15 +212,15 @@ impl Presence {
             return;
         }
         let (mut uncached, mut answers) = (Vec::new(), Vec::new());
-        let seen = own.contacts.iter().filter(|contact| contact.state.to());
-        for (number, contact) in seen.enumerate() {
+        let subscribed_to = own.contacts.iter().filter(|contact| contact.state.to());
+        for (number, contact) in subscribed_to.enumerate() {
             if number % CONTACTS_AT_ONCE == CONTACTS_AT_ONCE - 1 {
                 handled(answers.drain(..)).await;
                 tokio::task::yield_now().await;
             }
             match self.sessions.peers.enter(&contact.jid.to_jid()) {
-                Ok(_stay) if self.try_show_contact(&contact.jid, viewer, own, Prelude::Nothing) => {
-                }
+                Ok(_guard)
+                    if self.try_show_contact(&contact.jid, viewer, own, Prelude::Nothing) => {}
                 Ok(_) => uncached.push(&contact.jid),
                 Err(slot) => answers.push(self.show_cross_member(
                     slot,
@@ -249,8 +249,8 @@ impl Presence {
         prelude: Prelude,
     ) {
         match self.sessions.peers.enter(&contact.to_jid()) {
-            Ok(_stay) if self.try_show_contact(contact, viewer, own, prelude) => {}
-            Ok(_stay) => self.load_and_show(contact, viewer, own, prelude).await,
+            Ok(_guard) if self.try_show_contact(contact, viewer, own, prelude) => {}
+            Ok(_guard) => self.load_and_show(contact, viewer, own, prelude).await,
             Err(slot) => handled([self.show_cross_member(slot, contact, viewer, prelude)]).await,
         }
     }
@@ -276,11 +276,11 @@ impl Presence {
         self.show_own_resources(viewer, |other| other.key != viewer.key);
     }
 
-    fn show_own_resources(&self, viewer: &SessionHandle, which: impl Fn(&SessionHandle) -> bool) {
+    fn show_own_resources(&self, viewer: &SessionHandle, wanted: impl Fn(&SessionHandle) -> bool) {
         self.sessions.with(viewer.bare.as_str(), |entry| {
             let sessions = entry.map(|entry| entry.sessions.as_slice());
             for handle in sessions.unwrap_or_default() {
-                if which(handle)
+                if wanted(handle)
                     && let Some(presence) = handle.presence()
                 {
                     send_as_answer(viewer, presence.rewrite().to(viewer.full.clone()).build());
@@ -308,20 +308,20 @@ impl Presence {
         let (this, to) = (self.clone(), viewer.clone());
         viewer.presence_resend.start(viewer.ended(), async move {
             to.mailbox.half_empty().await;
-            let gone = to.mailbox.take_departed();
-            for jid in &gone.from {
+            let departed = to.mailbox.take_departed();
+            for jid in &departed.from {
                 show_unavailable(jid, &to);
             }
             let own = this.load_account_retrying(&to.bare).await;
-            if to.priority().is_some() && gone.unlisted > 0 {
+            if to.priority().is_some() && departed.unlisted > 0 {
                 show_unavailable(&to.bare.to_jid(), &to);
                 this.show_own_resources(&to, |_| true);
             } else if to.priority().is_some() {
                 this.show_other_resources(&to);
             }
-            let prelude = match gone.unlisted {
+            let prelude = match departed.unlisted {
                 0 => Prelude::UnavailableIfOffline,
-                _ => Prelude::Gone,
+                _ => Prelude::AlwaysUnavailable,
             };
             for contact in own.contacts.iter().filter(|contact| contact.state.to()) {
                 to.mailbox.half_empty().await;
@@ -330,7 +330,7 @@ impl Presence {
                 }
                 this.show_contact(&contact.jid, &to, &own, prelude).await;
             }
-            to.mailbox.clear_unlisted_departed(gone.unlisted);
+            to.mailbox.clear_unlisted_departed(departed.unlisted);
         });
     }
 
@@ -374,7 +374,8 @@ impl Presence {
             let is_offline = entry
                 .as_ref()
                 .is_none_or(|entry| !entry.is_available_to(&viewer_jid));
-            if prelude == Prelude::Gone || (is_offline && prelude == Prelude::UnavailableIfOffline)
+            if prelude == Prelude::AlwaysUnavailable
+                || (is_offline && prelude == Prelude::UnavailableIfOffline)
             {
                 show_unavailable(&contact.to_jid(), viewer);
             }
@@ -420,16 +421,16 @@ impl Presence {
     ) {
         let address = contact.to_jid();
         if prelude == Prelude::Withdrawn {
-            let known = self.remote_domains.present(contact);
-            for resource in &known {
+            let resources = self.remote_domains.present(contact);
+            for resource in &resources {
                 show_unavailable(&resource.full, viewer);
             }
-            if known.is_empty() {
+            if resources.is_empty() {
                 show_unavailable(&address, viewer);
             }
             return;
         }
-        if prelude == Prelude::Gone {
+        if prelude == Prelude::AlwaysUnavailable {
             show_unavailable(&address, viewer);
         }
         // A probe tells that server that the account is online.
@@ -440,7 +441,7 @@ impl Presence {
     }
 
     /// RFC 6121 §3.1.3: sends the pending subscription requests to a resource that has come online.
-    pub(super) async fn show_requests(&self, to: &SessionHandle, cache: Option<&CachedAccount>) {
+    pub(super) async fn send_requests(&self, to: &SessionHandle, cache: Option<&CachedAccount>) {
         let Some(cache) = cache.filter(|cached| cached.pending_requests > 0) else {
             return;
         };
@@ -467,34 +468,34 @@ impl Presence {
     }
 
     /// Sends the presence of each available resource of `from` to the available resources of `to`, or unavailable presence if
-    /// `gone` is set. `is_news` means that a subscription has changed.
+    /// `gone` is set. `is_change` means that a subscription has changed.
     pub(super) async fn share_presence(
         &self,
         from: &BareJid,
         to: &BareJid,
         gone: bool,
-        is_news: bool,
+        is_change: bool,
     ) {
         let shown = || messages::ShowAccount {
             from: from.clone(),
             to: to.clone(),
             gone,
-            is_news,
+            is_news: is_change,
         };
         match self.ask_remote_home(&from.to_jid(), shown) {
             Some(answer) => _ = answer.get().await,
-            None => self.shown_locally(from, to, gone, is_news).await,
+            None => self.shown_locally(from, to, gone, is_change).await,
         }
     }
 
     /// Sends the presence of `from` to `to`. This member must be the home of `from`.
-    pub async fn shown_locally(&self, from: &BareJid, to: &BareJid, gone: bool, is_news: bool) {
+    pub async fn shown_locally(&self, from: &BareJid, to: &BareJid, gone: bool, is_change: bool) {
         // An approval that was delayed by an outage can be overtaken by the cancellation that followed it.
-        if is_news && !gone && self.is_subscriber(from, to).await == Some(false) {
+        if is_change && !gone && self.is_subscriber(from, to).await == Some(false) {
             return;
         }
         handled(self.send_account_presence(from, to, gone)).await;
-        for watcher in self.watchers().iter().filter(|_| is_news) {
+        for watcher in self.watchers().iter().filter(|_| is_change) {
             watcher.subscription_changed(from, to, !gone).await;
         }
     }
@@ -558,7 +559,7 @@ mod tests {
         for (prelude, number) in [
             (Prelude::Nothing, 0),
             (Prelude::UnavailableIfOffline, 1),
-            (Prelude::Gone, 2),
+            (Prelude::AlwaysUnavailable, 2),
             (Prelude::Withdrawn, 3),
         ] {
             assert_eq!(prelude as u8, number);

@@ -115,7 +115,7 @@ impl Presence {
         }
         let peers = &self.sessions.peers;
         match peers.enter(to) {
-            Ok(_stay) => self.deliver_locally(to, stanza).await,
+            Ok(_guard) => self.deliver_locally(to, stanza).await,
             Err(slot) => {
                 let (to, stanza) = (to.clone(), stanza.clone());
                 let answer = peers.ask(slot, &messages::Directed { to, stanza });
@@ -176,7 +176,9 @@ impl Presence {
         match self.probe_answer(from, to, state) {
             ProbeAnswer::Unsubscribed | ProbeAnswer::Offline if is_denied => {}
             ProbeAnswer::Unsubscribed if is_pending => {}
-            ProbeAnswer::Unsubscribed => self.unsubscribed(config, from, probe, to, own).await,
+            ProbeAnswer::Unsubscribed => {
+                self.answer_unsubscribed(config, from, probe, to, own).await
+            }
             ProbeAnswer::Offline => self.answer_offline(from, probe, to, &target).await,
             ProbeAnswer::All => self.sessions.with(account.as_str(), |entry| {
                 let sessions = entry.map(|entry| entry.sessions.as_slice());
@@ -224,7 +226,7 @@ impl Presence {
     }
 
     /// Tells the prober that it has no subscription, and cancels one that its roster still lists (RFC 6121 §4.3.2, rule 1).
-    async fn unsubscribed(
+    async fn answer_unsubscribed(
         self: &Arc<Self>,
         config: &Arc<Config>,
         from: &Arc<SessionHandle>,
@@ -249,7 +251,7 @@ impl Presence {
         to: &Jid,
         target: &AccountData,
     ) {
-        let mut gone = reply_element(
+        let mut presence = reply_element(
             &to.bare().to_jid(),
             from,
             Some("unavailable"),
@@ -258,12 +260,12 @@ impl Presence {
         if let Some(cache) = &target.cache
             && let Ok(Some(last)) = self.last_activity(cache.id).await
         {
-            gone.push(
+            presence.push(
                 Element::new("delay", ns::DELAY)
                     .with_attr("stamp", datetime::format_seconds(last.at.0)),
             );
         }
-        send_as_answer(from, Stanza::from_element(&gone));
+        send_as_answer(from, Stanza::from_element(&presence));
     }
 }
 

@@ -70,9 +70,7 @@ impl LastActivities {
         let waiting = self.shared.waiting.lock().len();
         metrics.limit("last_activity_queue", waiting, WAITING_MAX);
     }
-}
 
-impl LastActivities {
     /// An account's last activity, if it is still waiting to be written.
     pub fn waiting(&self, account: AccountId) -> Option<LastActivity> {
         self.shared.waiting.lock().get(&account).cloned()

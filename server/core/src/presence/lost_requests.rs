@@ -20,14 +20,14 @@ const UNDELIVERED_SECONDS: u64 = 60;
 
 impl Presence {
     /// Repeats the unanswered requests from and to the accounts in slots that this member took over at `taken_at`: those
-    /// with a session, and those in `gone`, whose sessions were lost.
+    /// with a session, and those in `lost_accounts`, whose sessions were lost.
     pub(super) async fn repeat_requests(
         self: &Arc<Self>,
         slots: &Slots,
-        gone: &[String],
+        lost_accounts: &[String],
         taken_at: Timestamp,
     ) {
-        let mut accounts: BTreeSet<BareJid> = gone
+        let mut accounts: BTreeSet<BareJid> = lost_accounts
             .iter()
             .filter_map(|jid| BareJid::parse(jid).ok())
             .collect();

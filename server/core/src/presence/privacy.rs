@@ -123,7 +123,7 @@ impl Presence {
             let (this, contact) = (self.clone(), contact.clone());
             tasks::spawn(async move {
                 let own = this.load_account_retrying(&session.bare).await;
-                this.note_privacy(&session, &transition);
+                this.record_privacy_change(&session, &transition);
                 let old_state = State::new(to, from, false, false);
                 this.correct_contact(&session, &own, &transition, &contact, old_state)
                     .await;
@@ -218,7 +218,7 @@ impl Presence {
         own: &AccountData,
         transition: &Transition,
     ) {
-        self.note_privacy(session, transition);
+        self.record_privacy_change(session, transition);
         let (before, after) = transition;
         let denies =
             |state: &Privacy, to: &Jid| state.denies(&session.full, to, Traffic::PresenceOut);
@@ -237,7 +237,7 @@ impl Presence {
     }
 
     /// Updates what outlives the session: the account's last activity, and the data for presence after a crash.
-    fn note_privacy(&self, session: &SessionHandle, (before, after): &Transition) {
+    fn record_privacy_change(&self, session: &SessionHandle, (before, after): &Transition) {
         if session.is_recorded() {
             self.records.note(session);
         }

@@ -54,7 +54,7 @@ impl Recent {
 
     /// Whether the session's last change could still be lost together with this member.
     pub(super) fn is_unmirrored(&self, session: &Jid) -> bool {
-        let changed = self.0.lock().by_session.get(session).map(|one| one.1);
+        let changed = self.0.lock().by_session.get(session).map(|(_, at, _)| *at);
         changed.is_some_and(|at| at.elapsed() < MIRRORED_AFTER)
     }
 
@@ -103,9 +103,11 @@ impl Presence {
                 // Under the account's lock, so that it overtakes no newer presence.
                 self.sessions.with(jid.bare_str(), |entry| {
                     let session = entry.and_then(|entry| entry.find(jid.resource()?));
-                    let current = session.filter(|one| one.shows_to(&address));
-                    let current = current.and_then(|one| one.presence());
-                    let was_shown = privacy.as_ref().is_none_or(|one| one.shows(&jid, &address));
+                    let current = session.filter(|session| session.shows_to(&address));
+                    let current = current.and_then(|session| session.presence());
+                    let was_shown = privacy
+                        .as_ref()
+                        .is_none_or(|privacy| privacy.shows(&jid, &address));
                     if (was_shown || current.is_some()) && self.is_served(&jid) {
                         let stanza = current.unwrap_or_else(|| unavailable_of(&jid));
                         let to = contact.jid.clone();

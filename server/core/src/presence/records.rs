@@ -24,9 +24,9 @@ use crate::sessions::privacy::Privacy;
 use crate::sessions::{Entry, SessionHandle};
 
 /// The pause between two commits.
-const PAUSE: Duration = Duration::from_millis(250);
+const COMMIT_INTERVAL: Duration = Duration::from_millis(250);
 /// The shorter pause while a session waits for its record.
-const PAUSE_AWAITED: Duration = Duration::from_millis(10);
+const COMMIT_INTERVAL_MIN: Duration = Duration::from_millis(10);
 /// How long initial presence waits for a database that neither answers nor fails.
 const WAIT_MAX: Duration = Duration::from_secs(15);
 /// The delay before a failed query is retried.
@@ -49,7 +49,7 @@ pub(super) struct Records {
     /// while no task writes records.
     waiters: Mutex<Option<mpsc::UnboundedSender<oneshot::Sender<()>>>>,
     /// Slots that were given to this home, whose records are not read yet.
-    unread: Mutex<Slots>,
+    unread_slots: Mutex<Slots>,
     /// The number of tasks reading a dead home's records. Writes wait, because a new login would overwrite the old record.
     readers: watch::Sender<u32>,
 }
@@ -70,7 +70,7 @@ impl Records {
     }
 
     /// Waits until the changes scheduled so far are stored, or an attempt to store them has failed.
-    async fn stored(&self) {
+    async fn wait_until_stored(&self) {
         let (waiter, stored) = oneshot::channel();
         match &*self.waiters.lock() {
             Some(waiters) => drop(waiters.send(waiter)),
@@ -98,7 +98,7 @@ impl Presence {
         if is_needed {
             session.set_arriving(true);
             self.records.note(session);
-            self.records.stored().await;
+            self.records.wait_until_stored().await;
         }
         is_needed
     }
@@ -126,7 +126,7 @@ impl Presence {
     ) -> impl Future<Output = ()> + use<> {
         let (this, mut slots) = (self.clone(), slots.clone());
         if is_handover {
-            self.records.unread.lock().append(&mut slots);
+            self.records.unread_slots.lock().append(&mut slots);
         } else {
             self.records.readers.send_modify(|readers| *readers += 1);
         }
@@ -142,10 +142,10 @@ impl Presence {
                     READ_DELAY
                 })
                 .await;
-                slots = std::mem::take(&mut *this.records.unread.lock());
+                slots = std::mem::take(&mut *this.records.unread_slots.lock());
             }
-            let (mut leftover, taken, taken_at) =
-                (Vec::new(), slots.clone(), eider_base::clock::timestamp());
+            let mut leftover = Vec::new();
+            let (taken, taken_at) = (slots.clone(), eider_base::clock::timestamp());
             while !slots.is_empty() {
                 let is_wanted = |name: &str| slots.contains(&this.sessions.peers.slot(name));
                 match this.leftover_records(is_wanted).await {
@@ -156,10 +156,11 @@ impl Presence {
             if !is_handover {
                 this.records.readers.send_modify(|readers| *readers -= 1);
             }
-            let gone: Vec<String> = leftover.iter().map(|record| record.bare.clone()).collect();
+            let lost_accounts: Vec<String> =
+                leftover.iter().map(|record| record.bare.clone()).collect();
             this.announce_lost_sessions(leftover, deadline).await;
             if !is_handover {
-                this.repeat_requests(&taken, &gone, taken_at).await;
+                this.repeat_requests(&taken, &lost_accounts, taken_at).await;
             }
         }
     }
@@ -172,38 +173,38 @@ impl Presence {
         &self,
         is_wanted: impl Fn(&str) -> bool,
     ) -> Result<Vec<SessionRecord>, eider_storage::Error> {
-        let (mut all, mut last, began) = (Vec::new(), None, eider_base::clock::now());
+        let (mut records, mut last, started_at) = (Vec::new(), None, eider_base::clock::now());
         let is_here = |record: &SessionRecord| {
             let since = |entry: Option<&mut Entry>| Some(entry?.find(&record.resource)?.since);
             self.sessions.peers.is_member()
                 && self
                     .sessions
                     .with(&record.bare, since)
-                    .is_some_and(|since| since < began)
+                    .is_some_and(|since| since < started_at)
         };
         loop {
             let page = self.storage.session_records(last.as_ref(), PAGE as u32);
             let page = page.await?;
             if page.is_empty() {
-                return Ok(all);
+                return Ok(records);
             }
             last = page.last().cloned();
-            all.extend(
+            records.extend(
                 page.into_iter()
-                    .filter(|one| is_wanted(&one.bare) && !is_here(one)),
+                    .filter(|record| is_wanted(&record.bare) && !is_here(record)),
             );
         }
     }
 
     /// Writes the scheduled changes to session records in batches, for as long as it is polled.
     pub(super) async fn write_records(&self) {
-        let (waiters, mut arriving) = mpsc::unbounded_channel();
+        let (waiters, mut new_waiters) = mpsc::unbounded_channel();
         *self.records.waiters.lock() = Some(waiters);
-        let mut waiting = Vec::new();
+        let mut batch_waiters = Vec::new();
         loop {
             self.records.wake_writer.notified().await;
             // Waiters are taken before the changes, so that this round includes the records of all of them.
-            waiting.extend(std::iter::from_fn(|| arriving.try_recv().ok()));
+            batch_waiters.extend(std::iter::from_fn(|| new_waiters.try_recv().ok()));
             let changed: Vec<_> = self.records.changed.lock().drain().collect();
             for page in changed.chunks(PAGE) {
                 let mut readers = self.records.readers.subscribe();
@@ -212,13 +213,13 @@ impl Presence {
                 let peers = &self.sessions.peers;
                 let slot = |jid: &Jid| peers.slot(jid.bare_str());
                 let slots = page.iter().map(|(jid, _)| slot(jid)).collect();
-                let unsent = peers.flush_slots(&slots, Duration::ZERO).await;
+                let unflushed_slots = peers.flush_slots(&slots, Duration::ZERO).await;
                 for (jid, account) in page.iter().filter(|(jid, _)| self.is_served(jid)) {
                     match self.record_of(jid, *account) {
                         (record, true) => updated.push(record),
                         // A record stays until the unavailable presence has arrived, so that the next home sends it if this
                         // process dies.
-                        _ if unsent.contains(&slot(jid))
+                        _ if unflushed_slots.contains(&slot(jid))
                             || self.backlog.is_deferred(jid)
                             || self.recent.is_unmirrored(jid) =>
                         {
@@ -232,15 +233,15 @@ impl Presence {
                 }
                 while let Err(error) = self.storage.session_records_set(&updated, &removed).await {
                     tracing::warn!(%error, "cannot write session records; retrying");
-                    waiting.clear();
-                    let release = async { while arriving.recv().await.is_some() {} };
+                    batch_waiters.clear();
+                    let release = async { while new_waiters.recv().await.is_some() {} };
                     let _ = timeout(RETRY_DELAY, release).await;
                 }
             }
-            waiting.clear();
-            sleep(PAUSE_AWAITED).await;
-            let first = timeout(PAUSE - PAUSE_AWAITED, arriving.recv()).await;
-            waiting.extend(first.ok().flatten());
+            batch_waiters.clear();
+            sleep(COMMIT_INTERVAL_MIN).await;
+            let first = timeout(COMMIT_INTERVAL - COMMIT_INTERVAL_MIN, new_waiters.recv()).await;
+            batch_waiters.extend(first.ok().flatten());
         }
     }
 
@@ -263,8 +264,8 @@ impl Presence {
             directed: directed.map(|to| to.as_str().to_owned()).collect(),
         };
         // Check the flag first, because it is cleared after the presence is set.
-        let is_available =
-            (session.as_ref()).is_some_and(|one| one.is_arriving() || one.presence().is_some());
+        let is_available = (session.as_ref())
+            .is_some_and(|session| session.is_arriving() || session.presence().is_some());
         let is_seen = is_available || !record.directed.is_empty();
         if let Some(session) = session.filter(|_| is_seen) {
             session.set_recorded();
@@ -309,8 +310,8 @@ impl Presence {
                 let contacts = own
                     .contacts
                     .iter()
-                    .filter(|one| is_same_account && one.state.from());
-                let contacts = contacts.map(|one| (one.jid.to_jid(), true));
+                    .filter(|contact| is_same_account && contact.state.from());
+                let contacts = contacts.map(|contact| (contact.jid.to_jid(), true));
                 let privacy = privacy_of(&record);
                 let contacts = contacts.filter(|(to, _)| privacy.shows(&jid, to));
                 let directed = record.directed.iter().filter_map(|to| Jid::parse(to).ok());

@@ -48,16 +48,15 @@ struct Outage {
 #[derive(Default)]
 struct State {
     /// Domains whose affected sessions have not been found yet.
-    lost: HashSet<String>,
-    /// Slots whose domains all count as `lost`.
+    lost_domains: HashSet<String>,
+    /// Slots whose domains all count as `lost_domains`.
     lost_slots: Slots,
     /// Sessions that have moved here, whose remote domains have not been found yet.
-    moved: Vec<Weak<SessionHandle>>,
+    moved_sessions: Vec<Weak<SessionHandle>>,
     outages: HashMap<String, Outage>,
     /// The domains in `outages` that have no task yet.
-    new: Vec<String>,
-    /// The earliest time for the next stanza.
-    next: Option<Instant>,
+    without_task: Vec<String>,
+    next_stanza_at: Option<Instant>,
 }
 
 /// The remote domains that need resynchronising, and the sessions that depend on them.
@@ -74,7 +73,7 @@ impl Outages {
             if state.outages.len() >= DOMAINS_MAX {
                 return;
             }
-            state.new.push(domain.to_owned());
+            state.without_task.push(domain.to_owned());
             self.changed.notify_one();
         }
         let outage = state.outages.entry(domain.to_owned()).or_default();
@@ -85,8 +84,8 @@ impl Outages {
     pub(super) async fn pace(&self) {
         let at = {
             let (now, mut state) = (Instant::now(), self.state.lock());
-            let at = state.next.map_or(now, |next| next.max(now));
-            state.next = Some(at + STANZA_INTERVAL);
+            let at = state.next_stanza_at.map_or(now, |next| next.max(now));
+            state.next_stanza_at = Some(at + STANZA_INTERVAL);
             at
         };
         sleep_until(at).await;
@@ -97,8 +96,8 @@ impl Presence {
     /// Records that presence to or from a domain may have been lost.
     pub fn on_outage(&self, domain: &str) {
         let mut state = self.outages.state.lock();
-        if state.lost.len() < DOMAINS_MAX {
-            state.lost.insert(domain.to_owned());
+        if state.lost_domains.len() < DOMAINS_MAX {
+            state.lost_domains.insert(domain.to_owned());
         }
         self.outages.changed.notify_one();
     }
@@ -116,7 +115,7 @@ impl Presence {
             self.outages
                 .state
                 .lock()
-                .moved
+                .moved_sessions
                 .push(Arc::downgrade(session));
             self.outages.changed.notify_one();
         }
@@ -138,22 +137,22 @@ impl Presence {
 
     /// Resynchronises each domain with which presence may have been lost, once it is reachable again.
     pub(super) async fn resync_after_outages(self: &Arc<Self>) {
-        let mut waiting = JoinSet::new();
+        let mut tasks = JoinSet::new();
         loop {
-            let lost = std::mem::take(&mut self.outages.state.lock().lost);
+            let lost = std::mem::take(&mut self.outages.state.lock().lost_domains);
             let slots = std::mem::take(&mut self.outages.state.lock().lost_slots);
             if !(slots.is_empty() && lost.is_empty()) {
                 let slot = |domain: &str| self.sessions.peers.slot_of_domain(domain);
                 let is_lost = |domain: &str| lost.contains(domain) || slots.contains(&slot(domain));
                 self.find_affected(self.sessions.all(), is_lost).await;
             }
-            let moved = std::mem::take(&mut self.outages.state.lock().moved);
+            let moved = std::mem::take(&mut self.outages.state.lock().moved_sessions);
             let moved = moved.iter().filter_map(Weak::upgrade).collect();
             self.find_affected(moved, |_| true).await;
-            for domain in std::mem::take(&mut self.outages.state.lock().new) {
-                waiting.spawn(self.clone().resync_domain(domain));
+            for domain in std::mem::take(&mut self.outages.state.lock().without_task) {
+                tasks.spawn(self.clone().resync_domain(domain));
             }
-            while waiting.try_join_next().is_some() {}
+            while tasks.try_join_next().is_some() {}
             if !lost.is_empty() {
                 sleep(SCAN_INTERVAL).await;
             }
@@ -177,11 +176,11 @@ impl Presence {
                 None => Default::default(),
             };
             let contacts = own.contacts.iter();
-            let contacts = contacts.filter(|one| one.state.to() || one.state.from());
-            let all = contacts
-                .map(|one| one.jid.to_jid())
+            let contacts = contacts.filter(|contact| contact.state.to() || contact.state.from());
+            let addresses = contacts
+                .map(|contact| contact.jid.to_jid())
                 .chain(session.directed());
-            for jid in all.filter(|jid| is_lost(jid.domain())) {
+            for jid in addresses.filter(|jid| is_lost(jid.domain())) {
                 if self.remote_domains.has(&jid) && config.component(jid.domain()).is_none() {
                     self.outages.add(jid.domain(), session);
                 }
@@ -191,24 +190,25 @@ impl Presence {
 
     /// Waits until a domain is reachable, and then resends presence and pings the joined rooms for each affected session.
     async fn resync_domain(self: Arc<Self>, domain: String) {
-        let is_back = self.wait_until_reachable(&domain).await;
+        let is_reachable = self.wait_until_reachable(&domain).await;
         let outage = self.outages.state.lock().outages.remove(&domain);
-        let sessions = outage.filter(|_| is_back).unwrap_or_default().sessions;
-        let (mut probed, mut asked) = (HashSet::new(), JoinSet::new());
+        let sessions = outage.filter(|_| is_reachable).unwrap_or_default().sessions;
+        let (mut probed, mut pings) = (HashSet::new(), JoinSet::new());
         for session in sessions.values().filter_map(Weak::upgrade) {
             self.records.note(&session);
-            let is_first = session.priority().is_some()
+            let should_probe = session.priority().is_some()
                 && session.probes()
                 && probed.insert(session.bare.clone());
-            self.resend_to_contacts(&session, &domain, is_first).await;
+            self.resend_to_contacts(&session, &domain, should_probe)
+                .await;
             let directed = session.directed().into_iter();
             for room in directed.filter(|to| to.domain() == domain && to.resource().is_some()) {
                 self.outages.pace().await;
-                asked.spawn(self.clone().ping_room(session.clone(), room));
+                pings.spawn(self.clone().ping_room(session.clone(), room));
             }
-            while asked.try_join_next().is_some() {}
+            while pings.try_join_next().is_some() {}
         }
-        while asked.join_next().await.is_some() {}
+        while pings.join_next().await.is_some() {}
     }
 
     /// Waits until the domain's server answers. Returns false if it never will, or if no session depends on it any more.

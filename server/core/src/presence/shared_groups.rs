@@ -50,7 +50,7 @@ impl Change {
             old.iter()
                 .chain(&new)
                 .flat_map(View::contacts)
-                .map(|one| one.jid.as_str())
+                .map(|contact| contact.jid.as_str())
                 .collect()
         } else {
             self.people.iter().map(String::as_str).collect()
@@ -66,8 +66,9 @@ impl Change {
     }
 
     fn affects_policy_of(&self, account: &str) -> bool {
-        let has_policy = |all: &HostGroups| {
-            all.groups_of(account)
+        let has_policy = |groups: &HostGroups| {
+            groups
+                .groups_of(account)
                 .unwrap_or_default()
                 .iter()
                 .any(|group| group.talks_to.is_some())
@@ -78,7 +79,7 @@ impl Change {
 }
 
 /// The subscriptions that `item` has and `other` lacks, if there are any.
-fn surplus(item: &RosterItem, other: &RosterItem) -> Option<RosterItem> {
+fn extra_subscriptions(item: &RosterItem, other: &RosterItem) -> Option<RosterItem> {
     let (own, other) = (state_of(item, false), state_of(other, false));
     let state = State::new(
         own.to() && !other.to(),
@@ -105,14 +106,14 @@ impl Presence {
         let mut config = self.config.clone();
         let mut before = admins(&config.borrow_and_update());
         while config.changed().await.is_ok() {
-            let now = admins(&config.borrow_and_update());
+            let after = admins(&config.borrow_and_update());
             let changes = AccountChanges::new(&self.sessions, &self.cache, self, &self.storage);
-            for account in &before ^ &now {
+            for account in &before ^ &after {
                 let cached = self.cache.cached(&account).flatten();
                 self.cache.forget_locally(&account);
                 changes.recheck_sessions(&account, cached).await;
             }
-            before = now;
+            before = after;
         }
     }
 
@@ -143,8 +144,8 @@ impl Presence {
         self.rosters.groups.stale.lock().insert(host.to_owned());
         let this = self.clone();
         Box::pin(tasks::run_to_completion(async move {
-            let done = this.refresh_stale(false).await;
-            done.inspect_err(|_| this.rosters.groups.some_stale.notify_one())
+            let refreshed = this.refresh_stale(false).await;
+            refreshed.inspect_err(|_| this.rosters.groups.some_stale.notify_one())
         }))
     }
 
@@ -263,15 +264,15 @@ impl Presence {
         // Otherwise each push would invalidate the account across the cluster, in case it has privacy lists.
         self.cache.load(account).await?;
         let (mut gained, mut lost) = (Vec::new(), Vec::new());
-        for (jid, number) in contacts.iter().zip(clock::timestamp().0..) {
+        for (jid, version) in contacts.iter().zip(clock::timestamp().0..) {
             let own = stored.remove(jid);
             let before = merged_item(old.as_ref(), jid, own.clone());
             let after = merged_item(new.as_ref(), jid, own);
             if before != after && !(before.hidden && after.hidden) {
-                self.push_roster(account, &shared_push(number, &after));
+                self.push_roster(account, &shared_push(version, &after));
             }
-            gained.extend(surplus(&after, &before));
-            lost.extend(surplus(&before, &after));
+            gained.extend(extra_subscriptions(&after, &before));
+            lost.extend(extra_subscriptions(&before, &after));
         }
         drop(lock);
         self.show_shared(account, Contacts::new(gained), Contacts::new(lost))

@@ -29,7 +29,7 @@ use crate::destination::Destination;
 use crate::peers::messages;
 use crate::peers::payload::SenderEffects;
 use crate::roster::subscription::{
-    Deliver, Entry, PendingChange, Presence as LastNotification, Request, removal,
+    Deliver, Entry, PendingChange, Presence as PresenceUpdate, Request, removal,
 };
 use crate::roster::{Limits, Removal};
 use crate::sessions::SessionHandle;
@@ -51,7 +51,7 @@ enum Effect {
         stanza: Stanza,
     },
     /// Sends `to` the current presence of `from`, or unavailable presence if `gone` is set.
-    Shown {
+    SendPresence {
         from: BareJid,
         to: BareJid,
         gone: bool,
@@ -59,27 +59,27 @@ enum Effect {
 }
 
 impl Effects {
-    fn add_presence(&mut self, from: &BareJid, to: &BareJid, shown: LastNotification) {
-        if shown != LastNotification::Nothing {
-            self.0.push_back(Effect::Shown {
+    fn add_presence(&mut self, from: &BareJid, to: &BareJid, update: PresenceUpdate) {
+        if update != PresenceUpdate::Nothing {
+            self.0.push_back(Effect::SendPresence {
                 from: from.clone(),
                 to: to.clone(),
-                gone: shown == LastNotification::Unavailable,
+                gone: update == PresenceUpdate::Unavailable,
             });
         }
     }
 
     /// Adds the effects of a stanza that `to` has received from `from`. A `subscribed` reply precedes the contact's presence, and
     /// an `unsubscribed` reply follows the unavailable presence.
-    fn add_received(&mut self, from: &BareJid, to: &BareJid, (reply, shown): SenderEffects) {
-        if shown == LastNotification::Unavailable {
-            self.add_presence(to, from, shown);
+    fn add_received(&mut self, from: &BareJid, to: &BareJid, (reply, update): SenderEffects) {
+        if update == PresenceUpdate::Unavailable {
+            self.add_presence(to, from, update);
         }
         if let Some(reply) = reply {
             self.add_stanza(to, from, reply);
         }
-        if shown == LastNotification::Current {
-            self.add_presence(to, from, shown);
+        if update == PresenceUpdate::Current {
+            self.add_presence(to, from, update);
         }
     }
 
@@ -178,8 +178,8 @@ impl Presence {
     ) -> Result<bool, StanzaError> {
         let limits = roster_limits(config);
         let lock = self.rosters.lock(account).await;
-        let done = self.rosters.outbound(account, &to, request, limits).await;
-        let (mut decision, pushed) = done.map_err(|e| e.to_error())?;
+        let applied = self.rosters.outbound(account, &to, request, limits).await;
+        let (mut decision, pushed) = applied.map_err(|e| e.to_error())?;
         self.requests_changed(&from, decision.pending);
         if let Some(pushed) = pushed {
             self.push_roster(&from, &pushed);
@@ -192,11 +192,11 @@ impl Presence {
             && decision.next.state.from()
             && matches!(self.awaits_approval(&to, &from).await, Ok(true))
         {
-            (decision.route, decision.presence) = (true, LastNotification::Current);
+            (decision.route, decision.presence) = (true, PresenceUpdate::Current);
         }
         let mut effects = Effects::default();
         // Unavailable presence goes before a cancellation (RFC 6121 §3.2.2), and current presence after an approval (§3.1.5).
-        if decision.presence == LastNotification::Unavailable {
+        if decision.presence == PresenceUpdate::Unavailable {
             effects.add_presence(&from, &to, decision.presence);
         }
         if decision.route {
@@ -207,7 +207,7 @@ impl Presence {
                 stanza,
             });
         }
-        if decision.presence == LastNotification::Current {
+        if decision.presence == PresenceUpdate::Current {
             effects.add_presence(&from, &to, decision.presence);
         }
         if !self.carry_out(config, effects).await {
@@ -219,7 +219,7 @@ impl Presence {
     /// The effects that send the account's current presence to a newly subscribed contact.
     pub fn shown(&self, account: &BareJid, contact: &BareJid) -> Effects {
         let mut effects = Effects::default();
-        effects.add_presence(account, contact, LastNotification::Current);
+        effects.add_presence(account, contact, PresenceUpdate::Current);
         effects
     }
 
@@ -269,7 +269,7 @@ impl Presence {
         let mut is_complete = true;
         while let Some(effect) = effects.0.pop_front() {
             match effect {
-                Effect::Shown { from, to, gone } => {
+                Effect::SendPresence { from, to, gone } => {
                     self.share_presence(&from, &to, gone, true).await
                 }
                 Effect::Send {
@@ -292,7 +292,7 @@ impl Presence {
                 } => {
                     let sending = self.send_to_account(config, &from, &to, request, &stanza);
                     match sending.await {
-                        Ok(Some(follows)) => effects.add_received(&from, &to, follows),
+                        Ok(Some(caused)) => effects.add_received(&from, &to, caused),
                         Ok(None) => {}
                         Err(error) => {
                             tracing::warn!(error, "a subscription stanza may be lost");
@@ -316,7 +316,7 @@ impl Presence {
     ) -> Result<Option<SenderEffects>, String> {
         let peers = &self.sessions.peers;
         let slot = match peers.enter(&to.to_jid()) {
-            Ok(_stay) => {
+            Ok(_guard) => {
                 let received = self.receive(config, from, to, request, stanza).await;
                 return received.map_err(|error| error.to_string());
             }
@@ -344,11 +344,11 @@ impl Presence {
         let this = self.clone();
         tasks::spawn(async move {
             match reply.await {
-                Some(Some((reply, shown))) => {
+                Some(Some((reply, update))) => {
                     // `unsubscribed` only confirms an `unsubscribe`. This late, it could cancel a newer request.
                     let reply = reply.filter(|reply| *reply != Request::Unsubscribed);
                     let mut effects = Effects::default();
-                    effects.add_received(&from, &to, (reply, shown));
+                    effects.add_received(&from, &to, (reply, update));
                     let config = this.config.borrow().clone();
                     this.carry_out(&config, effects).await;
                 }
@@ -389,16 +389,16 @@ impl Presence {
         let stored = stored_request(stanza, limits.pending_bytes);
         let now = clock::timestamp();
         let _lock = self.rosters.lock(cache.id).await;
-        let waking = self.push.begin_request(&cache, stanza, now).await;
-        let done = self
+        let pending_push = self.push.begin_request(&cache, stanza, now).await;
+        let applied = self
             .rosters
             .inbound(cache.id, from, request, stored, now, limits);
-        let done = done.await;
+        let applied = applied.await;
         let is_new =
-            matches!(&done, Ok((decision, _)) if matches!(decision.deliver, Deliver::Available));
-        self.push.end_request(waking, is_new);
-        let (decision, pushed) = match done {
-            Ok(done) => done,
+            matches!(&applied, Ok((decision, _)) if matches!(decision.deliver, Deliver::Available));
+        self.push.end_request(pending_push, is_new);
+        let (decision, pushed) = match applied {
+            Ok(applied) => applied,
             // Drop it silently, because an error would reveal that the account exists.
             Err(crate::roster::Error::TooManyRequests) => {
                 self.metrics.refused("pending_requests");

@@ -31,11 +31,12 @@ impl Push {
         let devices = account.push.as_deref();
         let (room, kind) = (to.bare_str(), presence.presence_type());
         let rooms = [room.to_owned()];
-        let is_phone_in_room =
-            |one: &SessionHandle| devices.is_some_and(|all| all.has(one)) && one.has_directed(room);
+        let is_phone_in_room = |client: &SessionHandle| {
+            devices.is_some_and(|all| all.has(client)) && client.has_directed(room)
+        };
         if kind == Ok(PresenceType::Unavailable) && !to.is_bare() && is_phone_in_room(session) {
             let all = self.sessions.of(session.bare.as_str());
-            if all.iter().filter(|one| is_phone_in_room(one)).count() <= 1 {
+            if all.iter().filter(|client| is_phone_in_room(client)).count() <= 1 {
                 self.note_rooms(session, &rooms, &[]).await;
             }
         } else if kind == Ok(PresenceType::Available)
@@ -69,10 +70,10 @@ impl Push {
     /// Records in the background that the user has declined an invitation (XEP-0045 §7.8.2), unless another client has joined.
     pub(super) fn note_declined(self: &Arc<Self>, session: &Arc<SessionHandle>, room: &str) {
         let all = self.sessions.of(session.bare.as_str());
-        if all.iter().any(|one| one.has_directed(room)) {
+        if all.iter().any(|session| session.has_directed(room)) {
             return;
         }
-        let Ok(permit) = self.recording.clone().try_acquire_owned() else {
+        let Ok(permit) = self.record_permits.clone().try_acquire_owned() else {
             return;
         };
         let (this, session, rooms) = (self.clone(), session.clone(), [room.to_owned()]);
@@ -96,11 +97,11 @@ impl Push {
             let membership = all.await?.into_iter().find(|one| one.jid == room.as_str());
             if membership
                 .as_ref()
-                .is_some_and(|one| one.entry.subscription.is_some())
+                .is_some_and(|membership| membership.entry.subscription.is_some())
             {
                 return Ok(());
             }
-            let left = Vec::from_iter(membership.map(|one| one.jid));
+            let left = Vec::from_iter(membership.map(|membership| membership.jid));
             self.states.note_rooms(account, &left, &[]).await?;
             self.note_changed_state(account, room).await;
             Ok::<(), Error>(())

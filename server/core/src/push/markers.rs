@@ -54,7 +54,7 @@ fn parse(marker: &PushDue) -> Option<(Key, PendingEvent)> {
     // A correction may have replaced the marker of a message that was never announced.
     summary.message.is_edit = false;
     let event = PendingEvent {
-        is_in_doubt: true,
+        may_be_stale: true,
         ..PendingEvent::new(Arc::new(summary), marker.device)
     };
     Some(((marker.account, device), event))
@@ -108,14 +108,14 @@ impl Push {
 
     /// Writes the pending changes to markers. Those that fail stay pending.
     pub async fn flush(&self) {
-        let _guard = self.flushing.lock().await;
-        let (unmarked, finished) = {
+        let _guard = self.flush_lock.lock().await;
+        let (to_write, to_delete) = {
             let mut queue = self.queue.lock();
             self.metrics.push_waiting.set(queue.count() as i64);
-            (queue.take_unmarked(), queue.take_finished())
+            (queue.take_to_write(), queue.take_to_delete())
         };
         let mut is_storage_up = true;
-        for page in unmarked.chunks(PAGE) {
+        for page in to_write.chunks(PAGE) {
             let markers: Vec<PushDue> = page.iter().map(|(_, marker)| marker.clone()).collect();
             is_storage_up = is_storage_up && self.storage.push_due_set(&markers).await.is_ok();
             if !is_storage_up {
@@ -125,7 +125,7 @@ impl Push {
                 }
             }
         }
-        for page in finished.chunks(PAGE) {
+        for page in to_delete.chunks(PAGE) {
             is_storage_up = is_storage_up && self.storage.push_due_clear(page).await.is_ok();
             if !is_storage_up {
                 let mut queue = self.queue.lock();
@@ -170,7 +170,7 @@ impl Push {
     ) -> Result<(), eider_storage::Error> {
         loop {
             // Lock out flushes, so that a marker that is being deleted is not mistaken for a new one.
-            let _guard = self.flushing.lock().await;
+            let _guard = self.flush_lock.lock().await;
             let page = self.storage.push_due_list(after.as_ref(), PAGE as u32);
             let page = page.await?;
             let is_last = page.len() < PAGE;

@@ -32,7 +32,7 @@ const CHATS_MIN: usize = 8;
 /// makes it needless.
 const SILENT_DELAY: Duration = Duration::from_secs(10);
 /// How long a waiting event's own copy of the text is used.
-const TEXT_KEPT: Duration = Duration::from_secs(60);
+const TEXT_LIFETIME: Duration = Duration::from_secs(60);
 
 /// An account and one of its devices.
 pub(super) type Key = (AccountId, i64);
@@ -48,7 +48,7 @@ pub(super) struct PendingEvent {
     /// The key of its marker.
     pub marker: i64,
     /// Whether its message may have been read or retracted meanwhile.
-    pub is_in_doubt: bool,
+    pub may_be_stale: bool,
 }
 
 /// The events that wait for one device.
@@ -106,7 +106,7 @@ impl Events {
                 |old: &PendingEvent| old.is_in(&sender) && !old.summary.message.is_edit;
             if event.summary.message.is_edit && self.chats.iter().any(is_unannounced) {
                 Arc::make_mut(&mut event.summary).message.is_edit = false;
-                event.is_in_doubt = true;
+                event.may_be_stale = true;
             }
             if !event.summary.message.is_edit {
                 self.clears.retain(|old| !old.is_in(&sender));
@@ -138,7 +138,7 @@ impl PendingEvent {
                 since
             },
             marker,
-            is_in_doubt: false,
+            may_be_stale: false,
         }
     }
 
@@ -146,7 +146,7 @@ impl PendingEvent {
     /// notifications then read the text from the archive, as they do after a restart.
     pub fn summary_at(&self, now: Instant) -> Arc<Summary> {
         let mut summary = self.summary.clone();
-        if now >= self.since + TEXT_KEPT {
+        if now >= self.since + TEXT_LIFETIME {
             Arc::make_mut(&mut summary).text = None;
         }
         summary
@@ -161,10 +161,10 @@ impl PendingEvent {
     }
 }
 
-struct Waiting {
+struct WaitingDevice {
     events: watch::Sender<Events>,
     /// The markers that the database may have, by key, each with its newest time.
-    marked: HashMap<i64, Timestamp>,
+    stored_markers: HashMap<i64, Timestamp>,
 }
 
 fn keep_newest<K: Eq + Hash>(times: &mut HashMap<K, Timestamp>, key: K, at: Timestamp) {
@@ -185,13 +185,12 @@ pub(super) enum Added {
 /// The waiting devices of one member.
 #[derive(Default)]
 pub(super) struct Queue {
-    waiting: HashMap<Key, Waiting>,
-    /// The number of events of all devices.
-    events: usize,
+    waiting: HashMap<Key, WaitingDevice>,
+    event_count: usize,
     /// The markers of waiting devices that must be written.
-    unmarked: HashSet<(Key, i64)>,
+    markers_to_write: HashSet<(Key, i64)>,
     /// The markers of accounts that must be removed, with their times.
-    finished: HashMap<(AccountId, i64), Timestamp>,
+    markers_to_delete: HashMap<(AccountId, i64), Timestamp>,
 }
 
 impl Queue {
@@ -208,23 +207,23 @@ impl Queue {
             Entry::Vacant(_) if is_full => return Added::Full,
             Entry::Vacant(new) => {
                 let (events, receiver) = watch::channel(Events::default());
-                let marked = HashMap::new();
-                (
-                    new.insert(Waiting { events, marked }),
-                    Added::First(receiver),
-                )
+                let device = WaitingDevice {
+                    events,
+                    stored_markers: HashMap::new(),
+                };
+                (new.insert(device), Added::First(receiver))
             }
         };
         // Even without `is_marked`, the member that served the account before may have written a marker.
         keep_newest(
-            &mut waiting.marked,
+            &mut waiting.stored_markers,
             event.marker,
             Timestamp(event.summary.at),
         );
         if !is_marked {
-            self.unmarked.insert((key, event.marker));
+            self.markers_to_write.insert((key, event.marker));
         }
-        let chats_max = if self.events < EVENTS_MAX {
+        let chats_max = if self.event_count < EVENTS_MAX {
             CHATS_MAX
         } else {
             CHATS_MIN
@@ -238,16 +237,16 @@ impl Queue {
         let Some(waiting) = self.waiting.get_mut(&key) else {
             return;
         };
-        self.events -= waiting.events.borrow().all().count();
+        self.event_count -= waiting.events.borrow().all().count();
         waiting.events.send_modify(change);
         let events = waiting.events.borrow();
-        self.events += events.all().count();
+        self.event_count += events.all().count();
         let needed: HashSet<i64> = events.all().map(|event| event.marker).collect();
         for (marker, at) in waiting
-            .marked
+            .stored_markers
             .extract_if(|marker, _| !needed.contains(marker))
         {
-            keep_newest(&mut self.finished, (key.0, marker), at);
+            keep_newest(&mut self.markers_to_delete, (key.0, marker), at);
         }
     }
 
@@ -265,18 +264,18 @@ impl Queue {
     /// Removes an event that another member has taken over, and leaves its marker to that member.
     pub fn hand_over(&mut self, key: Key, event: &PendingEvent) {
         if let Some(waiting) = self.waiting.get_mut(&key) {
-            waiting.marked.remove(&event.marker);
+            waiting.stored_markers.remove(&event.marker);
         }
         self.settle(key, event);
     }
 
     /// Records that the message of the event that waits for a chat may have been read or retracted.
-    pub fn doubt(&mut self, key: Key, chat: &Jid) {
+    pub fn mark_stale(&mut self, key: Key, chat: &Jid) {
         if let Some(waiting) = self.waiting.get(&key) {
             // The device's task is not woken, because that would end its pause after a failure.
             waiting.events.send_if_modified(|events| {
                 for event in events.chats.iter_mut().filter(|event| event.is_in(chat)) {
-                    event.is_in_doubt = true;
+                    event.may_be_stale = true;
                 }
                 false
             });
@@ -298,7 +297,7 @@ impl Queue {
     /// Removes a device if no event waits for it, and returns true in that case.
     pub fn finish(&mut self, key: Key) -> bool {
         let waiting = self.waiting.get(&key);
-        if waiting.is_some_and(|one| one.events.borrow().first().is_some()) {
+        if waiting.is_some_and(|device| device.events.borrow().first().is_some()) {
             return false;
         }
         self.waiting.remove(&key);
@@ -308,48 +307,48 @@ impl Queue {
     /// Whether the event of a device's marker is waiting, or has been handled.
     pub fn knows(&self, key: Key, marker: &PushDue) -> bool {
         let waiting = self.waiting.get(&key);
-        let waiting = waiting.and_then(|waiting| waiting.marked.get(&marker.device));
+        let waiting = waiting.and_then(|waiting| waiting.stored_markers.get(&marker.device));
         // `marker.device` holds the marker's key. `None` sorts before any time, so an unknown marker yields false.
-        waiting.max(self.finished.get(&(key.0, marker.device))) >= Some(&marker.at)
+        waiting.max(self.markers_to_delete.get(&(key.0, marker.device))) >= Some(&marker.at)
     }
 
     /// Schedules the removal of a marker whose event was cancelled. If a queued event needs that marker, it is removed after that.
     pub fn withdraw(&mut self, key: Key, marker: i64, at: Timestamp) {
         let waiting = self.waiting.get_mut(&key);
-        match waiting.filter(|waiting| waiting.marked.contains_key(&marker)) {
-            Some(waiting) => keep_newest(&mut waiting.marked, marker, at),
+        match waiting.filter(|waiting| waiting.stored_markers.contains_key(&marker)) {
+            Some(waiting) => keep_newest(&mut waiting.stored_markers, marker, at),
             None => self.clear_later(key.0, marker, at),
         }
     }
 
     /// Schedules the removal of a marker.
     pub fn clear_later(&mut self, account: AccountId, marker: i64, at: Timestamp) {
-        keep_newest(&mut self.finished, (account, marker), at);
+        keep_newest(&mut self.markers_to_delete, (account, marker), at);
     }
 
     /// Schedules writing a marker, if an event still needs it then.
     pub fn mark_later(&mut self, key: Key, marker: i64) {
-        self.unmarked.insert((key, marker));
+        self.markers_to_write.insert((key, marker));
     }
 
     /// Takes the markers that must be written, each with its device.
-    pub fn take_unmarked(&mut self) -> Vec<(Key, PushDue)> {
-        let unmarked = std::mem::take(&mut self.unmarked);
+    pub fn take_to_write(&mut self) -> Vec<(Key, PushDue)> {
+        let to_write = std::mem::take(&mut self.markers_to_write);
         let build = |(key, marker): (Key, i64)| {
             let events = self.waiting.get(&key)?.events.borrow();
             let all = events.all().filter(|event| event.marker == marker);
             let newest = all
                 .map(|event| &event.summary)
-                .max_by_key(|one| (one.silent.is_none(), one.at))?;
+                .max_by_key(|summary| (summary.silent.is_none(), summary.at))?;
             Some((key, markers::build(key, marker, newest)))
         };
-        unmarked.into_iter().filter_map(build).collect()
+        to_write.into_iter().filter_map(build).collect()
     }
 
     /// Takes the markers that must be removed.
-    pub fn take_finished(&mut self) -> Vec<(AccountId, i64, Timestamp)> {
-        let finished = std::mem::take(&mut self.finished).into_iter();
-        finished.map(|(key, at)| (key.0, key.1, at)).collect()
+    pub fn take_to_delete(&mut self) -> Vec<(AccountId, i64, Timestamp)> {
+        let to_delete = std::mem::take(&mut self.markers_to_delete).into_iter();
+        to_delete.map(|(key, at)| (key.0, key.1, at)).collect()
     }
 
     pub fn measure(&self, metrics: &Metrics) {
@@ -390,11 +389,11 @@ mod tests {
         for event in &chats {
             queue.add(KEY, event.clone(), false);
         }
-        assert_eq!(queue.take_unmarked().len(), 20);
+        assert_eq!(queue.take_to_write().len(), 20);
         queue.settle(KEY, &chats[0]);
         queue.hand_over(KEY, &chats[1]);
-        assert_eq!(queue.take_finished(), [(KEY.0, 1, Timestamp(1))]);
-        assert_eq!(queue.events, 18);
+        assert_eq!(queue.take_to_delete(), [(KEY.0, 1, Timestamp(1))]);
+        assert_eq!(queue.event_count, 18);
     }
 
     #[test]
@@ -407,7 +406,7 @@ mod tests {
             let added = queue.add(KEY, event(Visible::Message, at), false);
             assert!(matches!(added, Added::Merged));
         }
-        let markers = queue.take_unmarked();
+        let markers = queue.take_to_write();
         assert_eq!(markers.len(), 1);
         assert!(!markers[0].1.summary.contains("secret"));
         for at in [1, 1_000] {
@@ -417,7 +416,7 @@ mod tests {
             queue.settle(KEY, &first);
         }
         assert!(queue.finish(KEY));
-        assert_eq!(queue.take_finished(), [(KEY.0, KEY.1, Timestamp(1_000))]);
+        assert_eq!(queue.take_to_delete(), [(KEY.0, KEY.1, Timestamp(1_000))]);
     }
 
     #[test]
@@ -425,12 +424,12 @@ mod tests {
         let (mut queue, event) = (Queue::default(), event(Visible::Message, 1));
         queue.add(KEY, event.clone(), true);
         queue.withdraw(KEY, KEY.1, Timestamp(2));
-        assert!(queue.take_finished().is_empty());
+        assert!(queue.take_to_delete().is_empty());
         queue.settle(KEY, &event);
         assert!(queue.finish(KEY));
-        assert_eq!(queue.take_finished(), [(KEY.0, KEY.1, Timestamp(2))]);
+        assert_eq!(queue.take_to_delete(), [(KEY.0, KEY.1, Timestamp(2))]);
         queue.withdraw(KEY, KEY.1, Timestamp(3));
-        assert_eq!(queue.take_finished(), [(KEY.0, KEY.1, Timestamp(3))]);
+        assert_eq!(queue.take_to_delete(), [(KEY.0, KEY.1, Timestamp(3))]);
     }
 
     #[test]
@@ -456,6 +455,6 @@ mod tests {
         };
         let event = PendingEvent::new(Arc::new(summary), KEY.1);
         assert!(event.summary_at(event.since).text.is_some());
-        assert!(event.summary_at(event.since + TEXT_KEPT).text.is_none());
+        assert!(event.summary_at(event.since + TEXT_LIFETIME).text.is_none());
     }
 }

@@ -47,7 +47,7 @@ impl Push {
         self.note_read(client, chat);
         let account = self.accounts.cached(client.bare_str()).flatten();
         if account.is_none_or(|one| one.states().has_unread_mark(chat.bare_str()))
-            && let Ok(permit) = self.recording.clone().try_acquire_owned()
+            && let Ok(permit) = self.record_permits.clone().try_acquire_owned()
         {
             let (this, client, chat) = (self.clone(), client.clone(), chat.clone());
             tasks::spawn(async move {
@@ -146,7 +146,7 @@ impl Push {
     pub(super) fn note_changed(self: &Arc<Self>, account: &CachedAccount, chat: &Jid) {
         for device in account.push.iter().flat_map(|devices| &devices.all) {
             // Have a queued notification for this chat checked against the conversation list before it is sent.
-            self.queue.lock().doubt((account.id, device.id), chat);
+            self.queue.lock().mark_stale((account.id, device.id), chat);
         }
         if let Some(wake) = self.badge_wake(account, chat) {
             self.wake(&wake, false);

@@ -34,7 +34,7 @@ impl Push {
     pub async fn resources(&self, account: &BareJid) -> Result<Vec<(String, Timestamp)>, Error> {
         let devices = self.devices(account).await?.into_iter();
         Ok(devices
-            .map(|one| (one.resource.clone(), one.enabled_at))
+            .map(|device| (device.resource.clone(), device.enabled_at))
             .collect())
     }
 
@@ -64,7 +64,7 @@ impl Push {
             // Version 0.2 did not track the joins of an account without push, so record the current rooms now.
             self.note_rooms(session, &[], &joined).await;
         }
-        let previous = devices.iter().find(|one| one.id == device).map(Arc::as_ref);
+        let previous = devices.iter().find(|old| old.id == device).map(Arc::as_ref);
         let omitted = Omitted::find(request, settings, previous, joined);
         let is_same = |device: &Device| {
             device.resource == resource

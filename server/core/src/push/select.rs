@@ -81,7 +81,7 @@ impl Wake {
             let resource = Some(device.resource.as_str());
             let session = bound.iter().find(|one| one.full.resource() == resource);
             (is_for_all || to.resource() == resource)
-                && session.map_or(is_stored, |one| !one.denies_message(stanza))
+                && session.map_or(is_stored, |session| !session.denies_message(stanza))
         };
         if let Some(message) = mention_in(stanza) {
             if is_own_occupant(account, &bound, message.from()?) {
@@ -106,7 +106,7 @@ impl Wake {
         if !is_group {
             return select(account, stanza, None, now, is_recipient);
         }
-        let session = bound.iter().find(|one| one.full == *to)?;
+        let session = bound.iter().find(|session| session.full == *to)?;
         let joined = session.directed();
         let own = joined.iter().find(|own| own.bare_str() == from.bare_str());
         let mut room = RoomPushContext::remote(stanza);
@@ -181,14 +181,16 @@ fn is_own_occupant(
         return false;
     };
     let room = occupant.bare_str();
-    if sessions.iter().any(|one| one.has_directed(room)) {
-        return sessions.iter().any(|one| one.directed().contains(occupant));
+    if sessions.iter().any(|session| session.has_directed(room)) {
+        return sessions
+            .iter()
+            .any(|session| session.directed().contains(occupant));
     }
     let rules = devices
         .all
         .iter()
-        .filter_map(|one| one.settings.rooms.get(room));
-    let mut settings = rules.chain(devices.rooms.get(room).map(|one| &one.setting));
+        .filter_map(|device| device.settings.rooms.get(room));
+    let mut settings = rules.chain(devices.rooms.get(room).map(|bookmark| &bookmark.setting));
     settings.any(|setting| setting.nick.as_deref() == Some(nick))
 }
 
@@ -237,7 +239,7 @@ fn select(
     {
         return None;
     }
-    let (mut wanting, mut undecided) = (Vec::new(), Vec::new());
+    let (mut notified, mut undecided) = (Vec::new(), Vec::new());
     for device in devices.all.iter().filter(|device| is_recipient(device)) {
         let is_excluded = if clears {
             !device.accepts_retractions()
@@ -253,7 +255,7 @@ fn select(
             room_verdict(account.bare(), devices, device, stanza, room)
         });
         if verdict == Verdict::Notify && shown.is_some() {
-            wanting.push(device);
+            notified.push(device);
         } else if verdict != Verdict::Skip && !device.always_alerts() {
             undecided.push(device.id);
         }
@@ -262,16 +264,16 @@ fn select(
         Kind::Message => Traffic::Message,
         Kind::Presence | Kind::Iq => Traffic::Other,
     };
-    let is_wanted = !wanting.is_empty() || !undecided.is_empty();
+    let is_wanted = !notified.is_empty() || !undecided.is_empty();
     if !is_wanted || !account.allows(sender, PrivacyList::Default(traffic)) {
         return None;
     }
     Some(Wake {
         account: account.bare().clone(),
         id: account.id,
-        devices: wanting.iter().map(|device| device.id).collect(),
+        devices: notified.iter().map(|device| device.id).collect(),
         undecided,
-        summary: Arc::new(summarise(stanza, kind, room, at, &wanting)?),
+        summary: Arc::new(summarise(stanza, kind, room, at, &notified)?),
     })
 }
 
@@ -291,9 +293,9 @@ fn summarise(
     at: Timestamp,
     devices: &[&Arc<Device>],
 ) -> Option<Summary> {
-    let names_chat = devices.iter().any(|one| one.names_chat());
+    let names_chat = devices.iter().any(|device| device.names_chat());
     let text = names_chat.then(|| text_of(stanza)).flatten();
-    let is_direct = devices.iter().any(|one| one.direct.is_some());
+    let is_direct = devices.iter().any(|device| device.direct.is_some());
     let message = is_direct.then(|| MessageDetails {
         author: room.and_then(|room| room.author.clone()),
         ..MessageDetails::of(stanza, text.is_some())
@@ -322,12 +324,12 @@ fn room_verdict(
     room: &RoomPushContext,
 ) -> Verdict {
     let address = stanza.from().map(Jid::bare_str).unwrap_or_default();
-    let bookmarked = devices.rooms.get(address).map(|one| &one.setting);
+    let bookmarked = devices.rooms.get(address).map(|bookmark| &bookmark.setting);
     let settings = [device.settings.rooms.get(address), bookmarked];
     let settings = settings.into_iter().flatten();
     let mut choices = settings.clone().filter_map(|setting| setting.notify);
     // Some apps mute a room by omitting it from the room list in their push registration.
-    if device.omitted.contains(address) || choices.clone().any(|one| one == Notify::Never) {
+    if device.omitted.contains(address) || choices.clone().any(|choice| choice == Notify::Never) {
         return Verdict::Skip;
     }
     let wants_all = choices

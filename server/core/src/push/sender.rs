@@ -27,7 +27,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The time within which a connected session has usually taken a stanza from its mailbox.
 const TAKEN_WITHIN: Duration = Duration::from_secs(1);
 /// The minimum time between two notifications for a device. Calls do not wait for it.
-const SPACING: Duration = Duration::from_secs(1);
+const MIN_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause after the first failure. It doubles with each further one.
 const RETRY_MIN: Duration = Duration::from_secs(2);
 const RETRY_MAX: Duration = Duration::from_secs(600);
@@ -58,7 +58,7 @@ pub(super) struct Sender {
 
 impl Sender {
     pub async fn run(mut self) {
-        let mut pause = RETRY_MIN;
+        let mut backoff = RETRY_MIN;
         loop {
             let pending = self.events.borrow_and_update().first().cloned();
             let Some(pending) = pending else {
@@ -83,18 +83,22 @@ impl Sender {
                 // Boxed, so that a task that only waits stays small.
                 Step::Send(account, device) => {
                     match Box::pin(self.send(&account, &device, &pending)).await {
-                        Some(at_least) => double(&mut pause).max(at_least),
+                        Some(at_least) => next_backoff(&mut backoff).max(at_least),
                         None => {
-                            pause = RETRY_MIN;
+                            backoff = RETRY_MIN;
                             continue;
                         }
                     }
                 }
-                Step::Failed => double(&mut pause),
+                Step::Failed => next_backoff(&mut backoff),
             };
             // A new event ends the pause, but a flood of them must not cause a flood of attempts.
-            let _ = timeout(wait.min(SPACING), other_call(self.events.clone(), &pending)).await;
-            let _ = timeout(wait.saturating_sub(SPACING), self.events.changed()).await;
+            let _ = timeout(
+                wait.min(MIN_INTERVAL),
+                other_call(self.events.clone(), &pending),
+            )
+            .await;
+            let _ = timeout(wait.saturating_sub(MIN_INTERVAL), self.events.changed()).await;
         }
     }
 
@@ -111,7 +115,8 @@ impl Sender {
         let Ok(account) = self.push.accounts.load(&self.account).await else {
             return Step::Failed;
         };
-        let Some(account) = account.filter(|one| one.id == self.key.0 && !one.disabled) else {
+        let Some(account) = account.filter(|account| account.id == self.key.0 && !account.disabled)
+        else {
             return Step::Settled;
         };
         let device = account
@@ -131,9 +136,10 @@ impl Sender {
         let current = self.push.session(&self.account, &device.resource);
         if pending.summary.is_badge() {
             // A connected app sets its own badge, so only one that was sent from here is corrected.
-            let is_in_use = current.is_some_and(|one| one.is_awake() && one.takes_messages());
-            let is_apps_own = is_in_use && self.push.badges.get(&self.key).is_none();
-            if is_apps_own || device.always_alerts() {
+            let is_in_use =
+                current.is_some_and(|session| session.is_awake() && session.takes_messages());
+            let is_set_by_app = is_in_use && self.push.badges.get(&self.key).is_none();
+            if is_set_by_app || device.always_alerts() {
                 return Step::Settled;
             }
             return Step::Send(account, device);
@@ -159,15 +165,15 @@ impl Sender {
     ) -> Option<bool> {
         if let Some(session) = current
             .as_ref()
-            .filter(|one| !self.receives(one, &pending.summary))
+            .filter(|session| !self.receives(session, &pending.summary))
         {
             self.session = None;
             // An app that has just connected may be about to send its presence.
             let is_due = !session.has_stream() || pending.since.elapsed() >= TAKEN_WITHIN;
             return is_due.then_some(true);
         }
-        let mut known = self.session.iter().chain(&current);
-        if known.any(|session| has_acknowledged(session, pending)) {
+        let mut sessions = self.session.iter().chain(&current);
+        if sessions.any(|session| has_acknowledged(session, pending)) {
             return Some(false);
         }
         self.session = current.filter(|session| session.has_stream());
@@ -211,12 +217,12 @@ impl Sender {
     /// Sends the notification. If it must be retried, returns the shortest pause before that.
     async fn send(
         &mut self,
-        known: &Arc<CachedAccount>,
+        account: &Arc<CachedAccount>,
         device: &Device,
         pending: &PendingEvent,
     ) -> Option<Duration> {
         let summary = tokio::select! {
-            summary = self.push.up_to_date(known, device, pending) => summary,
+            summary = self.push.up_to_date(account, device, pending) => summary,
             () = other_call(self.events.clone(), pending) => return None,
         };
         let Some(summary) = summary else {
@@ -239,9 +245,9 @@ impl Sender {
                 self.push.shown.add(self.key, event);
             }
         }
-        let (push, account) = (&self.push, (&self.account, self.key.0));
+        let (push, owner) = (&self.push, (&self.account, self.key.0));
         let outcome = tokio::select! {
-            outcome = push.publish(account, device, &summary) => outcome,
+            outcome = push.publish(owner, device, &summary) => outcome,
             // An incoming call interrupts the wait for the app server's answer. This event is sent again after the call.
             () = other_call(self.events.clone(), pending) => return None,
         };
@@ -264,18 +270,18 @@ impl Sender {
         for event in &covered {
             push.queue.lock().settle(self.key, event);
         }
-        if let Err(error) = push.count_refusals(account, device, &outcome).await {
+        if let Err(error) = push.count_refusals(owner, device, &outcome).await {
             tracing::warn!(account = %self.account, %error, "cannot update a push registration");
         }
-        let _ = timeout(SPACING, other_call(self.events.clone(), pending)).await;
+        let _ = timeout(MIN_INTERVAL, other_call(self.events.clone(), pending)).await;
         None
     }
 }
 
 /// Returns the pause, and doubles it for the next failure.
-fn double(pause: &mut Duration) -> Duration {
-    let next = RETRY_MAX.min(*pause * 2);
-    std::mem::replace(pause, next)
+fn next_backoff(backoff: &mut Duration) -> Duration {
+    let next = RETRY_MAX.min(*backoff * 2);
+    std::mem::replace(backoff, next)
 }
 
 /// Completes when a call other than this event is waiting.

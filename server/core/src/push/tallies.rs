@@ -29,7 +29,7 @@ const LIFETIME_MICROS: i64 = 600 * 1_000_000;
 pub(super) const COMMITTED_WITHIN: Duration = Duration::from_secs(3);
 
 /// A conversation whose messages count.
-struct Count {
+struct ChatCount {
     /// A hash of its address.
     chat: u64,
     /// The owner of the archive that has its messages: the account or a room.
@@ -44,7 +44,7 @@ struct Counts {
     account: Weak<CachedAccount>,
     expires_at: Timestamp,
     total: u32,
-    chats: Vec<Count>,
+    chats: Vec<ChatCount>,
 }
 
 /// The total of one account.
@@ -74,8 +74,11 @@ impl Tally {
     /// Whether a chat is known to have no unread message.
     pub fn is_read(&self, account: &CachedAccount, chat: &str) -> bool {
         let chat = hash(chat);
-        let mut all = self.current(account).into_iter().flat_map(|one| &one.chats);
-        all.any(|one| one.chat == chat && one.unread == 0)
+        let mut all = self
+            .current(account)
+            .into_iter()
+            .flat_map(|counts| &counts.chats);
+        all.any(|count| count.chat == chat && count.unread == 0)
     }
 
     /// Keeps the counts of a list whose reading was begun at `began`.
@@ -84,15 +87,15 @@ impl Tally {
             return;
         }
         let lifetime = Timestamp(eider_base::clock::timestamp().0 + LIFETIME_MICROS);
-        let mute_ends = list.iter().filter_map(|one| one.state.mute.end());
+        let mute_ends = list.iter().filter_map(|entry| entry.state.mute.end());
         let counted = list
             .iter()
-            .filter(|one| one.state.is_counted() && !one.state.is_marked_unread);
-        let count = |one: &Conversation| Count {
-            chat: hash(&one.with),
-            owner: one.owner,
-            latest: one.latest.0,
-            unread: one.unread,
+            .filter(|entry| entry.state.is_counted() && !entry.state.is_marked_unread);
+        let count = |entry: &Conversation| ChatCount {
+            chat: hash(&entry.with),
+            owner: entry.owner,
+            latest: entry.latest.0,
+            unread: entry.unread,
         };
         self.counts = Some(Counts {
             account: Arc::downgrade(account),
@@ -110,7 +113,7 @@ impl Tally {
         };
         let chat = hash(chat);
         let mut all = counts.chats.iter_mut();
-        match all.find(|one| one.chat == chat && one.owner == row.owner) {
+        match all.find(|count| count.chat == chat && count.owner == row.owner) {
             Some(count) if row.position > count.latest => {
                 let added = u32::from((count.unread as usize) < UNREAD_MAX);
                 count.latest = row.position;

@@ -134,7 +134,7 @@ impl Push {
 
     async fn read_list(&self, account: &Arc<CachedAccount>) -> Option<Vec<Conversation>> {
         let reading = async {
-            let _permit = self.listing.acquire().await;
+            let _permit = self.list_permits.acquire().await;
             let tally = self
                 .sees_events(account)
                 .then(|| self.tallies.of(account.id));
@@ -171,12 +171,13 @@ impl Push {
             return None;
         }
         let is_update = summary.clears() || (summary.message.is_edit && !is_room_edit);
-        // An event is in doubt if its message may have been read or retracted while it was queued.
         let needs_list =
-            (is_update && device.direct.is_some()) || (is_alert && pending.is_in_doubt);
+            (is_update && device.direct.is_some()) || (is_alert && pending.may_be_stale);
         let mut badge = None;
         if needs_list && let Some(list) = self.read_list(account).await {
-            summary = self.compare(account, device, summary, &list).await?;
+            summary = self
+                .correct_by_list(account, device, summary, &list)
+                .await?;
             badge = Some(conversations::total(&list));
         }
         // A call must not wait for the count.
@@ -197,7 +198,7 @@ impl Push {
 
     /// Corrects the event of a message, a correction, a retraction or a read marker by what the list says about its chat. Returns
     /// the summary to send, or `None` if nothing should be sent.
-    async fn compare(
+    async fn correct_by_list(
         &self,
         account: &CachedAccount,
         device: &Device,
@@ -207,10 +208,10 @@ impl Push {
         let chat = summary.sender.bare_str();
         // The markers of version 0.2 name no row, so their time decides.
         let row = summary.message.archived;
-        let has_event = |one: &&Conversation| {
-            let is_room = one.owner != account.id;
-            let is_archived = row.map_or(one.at.0 >= summary.at, |row| row.owner == one.owner);
-            one.with == chat && (summary.clears() || (is_archived && is_room == summary.is_group))
+        let has_event = |entry: &&Conversation| {
+            let is_room = entry.owner != account.id;
+            let is_archived = row.map_or(entry.at.0 >= summary.at, |row| row.owner == entry.owner);
+            entry.with == chat && (summary.clears() || (is_archived && is_room == summary.is_group))
         };
         let Some(conversation) = list.iter().find(has_event) else {
             // A chat with an archived message is missing only if that has been retracted. Other events are not in the list at all.
@@ -233,8 +234,8 @@ impl Push {
         }
         let reading = self.unread_event(account, conversation, position, &summary);
         let wake = timeout(READ_TIMEOUT, reading).await.ok().flatten();
-        let wake = wake.filter(|one| one.devices.contains(&device.id));
-        let Some(mut newest) = wake.map(|one| one.summary) else {
+        let wake = wake.filter(|wake| wake.devices.contains(&device.id));
+        let Some(mut newest) = wake.map(|wake| wake.summary) else {
             return Some(summary);
         };
         // It makes no sound if the device has been notified of it before.

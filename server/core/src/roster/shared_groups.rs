@@ -55,7 +55,7 @@ struct Circle {
     /// The groups whose members this circle sees.
     visible: GroupSet,
     /// The index of each contact in `people`, and the subscriptions with it.
-    links: OnceLock<Box<[(u32, State)]>>,
+    shared_contacts: OnceLock<Box<[(u32, State)]>>,
     digest: OnceLock<u64>,
 }
 
@@ -224,7 +224,7 @@ impl HostGroups {
 
     fn position(&self, jid: &str) -> Option<usize> {
         self.people
-            .binary_search_by(|one| one.jid.as_str().cmp(jid))
+            .binary_search_by(|person| person.jid.as_str().cmp(jid))
             .ok()
     }
 
@@ -274,13 +274,16 @@ impl HostGroups {
 
     /// The JIDs of the people whose name, status or groups are different in `other`.
     pub(crate) fn differences(&self, other: &HostGroups) -> BTreeSet<String> {
-        let theirs: HashMap<&String, &Arc<SharedGroup>> =
-            other.groups.iter().map(|one| (&one.name, one)).collect();
+        let theirs: HashMap<&String, &Arc<SharedGroup>> = other
+            .groups
+            .iter()
+            .map(|group| (&group.name, group))
+            .collect();
         let unchanged: HashSet<&String> = self
             .groups
             .iter()
-            .filter(|one| theirs.get(&one.name) == Some(one))
-            .map(|one| &one.name)
+            .filter(|group| theirs.get(&group.name) == Some(group))
+            .map(|group| &group.name)
             .collect();
         let is_same =
             |a: &SharedGroup, b: &SharedGroup| a.name == b.name && unchanged.contains(&a.name);
@@ -293,7 +296,7 @@ impl HostGroups {
             _ => true,
         };
         let people = self.people.iter().chain(&other.people);
-        let all = people.map(|one| one.jid.as_str());
+        let all = people.map(|person| person.jid.as_str());
         all.filter(differs).map(str::to_owned).collect()
     }
 }
@@ -321,63 +324,70 @@ impl View {
         self.host
             .people
             .iter()
-            .any(|one| one.id.0 < own.id.0 && one.name == own.name)
+            .any(|person| person.id.0 < own.id.0 && person.name == own.name)
     }
 
     fn circle(&self) -> &Circle {
         &self.host.circles[self.host.people[self.person].circle]
     }
 
-    fn links(&self) -> &[(u32, State)] {
+    fn shared_contacts(&self) -> &[(u32, State)] {
         let own = self.circle();
-        own.links.get_or_init(|| {
+        own.shared_contacts.get_or_init(|| {
             let states =
                 Vec::from_iter(self.host.circles.iter().map(|other| own.state_with(other)));
             let enabled = (0..)
                 .zip(&self.host.people)
-                .filter(|(_, one)| !one.is_disabled);
-            let all = enabled.map(|(index, one)| (index, states[one.circle]));
+                .filter(|(_, person)| !person.is_disabled);
+            let all = enabled.map(|(index, person)| (index, states[person.circle]));
             all.filter(|(_, state)| *state != State::None).collect()
         })
     }
 
-    fn linked(&self, &(index, state): &(u32, State)) -> Option<(&Person, State)> {
+    fn other_person(&self, &(index, state): &(u32, State)) -> Option<(&Person, State)> {
         (index as usize != self.person).then(|| (&self.host.people[index as usize], state))
     }
 
-    fn link(&self, jid: &str) -> Option<(&Person, State)> {
-        let (links, people) = (self.links(), &self.host.people);
-        let at = links.binary_search_by(|(index, _)| people[*index as usize].jid.as_str().cmp(jid));
-        self.linked(&links[at.ok()?])
+    fn find_shared(&self, jid: &str) -> Option<(&Person, State)> {
+        let (shared_contacts, people) = (self.shared_contacts(), &self.host.people);
+        let at = shared_contacts
+            .binary_search_by(|(index, _)| people[*index as usize].jid.as_str().cmp(jid));
+        self.other_person(&shared_contacts[at.ok()?])
     }
 
     /// The subscriptions with `jid` that come from groups.
     pub(crate) fn state(&self, jid: &str) -> State {
-        self.link(jid).map_or(State::None, |(_, state)| state)
+        self.find_shared(jid)
+            .map_or(State::None, |(_, state)| state)
     }
 
     /// The names of the groups under which `jid` is listed.
     pub(super) fn labels(&self, jid: &str) -> impl Iterator<Item = &String> {
-        let person = self.link(jid).into_iter();
-        person.flat_map(move |(one, _)| self.circle().sees(&self.host.circles[one.circle]))
+        let person = self.find_shared(jid).into_iter();
+        person.flat_map(move |(person, _)| self.circle().sees(&self.host.circles[person.circle]))
     }
 
     /// A shared contact, with whom the account itself has the subscriptions `own`.
     pub(super) fn contact(&self, jid: &str, own: State) -> Option<&Contact> {
-        let (person, shared) = self.link(jid)?;
+        let (person, shared) = self.find_shared(jid)?;
         person
             .contacts
             .iter()
-            .find(|one| one.state == union(own, shared))
+            .find(|contact| contact.state == union(own, shared))
     }
 
     /// All shared contacts, without the account's own subscriptions.
     pub(crate) fn contacts(&self) -> impl Iterator<Item = &Contact> {
         let people = self
-            .links()
+            .shared_contacts()
             .iter()
-            .filter_map(move |link| self.linked(link));
-        people.filter_map(|(person, state)| person.contacts.iter().find(|one| one.state == state))
+            .filter_map(move |link| self.other_person(link));
+        people.filter_map(|(person, state)| {
+            person
+                .contacts
+                .iter()
+                .find(|contact| contact.state == state)
+        })
     }
 
     /// A hash of the shared contacts, for the roster's version.
@@ -385,7 +395,7 @@ impl View {
         let own = self.circle();
         *own.digest.get_or_init(|| {
             let mut hasher = DefaultHasher::new();
-            for (index, state) in self.links() {
+            for (index, state) in self.shared_contacts() {
                 let person = &self.host.people[*index as usize];
                 (person.jid.as_str(), &person.name, state).hash(&mut hasher);
                 own.sees(&self.host.circles[person.circle])
@@ -418,7 +428,8 @@ pub(crate) fn merged_item(
         ..RosterItem::default()
     };
     let mut item = stored.and_then(own_item).unwrap_or_else(absent);
-    let Some((view, (person, shared))) = view.and_then(|view| Some((view, view.link(jid)?))) else {
+    let Some((view, (person, shared))) = view.and_then(|view| Some((view, view.find_shared(jid)?)))
+    else {
         return item;
     };
     let state = union(state_of(&item, false), shared);
@@ -441,14 +452,14 @@ pub fn merged_roster(
     items_max: u32,
 ) -> Vec<RosterItem> {
     let own = stored.into_iter().filter_map(own_item);
-    let mut all: BTreeMap<String, Option<RosterItem>> =
+    let mut items: BTreeMap<String, Option<RosterItem>> =
         own.map(|item| (item.jid.clone(), Some(item))).collect();
     for contact in view.into_iter().flat_map(View::contacts) {
-        if contact.state.to() && all.len() < items_max as usize {
-            all.entry(contact.jid.as_str().to_owned()).or_default();
+        if contact.state.to() && items.len() < items_max as usize {
+            items.entry(contact.jid.as_str().to_owned()).or_default();
         }
     }
-    let merged = all
+    let merged = items
         .into_iter()
         .map(|(jid, stored)| merged_item(view, &jid, stored));
     merged.filter(|item| !item.hidden).collect()
@@ -504,8 +515,8 @@ mod tests {
             shown_to: others.clone(),
             members: people
                 .iter()
-                .filter(|one| one.id.0 != number)
-                .map(|one| one.localpart.clone())
+                .filter(|person| person.id.0 != number)
+                .map(|person| person.localpart.clone())
                 .collect(),
             ..SharedGroup::default()
         };

@@ -58,7 +58,7 @@ struct Pass {
     /// disables no account, because a broken source would give it too.
     source_works: bool,
     /// The number of accounts that stayed enabled only because the source was not yet known to work.
-    spared: u32,
+    deferred_disables: u32,
 }
 
 /// The accounts that a pass has yet to check.
@@ -77,7 +77,7 @@ impl SourcedAccounts {
                 let hosts = checked_hosts(&config.borrow_and_update());
                 let mut tasks = JoinSet::new();
                 for (host, _) in &hosts {
-                    tasks.spawn(self.clone().rounds(host.clone()));
+                    tasks.spawn(self.clone().check_periodically(host.clone()));
                 }
                 let changed = config.wait_for(|now| checked_hosts(now) != hosts);
                 if changed.await.is_err() {
@@ -89,13 +89,13 @@ impl SourcedAccounts {
 
     /// Checks a host's accounts in rounds. One starts every half `recheck_seconds`, which leaves the other half for the round
     /// itself.
-    async fn rounds(self: Arc<Self>, host: String) {
+    async fn check_periodically(self: Arc<Self>, host: String) {
         while let Some(source) = self.sources.of(&host) {
             let seconds = source.settings.recheck_seconds.max(1);
             let (began, interval) = (Instant::now(), Duration::from_secs(seconds.into()) / 2);
-            let done = self.round(&source).await;
+            let result = self.check_host(&source).await;
             drop(source);
-            match done {
+            match result {
                 Ok(()) if began.elapsed() > interval => {
                     tracing::warn!(
                         host,
@@ -114,33 +114,33 @@ impl SourcedAccounts {
 
     /// Checks a host's accounts once. If the first pass left accounts enabled because the source was not yet known to work, a
     /// second pass disables them, unless the source seems to be broken.
-    async fn round(&self, source: &HostSource) -> Result<(), Fault> {
+    async fn check_host(&self, source: &HostSource) -> Result<(), Fault> {
         let mut pass = Pass::default();
-        self.pass(source, &mut pass).await?;
-        if source.kind == SourceKind::Http && !pass.source_works && pass.spared > 0 {
+        self.check_all_accounts(source, &mut pass).await?;
+        if source.kind == SourceKind::Http && !pass.source_works && pass.deferred_disables > 0 {
             pass.source_works = self.knows_anybody(source).await?;
         }
         // If the source recognised nobody, all users of a small host may have left. But a wrong LDAP base or filter looks the
         // same.
         let is_provider = source.oidc().is_some();
         let seems_broken = !pass.source_works
-            && pass.spared > 0
-            && (pass.spared >= IMPLAUSIBLE_MISSING_ACCOUNTS
+            && pass.deferred_disables > 0
+            && (pass.deferred_disables >= IMPLAUSIBLE_MISSING_ACCOUNTS
                 || !(is_provider || passes_test(source).await));
-        let doubt = seems_broken.then(|| {
+        let suspected_fault = seems_broken.then(|| {
             Fault::new(if is_provider {
                 REFUSES_ALL
             } else {
                 KNOWS_NOBODY
             })
         });
-        source.set_doubt(doubt.clone());
-        if let Some(doubt) = doubt {
-            return Err(doubt);
+        source.set_doubt(suspected_fault.clone());
+        if let Some(suspected_fault) = suspected_fault {
+            return Err(suspected_fault);
         }
-        if pass.spared > 0 {
+        if pass.deferred_disables > 0 {
             pass.source_works = true;
-            self.pass(source, &mut pass).await?;
+            self.check_all_accounts(source, &mut pass).await?;
         }
         Ok(())
     }
@@ -154,7 +154,7 @@ impl SourcedAccounts {
             .await;
         for account in sample.map_err(Fault::new)? {
             if let Some(Answer::Allowed | Answer::Disabled) =
-                ask(self, source, &account).await.transpose()?
+                ask_source(self, source, &account).await.transpose()?
             {
                 return Ok(true);
             }
@@ -201,7 +201,7 @@ impl SourcedAccounts {
     }
 
     /// Asks the source about each account once, and applies the answers.
-    async fn pass(&self, source: &HostSource, pass: &mut Pass) -> Result<(), Fault> {
+    async fn check_all_accounts(&self, source: &HostSource, pass: &mut Pass) -> Result<(), Fault> {
         // Use only a quarter of the source's concurrent queries, and leave the rest for logins.
         let concurrency = source.settings.concurrent_queries.div_ceil(4) as usize;
         let mut remaining = self.to_check(source).await?;
@@ -216,7 +216,7 @@ impl SourcedAccounts {
             for chunk in page.chunks(concurrency) {
                 let lookups: Vec<_> = chunk
                     .iter()
-                    .map(|account| ask(self, source, account))
+                    .map(|account| ask_source(self, source, account))
                     .collect();
                 answers.extend(join_all(lookups).await);
             }
@@ -294,7 +294,7 @@ fn is_local(source: &HostSource, account: &AccountSummary) -> bool {
 }
 
 /// Looks an account up. `None` if the source has no say in whether it is enabled.
-async fn ask(
+async fn ask_source(
     accounts: &SourcedAccounts,
     source: &HostSource,
     account: &AccountSummary,
@@ -337,7 +337,7 @@ impl Pass {
             Answer::CannotTell => Vec::new(),
             _ if account.disabled => Vec::new(),
             Answer::Absent | Answer::Mismatch | Answer::Refused if !self.source_works => {
-                self.spared += 1;
+                self.deferred_disables += 1;
                 Vec::new()
             }
             Answer::Mismatch => {

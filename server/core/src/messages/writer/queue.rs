@@ -56,10 +56,10 @@ fn bytes(submission: &Submission) -> u64 {
 
 impl State {
     fn pop_front(&mut self, weight: u32) -> Option<Submission> {
-        let waiting = self.by_weight.get_mut(&Reverse(weight))?;
-        let first = waiting.pop_front()?;
-        if waiting.is_empty() && waiting.capacity() > BATCH_MESSAGES {
-            *waiting = VecDeque::new();
+        let class = self.by_weight.get_mut(&Reverse(weight))?;
+        let first = class.pop_front()?;
+        if class.is_empty() && class.capacity() > BATCH_MESSAGES {
+            *class = VecDeque::new();
         }
         self.stanzas -= 1;
         self.bytes -= bytes(&first);
@@ -71,16 +71,15 @@ impl State {
         for submission in submissions.into_iter().rev() {
             self.stanzas += 1;
             self.bytes += bytes(&submission);
-            let waiting = self.by_weight.entry(Reverse(submission.weight));
-            waiting.or_default().push_front(submission);
+            let class = self.by_weight.entry(Reverse(submission.weight));
+            class.or_default().push_front(submission);
         }
     }
 
     /// Removes the newest message of the lightest class whose newest message may be refused.
     fn pop_lightest(&mut self) -> Option<Submission> {
         let mut lightest = self.by_weight.values_mut().rev();
-        let last =
-            lightest.find_map(|waiting| waiting.pop_back_if(|last| !last.must_stay_queued()))?;
+        let last = lightest.find_map(|class| class.pop_back_if(|last| !last.must_stay_queued()))?;
         self.stanzas -= 1;
         self.bytes -= bytes(&last);
         Some(last)
@@ -106,11 +105,11 @@ impl State {
     fn take_older(&mut self, age: Duration) -> Vec<Submission> {
         let mut late = Vec::new();
         for weight in self.weights() {
-            let is_late = |state: &State| {
+            let is_too_old = |state: &State| {
                 let first = state.by_weight.get(&Reverse(weight))?.front()?;
                 Some(first.since.elapsed() >= age)
             };
-            while is_late(self) == Some(true) {
+            while is_too_old(self) == Some(true) {
                 late.extend(self.pop_front(weight));
             }
         }
@@ -134,13 +133,13 @@ impl Queue {
 
     /// Adds a message. If the queue overflows, refuses the newest of the lightest messages and returns the name of the limit.
     pub fn push(&self, submission: Submission) -> Option<&'static str> {
-        let mut shed = Vec::new();
+        let mut evicted = Vec::new();
         let mut exceeded_limit = None;
         let mut state = self.state.lock();
         state.stanzas += 1;
         state.bytes += bytes(&submission);
-        let waiting = state.by_weight.entry(Reverse(submission.weight));
-        waiting.or_default().push_back(submission);
+        let class = state.by_weight.entry(Reverse(submission.weight));
+        class.or_default().push_back(submission);
         while state.stanzas > self.stanzas_max || state.bytes > self.bytes_max {
             let limit = if state.stanzas > self.stanzas_max {
                 "archive_queue_stanzas"
@@ -150,11 +149,11 @@ impl Queue {
             let Some(lightest) = state.pop_lightest() else {
                 break;
             };
-            shed.push(lightest);
+            evicted.push(lightest);
             exceeded_limit = Some(limit);
         }
         drop(state);
-        self.refuse(shed);
+        self.refuse(evicted);
         self.changed.notify_one();
         exceeded_limit
     }
@@ -198,9 +197,9 @@ impl Queue {
     /// Whether the next commit can wait: the queue has only a few senders' archive copies of messages that are already delivered.
     pub fn may_linger(&self) -> bool {
         let state = self.state.lock();
-        let mut waiting = state.by_weight.values().flatten();
+        let mut queued = state.by_weight.values().flatten();
         (1..LINGERING_MAX).contains(&state.stanzas)
-            && waiting.all(|submission| submission.is_retried)
+            && queued.all(|submission| submission.is_retried)
             && state.barriers.is_empty()
             && !state.closed
     }
@@ -221,7 +220,7 @@ impl Queue {
                 batch.messages.push(next);
             }
         }
-        let late = match state.stanzas {
+        let timed_out = match state.stanzas {
             0 => Vec::new(),
             _ => state.take_older(WAIT_MAX),
         };
@@ -231,10 +230,10 @@ impl Queue {
         drop(state);
         // A sender's archive copy often shares its commit with the reply to that message. The reply must be archived after it,
         // even if its class is heavier.
-        if has_classes && batch.messages.iter().any(|one| one.is_retried) {
-            batch.messages.sort_by_key(|one| one.since);
+        if has_classes && batch.messages.iter().any(|queued| queued.is_retried) {
+            batch.messages.sort_by_key(|queued| queued.since);
         }
-        self.refuse(late);
+        self.refuse(timed_out);
         (!is_finished).then_some(batch)
     }
 

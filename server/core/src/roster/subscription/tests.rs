@@ -43,8 +43,8 @@ fn entry(state: State) -> Entry {
 /// One row of a table: existing state, route or deliver, new state.
 struct Row {
     state: State,
-    passes: bool,
-    note: bool,
+    is_forwarded: bool,
+    has_footnote: bool,
     next: Option<State>,
 }
 
@@ -62,8 +62,8 @@ fn rows(table: &str) -> Vec<Row> {
                 .trim_matches('"');
             Row {
                 state: state(cells[0].trim_matches('"')),
-                passes: cells[1].starts_with("MUST"),
-                note: cells[1].contains('[') || cells[2].contains('['),
+                is_forwarded: cells[1].starts_with("MUST"),
+                has_footnote: cells[1].contains('[') || cells[2].contains('['),
                 next: (!matches!(next, "no state change" | "pre-approval")).then(|| state(next)),
             }
         })
@@ -82,11 +82,11 @@ fn check_outbound(request: Request, table: &str) {
             "{request:?} {:?}",
             row.state
         );
-        assert_eq!(got.route, row.passes, "{request:?} {:?}", row.state);
-        let approves = request == Request::Subscribed && row.note;
+        assert_eq!(got.route, row.is_forwarded, "{request:?} {:?}", row.state);
+        let approves = request == Request::Subscribed && row.has_footnote;
         assert_eq!(got.next.approved, approves, "{request:?} {:?}", row.state);
-        let shown = |s: State| (s.as_str(), s.pending_out());
-        let pushes = shown(row.state) != shown(got.next.state) || approves;
+        let item_attributes = |s: State| (s.as_str(), s.pending_out());
+        let pushes = item_attributes(row.state) != item_attributes(got.next.state) || approves;
         assert_eq!(got.push, pushes, "{request:?} {:?}", row.state);
     }
 }
@@ -102,16 +102,16 @@ fn check_inbound(request: Request, table: &str, reply: Option<Request>) {
         );
         assert_eq!(
             got.deliver != Deliver::No,
-            row.passes,
+            row.is_forwarded,
             "{request:?} {:?}",
             row.state
         );
-        let expected = reply.filter(|_| row.note);
+        let expected = reply.filter(|_| row.has_footnote);
         assert_eq!(got.reply, expected, "{request:?} {:?}", row.state);
-        let shown = |s: State| (s.as_str(), s.pending_out());
+        let item_attributes = |s: State| (s.as_str(), s.pending_out());
         assert_eq!(
             got.push,
-            shown(row.state) != shown(got.next.state),
+            item_attributes(row.state) != item_attributes(got.next.state),
             "{request:?} {:?}",
             row.state
         );
@@ -294,20 +294,20 @@ fn a_pre_approved_request_is_approved_automatically() {
         let pre_approved = outbound(entry(before), Request::Subscribed);
         assert!(pre_approved.next.approved && pre_approved.push && !pre_approved.route);
         assert_eq!(pre_approved.next.state, before);
-        let got = inbound(pre_approved.next, Request::Subscribe);
+        let outcome = inbound(pre_approved.next, Request::Subscribe);
         assert_eq!(
-            got.next,
+            outcome.next,
             Entry {
                 state: after,
                 listed: true,
                 approved: true
             }
         );
-        assert_eq!(got.deliver, Deliver::No);
-        assert_eq!(got.reply, Some(Request::Subscribed));
-        assert_eq!(got.presence, Presence::Current);
-        assert_eq!(got.pending, PendingChange::Unchanged);
-        assert!(got.push);
+        assert_eq!(outcome.deliver, Deliver::No);
+        assert_eq!(outcome.reply, Some(Request::Subscribed));
+        assert_eq!(outcome.presence, Presence::Current);
+        assert_eq!(outcome.pending, PendingChange::Unchanged);
+        assert!(outcome.push);
     }
 }
 
@@ -332,9 +332,9 @@ fn pre_approval_lists_the_contact_and_is_taken_back_silently() {
 
 #[test]
 fn a_request_is_stored_once_and_adds_no_roster_item() {
-    let got = inbound(Entry::default(), Request::Subscribe);
+    let outcome = inbound(Entry::default(), Request::Subscribe);
     assert_eq!(
-        got.next,
+        outcome.next,
         Entry {
             state: State::NonePendingIn,
             listed: false,
@@ -342,29 +342,29 @@ fn a_request_is_stored_once_and_adds_no_roster_item() {
         }
     );
     assert_eq!(
-        (got.deliver, got.pending, got.push),
+        (outcome.deliver, outcome.pending, outcome.push),
         (Deliver::Available, PendingChange::Store, false)
     );
     assert_eq!(
-        inbound(got.next, Request::Subscribe).pending,
+        inbound(outcome.next, Request::Subscribe).pending,
         PendingChange::Unchanged
     );
 
-    let denied = outbound(got.next, Request::Unsubscribed);
+    let denied = outbound(outcome.next, Request::Unsubscribed);
     assert_eq!(denied.next, Entry::default());
     assert_eq!(
         (denied.pending, denied.push, denied.route),
         (PendingChange::Drop, false, true)
     );
 
-    let withdrawn = inbound(got.next, Request::Unsubscribe);
+    let withdrawn = inbound(outcome.next, Request::Unsubscribe);
     assert_eq!(withdrawn.next, Entry::default());
     assert_eq!(
         (withdrawn.pending, withdrawn.push),
         (PendingChange::Drop, false)
     );
 
-    let approved = outbound(got.next, Request::Subscribed);
+    let approved = outbound(outcome.next, Request::Subscribed);
     assert_eq!(approved.next, entry(State::From));
     assert_eq!(
         (approved.pending, approved.push),
