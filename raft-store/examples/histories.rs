@@ -1,4 +1,4 @@
-//! Real processes under faults, and whether what their clients saw is linearizable; how long a cluster takes for what.
+//! Runs real processes under faults, checks that the clients' history is linearizable, and measures recovery times.
 //! Without root or user namespaces members run on loopback and no link is cut. The checker needs Go.
 
 #[path = "support/control.rs"]
@@ -9,7 +9,7 @@ mod daemon;
 #[path = "../tests/process/mod.rs"]
 mod process;
 
-use process::cell::{self, Again};
+use process::cell::{self, Launcher};
 use process::run::{Plan, Report, run};
 use process::{founders, killed, recover, scale};
 use std::process::ExitCode;
@@ -25,17 +25,16 @@ const USAGE: &str = "usage: histories [WHAT] [--members N] [--seed S] [--rounds 
   recover        a majority lost for good, a snapshot restored, a founder's lost disk: by kvctl
 Exits with 1 if something was found that must not be.";
 
-/// The command line.
-struct Asked {
-    what: String,
+struct Options {
+    scenario: String,
     plan: Plan,
     members: Option<usize>,
     rounds: Option<usize>,
 }
 
-fn read(words: &[String]) -> Option<Asked> {
-    let mut asked = Asked {
-        what: "faults".into(),
+fn parse_options(words: &[String]) -> Option<Options> {
+    let mut options = Options {
+        scenario: "faults".into(),
         plan: Plan {
             members: 5,
             clients: 12,
@@ -49,13 +48,13 @@ fn read(words: &[String]) -> Option<Asked> {
     let mut words = words.iter();
     while let Some(word) = words.next() {
         if !word.starts_with("--") {
-            asked.what.clone_from(word);
+            options.scenario.clone_from(word);
             continue;
         }
-        let (value, plan) = (words.next()?, &mut asked.plan);
+        let (value, plan) = (words.next()?, &mut options.plan);
         match word.as_str() {
-            "--members" => asked.members = Some(value.parse().ok()?),
-            "--rounds" => asked.rounds = Some(value.parse().ok()?),
+            "--members" => options.members = Some(value.parse().ok()?),
+            "--rounds" => options.rounds = Some(value.parse().ok()?),
             "--clients" => plan.clients = value.parse().ok()?,
             "--minutes" => plan.time = Duration::from_secs_f64(60.0 * value.parse::<f64>().ok()?),
             "--seed" => plan.seed = value.parse().ok()?,
@@ -63,11 +62,11 @@ fn read(words: &[String]) -> Option<Asked> {
             _ => return None,
         }
     }
-    asked.plan.members = asked.members.unwrap_or(asked.plan.members);
-    Some(asked)
+    options.plan.members = options.members.unwrap_or(options.plan.members);
+    Some(options)
 }
 
-fn judged(report: &Report) -> Vec<String> {
+fn print_findings(report: &Report) -> Vec<String> {
     report.print();
     report.findings()
 }
@@ -80,36 +79,38 @@ fn main() -> ExitCode {
         return ExitCode::from(control::main(&arguments));
     }
     let words: Vec<String> = std::env::args().collect();
-    let Some(asked) = read(&words[1..]) else {
+    let Some(options) = parse_options(&words[1..]) else {
         eprintln!("{USAGE}");
         return ExitCode::from(2);
     };
-    let again = Again(&[]);
-    let (members, rounds) = (asked.members, asked.rounds);
+    let launcher = Launcher(&[]);
+    let (members, rounds) = (options.members, options.rounds);
     process::checker::build();
-    let ground = cell::enter(&words, asked.plan.time.as_secs() * 2 + 3600);
-    let found = match asked.what.as_str() {
-        "faults" => judged(&run(&asked.plan, ground, again)),
+    let mode = cell::enter(&words, options.plan.time.as_secs() * 2 + 3600);
+    let findings = match options.scenario.as_str() {
+        "faults" => print_findings(&run(&options.plan, mode, launcher)),
         "scale" => {
-            let (report, mut found) = scale::run(asked.plan.seed, ground, again);
-            found.extend(judged(&report));
-            found
+            let (report, mut findings) = scale::run(options.plan.seed, mode, launcher);
+            findings.extend(print_findings(&report));
+            findings
         }
-        "founders" => founders::run(members.unwrap_or(10), rounds.unwrap_or(50), ground, again),
-        "all-killed" => killed::all(members.unwrap_or(3), rounds.unwrap_or(50), ground, again),
+        "founders" => founders::run(members.unwrap_or(10), rounds.unwrap_or(50), mode, launcher),
+        "all-killed" => killed::all(members.unwrap_or(3), rounds.unwrap_or(50), mode, launcher),
         "leader-killed" => {
-            killed::leader(members.unwrap_or(3), rounds.unwrap_or(100), ground, again)
+            killed::leader(members.unwrap_or(3), rounds.unwrap_or(100), mode, launcher)
         }
         "hand-over" => {
-            killed::hand_over(members.unwrap_or(3), rounds.unwrap_or(100), ground, again)
+            killed::hand_over(members.unwrap_or(3), rounds.unwrap_or(100), mode, launcher)
         }
-        "recover" => recover::run(ground, again),
+        "recover" => recover::run(mode, launcher),
         _ => {
             eprintln!("{USAGE}");
             return ExitCode::from(2);
         }
     };
-    found.iter().for_each(|found| println!("FOUND: {found}"));
-    println!("{}: {} found", asked.what, found.len());
-    ExitCode::from(u8::from(!found.is_empty()))
+    findings
+        .iter()
+        .for_each(|finding| println!("FOUND: {finding}"));
+    println!("{}: {} found", options.scenario, findings.len());
+    ExitCode::from(u8::from(!findings.is_empty()))
 }

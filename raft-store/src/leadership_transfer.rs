@@ -124,8 +124,8 @@ impl HandOver {
             return Err(HandOverError::NotLeading);
         }
         let guard = TransferGuard::new(&self.0).ok_or(HandOverError::UnderWay)?;
-        let target = self.target(to)?;
-        timeout_at(deadline, self.caught_up(target))
+        let target = self.select_target(to)?;
+        timeout_at(deadline, self.wait_until_caught_up(target))
             .await
             .unwrap_or(Err(HandOverError::Behind))?;
         let leader = core.vote();
@@ -134,17 +134,17 @@ impl HandOver {
             node: target.0,
             committed: false,
         };
-        self.store(leader, vote, target).await?;
+        self.store_vote(leader, vote, target).await?;
         // This member is now a follower, so queued proposals may go to the next leader.
         drop(guard);
         let request = Request::Elect { leader, vote };
         let elected = core.link().call(target, request, ELECT_TIMEOUT).await;
         tracing::info!(%target, ?elected, "transferring leadership");
-        let seen = core.wait_leadership(|| {
+        let new_leader = core.wait_leadership(|| {
             let now = core.leadership();
             (now.term >= vote.term && now.leader.is_some()).then_some(now.leader)
         });
-        match timeout_at(deadline, seen).await {
+        match timeout_at(deadline, new_leader).await {
             Ok(Some(leader)) if leader == target => Ok(target),
             Ok(_) | Err(_) => Err(HandOverError::NotElected),
         }
@@ -202,28 +202,30 @@ impl HandOver {
     /// Selects the most up-to-date voter with free disk space, unless it could not commit anything as the leader.
     async fn successor_with_space(&self) -> Option<MemberId> {
         let core = &self.0.core;
-        let space = self.voters_with_space().await;
+        let with_space = self.voters_with_space().await;
         // If the successor needs this member for a quorum, this member must have room for the successor's first entries.
-        let is_quorum = core.membership().is_quorum(|voter| space.contains(&voter));
+        let is_quorum = core
+            .membership()
+            .is_quorum(|voter| with_space.contains(&voter));
         if !is_quorum && !core.has_room_for_entries(0) {
             return None;
         }
-        self.most_up_to_date(&space)
+        self.most_up_to_date(&with_space)
     }
 
     /// Asks the other voters for their disk state, and returns those with free space.
     async fn voters_with_space(&self) -> BTreeSet<MemberId> {
         let core = &self.0.core;
         let others = &core.membership().all_voters() - &BTreeSet::from([core.member()]);
-        let asked = Request::Ping { vote: core.vote() };
-        let mut replies = poll::ask(core, others, &asked, SPACE_QUERY_TIMEOUT);
-        let mut found = BTreeSet::new();
+        let request = Request::Ping { vote: core.vote() };
+        let mut replies = poll::ask(core, others, &request, SPACE_QUERY_TIMEOUT);
+        let mut with_space = BTreeSet::new();
         while let Some((voter, reply)) = replies.recv().await {
             if matches!(reply, Reply::Pong { full: false, .. }) && !core.is_barred(voter) {
-                found.insert(voter);
+                with_space.insert(voter);
             }
         }
-        found
+        with_space
     }
 
     /// The voter with the highest matched log index.
@@ -237,7 +239,7 @@ impl HandOver {
     }
 
     /// Selects a connected voter: `to` if given, otherwise the most up-to-date one. Fails during joint consensus.
-    fn target(&self, to: Option<MemberId>) -> Result<MemberId, HandOverError> {
+    fn select_target(&self, to: Option<MemberId>) -> Result<MemberId, HandOverError> {
         let core = &self.0.core;
         let membership = core.membership();
         let [voters] = &membership.voters[..] else {
@@ -255,7 +257,7 @@ impl HandOver {
     }
 
     /// Waits until every proposed entry is applied here and replicated to the target.
-    async fn caught_up(&self, target: MemberId) -> Result<(), HandOverError> {
+    async fn wait_until_caught_up(&self, target: MemberId) -> Result<(), HandOverError> {
         let core = &self.0.core;
         loop {
             if !core.is_leading() {
@@ -278,7 +280,12 @@ impl HandOver {
 
     /// Stores the vote on this member and the other voters. Succeeds once a majority, counting the target, has stored
     /// it, or after the timeout: starting the target's election too early is harmless.
-    async fn store(&self, leader: Vote, vote: Vote, target: MemberId) -> Result<(), HandOverError> {
+    async fn store_vote(
+        &self,
+        leader: Vote,
+        vote: Vote,
+        target: MemberId,
+    ) -> Result<(), HandOverError> {
         let core = &self.0.core;
         let membership = core.membership();
         // Store it locally first, so that a deposed leader does not disturb the others.
@@ -286,10 +293,10 @@ impl HandOver {
             return Err(HandOverError::NotLeading);
         }
         let stored = BTreeSet::from([core.member(), target]);
-        let asked = (Request::TakeVote { leader, vote }, STORE_VOTE_TIMEOUT);
-        let stores = |reply: &Reply| matches!(reply, Reply::Taken(true));
+        let request = (Request::TakeVote { leader, vote }, STORE_VOTE_TIMEOUT);
+        let has_stored = |reply: &Reply| matches!(reply, Reply::Taken(true));
         // Without a majority, the target requests the missing votes itself.
-        poll::majority(core, &membership, stored, asked, stores).await;
+        poll::majority(core, &membership, stored, request, has_stored).await;
         Ok(())
     }
 }

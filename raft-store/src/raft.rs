@@ -22,7 +22,7 @@
 //! - The log is purged before the snapshot that covers it is installed
 //!   (`engine/handler/following_handler/mod.rs:325`). `crate::log` defers the deletion.
 //! - openraft silently skips installing a snapshot that it already knows about (`update_snapshot` in the same file).
-//!   `Machine::known` hides a received snapshot until it is installed.
+//!   `Machine::reportable_snapshot` hides a received snapshot until it is installed.
 //! - The queues to the core, to each stream and to the state machine are unbounded. This crate allows two entries in flight
 //!   (`crate::proposer`), one heartbeat (`leadership`) and one append per sender (`inbox`). Appends also wait while apply is far
 //!   behind (`backpressure`).
@@ -34,11 +34,11 @@
 //! - It is fatal if a needed snapshot is missing (`replication/mod.rs:746`), or if building a snapshot fails. `compaction`
 //!   therefore builds the snapshot and makes it durable (*publishes* it) first, and purges only entries that it covers.
 //! - A purge of an index that the log lacks unwraps a `None` (`engine/engine_impl.rs:641`).
-//!   `Core::published` asks only for what an applied snapshot covers.
+//!   `Core::purge_behind_snapshot` asks only for what an applied snapshot covers.
 //! - openraft keeps purging while it sends a snapshot, so the peer would need another one at once. `Core::needed` delays those
 //!   purges.
 //! - A stream that has panicked goes unnoticed (`core/raft_core.rs:1707`): its member would fall behind without any error.
-//!   `Peers::beat` detects this.
+//!   `Peers::count_heartbeat` detects this.
 //! - A replication stream outlives its leader's term until this member leads again (`core/raft_core.rs:860`). `log_store` returns
 //!   no entries to such a stream.
 //! - Responders of entries that a snapshot replaces are never called (`core/raft_core.rs:503`). Results come from apply, and every

@@ -50,7 +50,7 @@ struct Inner {
     /// Batches of writes that followers sent to the leader.
     forwards: u64,
     /// If set, all forwards fail as refused, but this many still reach the leader.
-    refused: Option<u64>,
+    refused_but_delivered: Option<u64>,
     /// Applied to members that are opened later.
     failure_timeouts: BTreeMap<MemberId, Duration>,
 }
@@ -90,14 +90,14 @@ impl Fabric {
 
     /// Makes all forwards fail with a refused connection, although the next one still reaches the leader.
     pub(crate) fn refuse_forwards(&self) {
-        self.0.lock().refused = Some(1);
+        self.0.lock().refused_but_delivered = Some(1);
     }
 
     /// Whether a forward reaches its leader, and whether its sender is refused.
     fn forward(&self) -> (bool, bool) {
         let mut inner = self.0.lock();
         inner.forwards += 1;
-        match &mut inner.refused {
+        match &mut inner.refused_but_delivered {
             None => (true, false),
             Some(0) => (false, true),
             Some(left) => {
@@ -124,7 +124,7 @@ impl Fabric {
         inner.runs
     }
 
-    async fn travel(&self, from: MemberId, to: MemberId) {
+    async fn delay_or_drop(&self, from: MemberId, to: MemberId) {
         tokio::time::sleep(LATENCY).await;
         if self.0.lock().cut.contains(&(from, to)) {
             std::future::pending::<()>().await;
@@ -132,12 +132,12 @@ impl Fabric {
     }
 }
 
-struct Wire {
+struct FabricLink {
     own: MemberId,
     fabric: Fabric,
 }
 
-impl Link for Wire {
+impl Link for FabricLink {
     fn call(
         &self,
         to: MemberId,
@@ -160,10 +160,10 @@ impl Link for Wire {
             }
             let own = self.own;
             let exchange = async {
-                self.fabric.travel(own, to).await;
+                self.fabric.delay_or_drop(own, to).await;
                 let served = tasks.spawn(async move { server.serve(own, request).await });
                 let reply = served.await;
-                self.fabric.travel(to, own).await;
+                self.fabric.delay_or_drop(to, own).await;
                 reply
             };
             match timeout(limit, exchange).await {
@@ -248,8 +248,7 @@ impl Member {
         let settings = fabric.settings(id);
         let nonce = BootNonce(random.u64());
         let waiters = Waiters::new(nonce, &Limits::format_1());
-        let begun = has_log(&disk);
-        let recovered = core::recover(&settings, &parts, id, begun).expect("a good disk");
+        let recovered = core::recover(&settings, &parts, id, has_log(&disk)).expect("a good disk");
         let info = settings.info.clone();
         let local = LocalMember {
             member: id,
@@ -260,7 +259,7 @@ impl Member {
         let tracker = crate::founding::FoundingTracker::new(parts.clock.clone());
         let server = Server::new(local, recovered.log.clone(), cluster, tracker);
         let own = id;
-        let link: Arc<dyn Link> = Arc::new(Wire {
+        let link: Arc<dyn Link> = Arc::new(FabricLink {
             own,
             fabric: fabric.clone(),
         });
@@ -289,10 +288,10 @@ impl Member {
         let running = Arc::new(member.running(&settings, rounds.clone()));
         server.begin(&running);
         parts.tasks.spawn(async move {
-            let _held = running;
+            let _running = running;
             std::future::pending::<()>().await;
         });
-        member.run(&parts.tasks, rounds, link, info);
+        member.spawn_tasks(&parts.tasks, rounds, link, info);
         let row = (server, parts.tasks);
         fabric.0.lock().members.insert(id, row);
         member
@@ -320,7 +319,7 @@ impl Member {
         }
     }
 
-    fn run(
+    fn spawn_tasks(
         &self,
         tasks: &Tasks,
         rounds: Rounds,

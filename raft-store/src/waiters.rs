@@ -43,11 +43,10 @@ struct Inner {
     draining: bool,
     closed: bool,
     forecast: WindowForecast,
+    /// The waiters of each sequence number, with their ticket numbers.
     waiting: BTreeMap<u64, Vec<(u64, oneshot::Sender<Notice>)>>,
-    /// The number of waiters. One sequence number may have several.
-    count: usize,
-    /// The next ticket number.
-    ticket: u64,
+    waiter_count: usize,
+    next_ticket: u64,
     /// Proposals that their callers abandoned without a result, and may still resolve.
     unresolved: BTreeSet<u64>,
 }
@@ -77,8 +76,8 @@ impl Waiters {
             closed: false,
             forecast: WindowForecast::new(limits),
             waiting: BTreeMap::new(),
-            count: 0,
-            ticket: 0,
+            waiter_count: 0,
+            next_ticket: 0,
             unresolved: BTreeSet::new(),
         };
         Self(Arc::new(Shared {
@@ -113,7 +112,7 @@ impl Waiters {
 
     /// Whether no caller is waiting for a result.
     pub(crate) fn is_idle(&self) -> bool {
-        self.0.inner.lock().count == 0
+        self.0.inner.lock().waiter_count == 0
     }
 
     /// Waits until this run is declared dead or the store closes.
@@ -166,7 +165,7 @@ impl Waiters {
         // Results below the floor may be gone already, so waiting for them does not block new proposals.
         let lowest = inner.waiting.range(inner.forecast.floor()..).next();
         let lowest = lowest.map_or(inner.forecast.next(), |(lowest, _)| *lowest);
-        if inner.count >= PROPOSALS_IN_FLIGHT || !inner.forecast.has_room(lowest, writes) {
+        if inner.waiter_count >= PROPOSALS_IN_FLIGHT || !inner.forecast.has_room(lowest, writes) {
             return Err(Error::Busy);
         }
         let sequence = inner.forecast.add(writes);
@@ -174,7 +173,7 @@ impl Waiters {
             incarnation,
             sequence,
         };
-        Ok(self.wait_for(&mut inner, id))
+        Ok(self.issue_ticket(&mut inner, id))
     }
 
     /// Issues another ticket for an earlier proposal.
@@ -186,17 +185,17 @@ impl Waiters {
         if inner.incarnation() != Some(id.incarnation) || id.sequence >= inner.forecast.next() {
             return Err(Error::Foreign(id));
         }
-        if inner.count >= PROPOSALS_IN_FLIGHT {
+        if inner.waiter_count >= PROPOSALS_IN_FLIGHT {
             return Err(Error::Busy);
         }
-        Ok(self.wait_for(&mut inner, id))
+        Ok(self.issue_ticket(&mut inner, id))
     }
 
-    fn wait_for(&self, inner: &mut Inner, id: ProposalId) -> Ticket {
+    fn issue_ticket(&self, inner: &mut Inner, id: ProposalId) -> Ticket {
         let (sender, receiver) = oneshot::channel();
-        let number = inner.ticket;
-        inner.ticket += 1;
-        inner.count += 1;
+        let number = inner.next_ticket;
+        inner.next_ticket += 1;
+        inner.waiter_count += 1;
         inner
             .waiting
             .entry(id.sequence)
@@ -247,7 +246,7 @@ impl Waiters {
         let died = applied.command_result.is_some()
             && own.is_some_and(|own| declares_dead(&applied.events, own));
         if died {
-            inner.die();
+            inner.mark_dead();
         }
         drop(inner);
         if own_registration.is_some() || died {
@@ -262,7 +261,7 @@ impl Waiters {
             return;
         };
         let Some(window) = state.window(own) else {
-            inner.die();
+            inner.mark_dead();
             drop(inner);
             return self.0.changed.notify_all();
         };
@@ -292,7 +291,7 @@ impl Waiters {
         let mut inner = self.0.inner.lock();
         inner.closed = true;
         inner.waiting.clear();
-        inner.count = 0;
+        inner.waiter_count = 0;
         drop(inner);
         self.0.changed.notify_all();
     }
@@ -312,7 +311,7 @@ impl Inner {
     }
 
     /// Fails all remaining waiters. Applied proposals have been answered, and no more can be applied.
-    fn die(&mut self) {
+    fn mark_dead(&mut self) {
         self.dead = true;
         let sequences: Vec<_> = self.waiting.keys().copied().collect();
         for sequence in sequences {
@@ -333,7 +332,7 @@ impl Inner {
         if let Notice::Fate(_) = notice {
             self.unresolved.remove(&sequence);
         }
-        self.count -= waiting.len();
+        self.waiter_count -= waiting.len();
         for (_, sender) in waiting {
             // The caller may just have been cancelled.
             let _ = sender.send(notice.clone());
@@ -367,12 +366,13 @@ impl Drop for Ticket {
         };
         let before = waiting.len();
         waiting.retain(|(number, _)| *number != self.number);
-        let (left, empty) = (before - waiting.len(), waiting.is_empty());
-        inner.count -= left;
+        let removed = before - waiting.len();
+        let empty = waiting.is_empty();
+        inner.waiter_count -= removed;
         if empty {
             inner.waiting.remove(&self.id.sequence);
         }
-        if left > 0 {
+        if removed > 0 {
             inner.unresolved.insert(self.id.sequence);
         }
     }

@@ -78,7 +78,7 @@ struct Inner {
     watchers: BTreeMap<Bytes, Vec<Arc<Mutex<Queue>>>>,
     /// The number of prefixes of each length. An event looks up only the prefixes of its key that have these lengths.
     lengths: BTreeMap<usize, usize>,
-    count: usize,
+    watch_count: usize,
     closed: bool,
 }
 
@@ -95,21 +95,23 @@ pub fn installed(old: &State, new: &State, limit: usize) -> Option<Vec<state::Ev
     if at < old.revision() {
         return None;
     }
-    let (mut events, mut gone) = (Vec::new(), Vec::new());
+    let (mut events, mut removals) = (Vec::new(), Vec::new());
     for change in difference(old.map(), new.map(), limit)? {
         match change {
             Change::Put(record) => events.push(state::Event::Put(record)),
-            Change::Removed(key) => gone.push(state::Event::Removed { key, revision: at }),
+            Change::Removed(key) => removals.push(state::Event::Removed { key, revision: at }),
         }
     }
     events.sort_by_key(state::Event::revision);
-    events.append(&mut gone);
+    events.append(&mut removals);
     // Newly dead runs: those alive in `old`, and those that started and died in between and left keys.
-    let lived = old.windows().map(|(owner, _)| owner);
-    let ended = lived.filter(|owner| new.window(*owner).is_none());
-    let known: BTreeSet<_> = old.orphaned_owners().collect();
-    let left = new.orphaned_owners().filter(|owner| !known.contains(owner));
-    let dead: BTreeSet<_> = ended.chain(left).collect();
+    let previously_live = old.windows().map(|(owner, _)| owner);
+    let ended = previously_live.filter(|owner| new.window(*owner).is_none());
+    let old_orphan_owners: BTreeSet<_> = old.orphaned_owners().collect();
+    let new_orphan_owners = new
+        .orphaned_owners()
+        .filter(|owner| !old_orphan_owners.contains(owner));
+    let dead: BTreeSet<_> = ended.chain(new_orphan_owners).collect();
     let orphaned = |owner| state::Event::Orphaned {
         owner,
         revision: at,
@@ -126,35 +128,35 @@ impl Hub {
             ring: Ring::new(at),
             watchers: BTreeMap::new(),
             lengths: BTreeMap::new(),
-            count: 0,
+            watch_count: 0,
             closed: false,
         })))
     }
 
     /// Publishes the events of an entry. A gap in the revisions makes all watchers resync.
     pub fn publish(&self, events: &[state::Event]) {
-        let mut wake = Vec::new();
+        let mut wakers = Vec::new();
         let mut inner = self.0.lock();
         for event in events {
             if event.revision().0 != inner.ring.last.0 + 1 {
-                inner.restart(None, event.revision(), &mut wake);
+                inner.restart(None, event.revision(), &mut wakers);
                 continue;
             }
             let limits = inner.limits;
             inner.ring.push(event.clone(), limits.recent_bytes);
-            inner.each(event.key(), |queue| {
-                queue.push(event, limits.backlog_bytes, &mut wake);
+            inner.for_each_watcher(event.key(), |queue| {
+                queue.push(event, limits.backlog_bytes, &mut wakers);
             });
         }
         drop(inner);
-        wake.into_iter().for_each(Waker::wake);
+        wakers.into_iter().for_each(Waker::wake);
     }
 
     /// Publishes the result of [`installed`], or `Resync` for `None`. `at` is the revision of the new state.
     pub fn install(&self, events: Option<&[state::Event]>, at: Revision) {
-        let mut wake = Vec::new();
-        self.0.lock().restart(events, at, &mut wake);
-        wake.into_iter().for_each(Waker::wake);
+        let mut wakers = Vec::new();
+        self.0.lock().restart(events, at, &mut wakers);
+        wakers.into_iter().for_each(Waker::wake);
     }
 
     /// Watches the keys that start with `prefix` for events after revision `from` (usually that of a scan), or from now on. If
@@ -165,7 +167,7 @@ impl Hub {
             return Err(Error::Closed);
         }
         let limit = inner.limits.watches;
-        if inner.count >= limit {
+        if inner.watch_count >= limit {
             return Err(Error::TooMany { limit });
         }
         let prefix = Bytes::copy_from_slice(prefix);
@@ -173,65 +175,65 @@ impl Hub {
         let from = from.unwrap_or(inner.ring.last);
         inner.replay(&mut queue, from);
         let queue = Arc::new(Mutex::new(queue));
-        inner.count += 1;
+        inner.watch_count += 1;
         if !inner.watchers.contains_key(&prefix) {
             *inner.lengths.entry(prefix.len()).or_default() += 1;
         }
-        let row = inner.watchers.entry(prefix).or_default();
-        row.push(queue.clone());
+        let queues = inner.watchers.entry(prefix).or_default();
+        queues.push(queue.clone());
         let hub = self.clone();
         Ok(Watch { hub, queue })
     }
 
     /// Closes all watches. Queued events are still delivered.
     pub fn close(&self) {
-        let mut wake = Vec::new();
+        let mut wakers = Vec::new();
         let mut inner = self.0.lock();
         inner.closed = true;
-        inner.each(None, |queue| {
+        inner.for_each_watcher(None, |queue| {
             queue.closed = true;
-            wake.extend(queue.waker.take());
+            wakers.extend(queue.waker.take());
         });
         drop(inner);
-        wake.into_iter().for_each(Waker::wake);
+        wakers.into_iter().for_each(Waker::wake);
     }
 
     /// The number of open watches.
     pub fn watches(&self) -> usize {
-        self.0.lock().count
+        self.0.lock().watch_count
     }
 }
 
 impl Inner {
     /// Visits the watchers whose prefix matches `key`, or all watchers for `None`.
-    fn each(&self, key: Option<&[u8]>, mut visit: impl FnMut(&mut Queue)) {
-        let mut row = |row: &Vec<Arc<Mutex<Queue>>>| {
-            row.iter().for_each(|queue| visit(&mut queue.lock()));
+    fn for_each_watcher(&self, key: Option<&[u8]>, mut visit: impl FnMut(&mut Queue)) {
+        let mut visit_all = |queues: &Vec<Arc<Mutex<Queue>>>| {
+            queues.iter().for_each(|queue| visit(&mut queue.lock()));
         };
         let Some(key) = key else {
-            return self.watchers.values().for_each(row);
+            return self.watchers.values().for_each(visit_all);
         };
         for length in self.lengths.keys() {
             let prefix = key.get(..*length);
             if let Some(found) = prefix.and_then(|prefix| self.watchers.get(prefix)) {
-                row(found);
+                visit_all(found);
             }
         }
     }
 
     /// Restarts the ring at `at`, after a change that it does not contain.
-    fn restart(&mut self, events: Option<&[state::Event]>, at: Revision, wake: &mut Vec<Waker>) {
+    fn restart(&mut self, events: Option<&[state::Event]>, at: Revision, wakers: &mut Vec<Waker>) {
         self.ring.restart(at);
         let limit = self.limits.backlog_bytes;
-        self.each(None, |queue| match events {
+        self.for_each_watcher(None, |queue| match events {
             Some(events) => {
                 for event in events {
-                    queue.push(event, limit, wake);
+                    queue.push(event, limit, wakers);
                 }
                 // The ring was cleared, so a pending `Resync` must name at least the installed revision.
                 queue.resync = queue.resync.map(|waiting| waiting.max(at));
             }
-            None => queue.require_resync(at, wake),
+            None => queue.require_resync(at, wakers),
         });
     }
 
@@ -248,14 +250,14 @@ impl Inner {
         }
     }
 
-    fn remove(&mut self, gone: &Arc<Mutex<Queue>>) {
-        let prefix = gone.lock().prefix.clone();
-        let Some(row) = self.watchers.get_mut(&prefix) else {
+    fn remove(&mut self, removed: &Arc<Mutex<Queue>>) {
+        let prefix = removed.lock().prefix.clone();
+        let Some(queues) = self.watchers.get_mut(&prefix) else {
             return;
         };
-        row.retain(|queue| !Arc::ptr_eq(queue, gone));
-        self.count -= 1;
-        if !row.is_empty() {
+        queues.retain(|queue| !Arc::ptr_eq(queue, removed));
+        self.watch_count -= 1;
+        if !queues.is_empty() {
             return;
         }
         self.watchers.remove(&prefix);

@@ -209,6 +209,7 @@ fn put_until_killed(mut client: Client, key: &str, from: u64) -> (u64, u64) {
 fn what_was_acknowledged_survives_sigkill() {
     const WRITERS: usize = 4;
     let directory = Directory::new("kvd-kill");
+    // Each writer's last acknowledged and last attempted number.
     let mut bounds = [(0, 0); WRITERS];
     for round in 0..6u64 {
         let mut daemon = Daemon::start(&directory);

@@ -4,9 +4,8 @@
 //! A test makes a sequence of calls. After the power cut, the log must reflect a prefix of the
 //! calls that includes all acknowledged ones.
 //!
-//! The log is stored in files called *segments*. A *frame* is one checksummed write to a segment. A *seal* marks the
-//! last frame as complete. Writes are queued until the test runs `jobs`. A snapshot is *published* once it is durable.
-//! `disk.forgive()` cancels pending disk faults.
+//! The log is stored in files called *segments*. A *frame* is one checksummed write to a segment. A *seal* marks the last
+//! frame as complete. Writes are queued until the test runs `jobs`. A snapshot is *published* once it is durable.
 
 #[path = "support/model.rs"]
 mod model;
@@ -26,8 +25,7 @@ struct History {
     states: Vec<Model>,
     /// The outcomes of the calls since the last start.
     outcomes: Vec<Outcome>,
-    /// The number of calls before the last start.
-    earlier: usize,
+    calls_before_start: usize,
     /// The saved commit indexes, in order.
     saved_commits: Vec<Option<LogId>>,
     /// For each of `states`: which of `saved_commits` was the newest when its call was made.
@@ -39,7 +37,7 @@ impl History {
         Self {
             states: vec![Model::default()],
             outcomes: Vec::new(),
-            earlier: 0,
+            calls_before_start: 0,
             saved_commits: vec![None],
             commit_positions: vec![0],
         }
@@ -67,9 +65,9 @@ impl History {
     }
 
     /// The number of calls up to the last acknowledged one.
-    fn durable(&self) -> usize {
+    fn acknowledged_calls(&self) -> usize {
         let answered = self.outcomes.iter().rposition(is_durable);
-        self.earlier + answered.map_or(0, |last| last + 1)
+        self.calls_before_start + answered.map_or(0, |last| last + 1)
     }
 
     fn settings(&self) -> Settings {
@@ -82,54 +80,56 @@ impl History {
     /// Finds the log's commit index in `saved_commits`. It must not be older than the last acknowledged
     /// call.
     fn find_saved_commit(&self, member: &Member) -> Result<usize, String> {
-        let oldest = self.commit_positions[self.durable()];
+        let oldest = self.commit_positions[self.acknowledged_calls()];
         let committed = member.log.committed();
         let newer = (oldest..self.saved_commits.len()).rev();
-        let mut fitting =
+        let mut matching =
             newer.filter(|commit_position| self.saved_commits[*commit_position] == committed);
-        fitting
+        matching
             .next()
             .ok_or_else(|| format!("committed {committed:?}"))
     }
 
     /// Opens the log on `disk`, and returns it with the number of calls that survived.
-    fn check(&self, disk: &SimDisk) -> Result<(Member, usize), String> {
-        let durable = self.durable();
+    fn open_and_check(&self, disk: &SimDisk) -> Result<(Member, usize), String> {
+        let acknowledged_calls = self.acknowledged_calls();
         let settings = self.settings();
         let published = settings.published;
         let member = Member::open(disk, settings).map_err(|error| error.to_string())?;
         let mut reason = String::new();
-        for kept in (durable..self.states.len()).rev() {
-            let mut state = self.states[kept].clone();
+        for surviving_calls in (acknowledged_calls..self.states.len()).rev() {
+            let mut state = self.states[surviving_calls].clone();
             state.open_with_snapshot(published);
             match state.compare(&member.log) {
-                Ok(()) => return self.find_saved_commit(&member).map(|_| (member, kept)),
+                Ok(()) => {
+                    return self
+                        .find_saved_commit(&member)
+                        .map(|_| (member, surviving_calls));
+                }
                 Err(what) => reason = what,
             }
         }
         Err(format!(
-            "after {durable} answered of {} calls: {reason}",
+            "after {acknowledged_calls} answered of {} calls: {reason}",
             self.states.len() - 1
         ))
     }
 
-    /// Continues the history from the `kept` calls that survived.
-    fn restarted(&mut self, member: &Member, kept: usize) {
+    /// Continues the history from the first `surviving_calls` calls.
+    fn restarted(&mut self, member: &Member, surviving_calls: usize) {
         let commit_position = self.find_saved_commit(member).expect("it was checked");
         let published = self.latest().published;
-        self.states.truncate(kept + 1);
+        self.states.truncate(surviving_calls + 1);
         self.saved_commits.truncate(commit_position + 1);
-        self.commit_positions.truncate(kept + 1);
+        self.commit_positions.truncate(surviving_calls + 1);
         self.commit_positions
             .iter_mut()
-            .for_each(|commit_positions| {
-                *commit_positions = commit_position.min(*commit_positions)
-            });
+            .for_each(|position| *position = commit_position.min(*position));
         let mut reopened = self.latest().clone();
         reopened.open_with_snapshot(published);
         self.push(reopened);
         self.outcomes.clear();
-        self.earlier = self.states.len() - 1;
+        self.calls_before_start = self.states.len() - 1;
     }
 }
 
@@ -211,7 +211,11 @@ fn combinations(unsynced: &[usize]) -> Vec<Vec<Keep>> {
 fn power_cut_at_every_write() {
     let whole = disk(1);
     let (member, history) = run_script(&whole).expect("nothing fails");
-    assert_eq!(history.durable(), script().len(), "all were answered");
+    assert_eq!(
+        history.acknowledged_calls(),
+        script().len(),
+        "all were answered"
+    );
     let operations = member.disk.operations();
     let mut cuts = 0;
     for operation in 0..=operations {
@@ -226,12 +230,13 @@ fn power_cut_at_every_write() {
         assert!(unsynced.len() <= 5, "{unsynced:?}");
         for names_kept in 0..=disk.unsynced_names() {
             for combination in combinations(&unsynced) {
-                let left = disk.after_power_cut(names_kept, &|change| combination[change]);
-                let checked = history.check(&left);
-                let (member, kept) = checked.unwrap_or_else(|what| {
+                let disk_after_cut =
+                    disk.after_power_cut(names_kept, &|change| combination[change]);
+                let checked = history.open_and_check(&disk_after_cut);
+                let (member, surviving_calls) = checked.unwrap_or_else(|what| {
                     panic!("operation {operation}, {names_kept}, {combination:?}: {what}")
                 });
-                check_accepts_appends(member, history.states[kept].clone(), &history);
+                check_accepts_appends(member, history.states[surviving_calls].clone(), &history);
                 cuts += 1;
             }
         }
@@ -249,8 +254,8 @@ fn check_accepts_appends(member: Member, mut model: Model, history: &History) {
     assert!(is_durable(&outcome));
     model.apply(&call);
     member.jobs.kill();
-    let left = member.disk.after_power_cut(9, &|_| Keep::Nothing);
-    let recovered = Member::open(&left, settings).expect("it opens");
+    let disk_after_cut = member.disk.after_power_cut(9, &|_| Keep::Nothing);
+    let recovered = Member::open(&disk_after_cut, settings).expect("it opens");
     model
         .compare(&recovered.log)
         .expect("the log matches the model");
@@ -297,9 +302,9 @@ fn run_seed(seed: u64, steps: usize, sync_off: bool) -> Result<usize, String> {
             0 => disk.kill(),
             _ => disk.power_cut(),
         }
-        disk.forgive();
-        let (opened, kept) = history.check(&disk)?;
-        history.restarted(&opened, kept);
+        disk.cancel_faults();
+        let (opened, surviving_calls) = history.open_and_check(&disk)?;
+        history.restarted(&opened, surviving_calls);
         member = opened;
         restarts += 1;
     }
@@ -362,7 +367,7 @@ fn random_lives() {
 /// Checks the test itself: nearly every seed detects a disk that only pretends to sync.
 #[test]
 fn without_syncs_it_is_noticed() {
-    let found = (0..50).filter(|seed| run_seed(*seed, 250, true).is_err());
-    let found = found.count();
-    assert!(found >= 48, "{found} of 50");
+    let detected = (0..50).filter(|seed| run_seed(*seed, 250, true).is_err());
+    let detected = detected.count();
+    assert!(detected >= 48, "{detected} of 50");
 }

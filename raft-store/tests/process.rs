@@ -1,7 +1,7 @@
 //! The short form of the fault tests with real processes. For the long form, see `cargo run
 //! --release -p raft-store --example histories -- --help`.
 //!
-//! A *cell* is a set of network, mount and PID namespaces around a test. `Again` holds the arguments with which this
+//! A *cell* is a set of network, mount and PID namespaces around a test. `Launcher` holds the arguments with which this
 //! binary starts itself again; the tests `again` and `again_recovering` are the entry points, and do nothing otherwise.
 //! `kvctl` is the daemon's administration tool.
 
@@ -13,17 +13,17 @@ mod daemon;
 #[path = "process/mod.rs"]
 mod process;
 
-use process::cell::{self, Again, Ground};
+use process::cell::{self, Launcher, NetworkMode};
 use process::recover;
 use process::run::{Plan, run};
 use std::time::Duration;
 
-const AGAIN: Again = Again(&["--exact", "again", "--nocapture"]);
-const AGAIN_RECOVERING: Again = Again(&["--exact", "again_recovering", "--nocapture"]);
+const HISTORY_LAUNCHER: Launcher = Launcher(&["--exact", "again", "--nocapture"]);
+const RECOVERY_LAUNCHER: Launcher = Launcher(&["--exact", "again_recovering", "--nocapture"]);
 
 /// The entry point when this binary is re-executed: as the daemon, as `kvctl`, or to run `script`
 /// inside a cell.
-fn again_for(script: fn(Ground)) {
+fn run_as_child(script: fn(NetworkMode)) {
     if let Some(arguments) = cell::daemon_if_asked() {
         std::process::exit(i32::from(daemon::main(&arguments)));
     }
@@ -31,27 +31,27 @@ fn again_for(script: fn(Ground)) {
         std::process::exit(i32::from(control::main(&arguments)));
     }
     if cell::inside() {
-        script(Ground::Namespaces);
+        script(NetworkMode::Namespaces);
     }
 }
 
 #[test]
 fn again() {
-    again_for(short);
+    run_as_child(short_history);
 }
 
 #[test]
 fn again_recovering() {
-    again_for(recovering);
+    run_as_child(recovering);
 }
 
 /// Runs `script` in a cell if the system allows one, and otherwise on loopback.
-fn in_a_cell(again: Again, script: fn(Ground)) {
+fn in_a_cell(launcher: Launcher, script: fn(NetworkMode)) {
     match cell::possible() {
         Ok(()) => {
             // Build the checker first, because its Go module cannot be fetched inside the cell.
             process::checker::build();
-            let status = cell::command(&again.words(), 300).status();
+            let status = cell::command(&launcher.words(), 300).status();
             let status = status.expect("it starts");
             assert!(status.success(), "{status}");
         }
@@ -59,12 +59,12 @@ fn in_a_cell(again: Again, script: fn(Ground)) {
             let is_ci = std::env::var("CI").is_ok_and(|value| value == "true");
             assert!(!is_ci, "CI needs network namespaces: {reason}");
             eprintln!("no network namespaces here, so no link is cut: {reason}");
-            script(Ground::Loopback);
+            script(NetworkMode::Loopback);
         }
     }
 }
 
-fn short(ground: Ground) {
+fn short_history(mode: NetworkMode) {
     let plan = Plan {
         members: 3,
         clients: 10,
@@ -72,21 +72,21 @@ fn short(ground: Ground) {
         seed: 1,
         keep: None,
     };
-    let report = run(&plan, ground, AGAIN);
+    let report = run(&plan, mode, HISTORY_LAUNCHER);
     report.print();
     assert_eq!(report.safety_violations(), [""; 0]);
 }
 
-fn recovering(ground: Ground) {
-    assert_eq!(recover::run(ground, AGAIN_RECOVERING), [""; 0]);
+fn recovering(mode: NetworkMode) {
+    assert_eq!(recover::run(mode, RECOVERY_LAUNCHER), [""; 0]);
 }
 
 #[test]
 fn a_short_history() {
-    in_a_cell(AGAIN, short);
+    in_a_cell(HISTORY_LAUNCHER, short_history);
 }
 
 #[test]
 fn clusters_that_cannot_help_themselves() {
-    in_a_cell(AGAIN_RECOVERING, recovering);
+    in_a_cell(RECOVERY_LAUNCHER, recovering);
 }

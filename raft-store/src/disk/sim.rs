@@ -42,8 +42,7 @@ impl SimDisk {
         self.world.lock().faults.insert(operation, fault);
     }
 
-    /// Cancels all pending faults.
-    pub fn forgive(&self) {
+    pub fn cancel_faults(&self) {
         self.world.lock().faults.clear();
     }
 

@@ -141,10 +141,14 @@ impl Leases {
         };
         let (mut live, mut timed) = (BTreeSet::new(), Vec::new());
         for (member, row) in state.members().iter().filter(|(_, row)| row.live) {
-            let (run, led) = (row.incarnation, previous_leader == Some(member));
+            let (run, was_previous_leader) = (row.incarnation, previous_leader == Some(member));
             live.insert(run);
             let timeout = announced(&state, member, run);
-            timed.extend(timeout.map(|timeout| RunTimeout { run, timeout, led }));
+            timed.extend(timeout.map(|timeout| RunTimeout {
+                run,
+                timeout,
+                was_previous_leader,
+            }));
         }
         let orphaned = state.orphaned_owners().next();
         drop(state);

@@ -30,8 +30,7 @@ const HEAD_START: Duration = SUSPEND_EARLY.saturating_sub(Duration::from_millis(
 pub(super) struct RunTimeout {
     pub(super) run: Incarnation,
     pub(super) timeout: Duration,
-    /// Whether the run's member was the previous leader.
-    pub(super) led: bool,
+    pub(super) was_previous_leader: bool,
 }
 
 /// The leader's first verdict on a renewal request.
@@ -50,13 +49,13 @@ pub(super) enum Receipt {
 pub(super) struct Ledger {
     term: u64,
     /// When this member was elected, or last resumed after a pause.
-    began: Duration,
+    leading_since: Duration,
     last_active: Duration,
     /// Since when this leader has had a quorum and run its checks on time. Earlier missed renewals may be its own fault.
     responsive_since: Duration,
-    /// When failure timeouts were last checked.
-    checked: Duration,
-    heard: BTreeMap<Incarnation, Duration>,
+    last_timeout_check: Duration,
+    /// When each run's last renewal was received, or else when the run was first seen.
+    last_renewal: BTreeMap<Incarnation, Duration>,
     /// The runs that have sent a renewal in this term.
     renewed: BTreeSet<Incarnation>,
     /// Runs whose renewals this leader refuses for the rest of its term, even before their death is proposed or committed.
@@ -65,20 +64,20 @@ pub(super) struct Ledger {
 
 impl Ledger {
     /// Records that this member leads `term` at `now`. Returns `false` if that term has ended.
-    fn lead(&mut self, term: u64, now: Duration) -> bool {
+    fn note_leading(&mut self, term: u64, now: Duration) -> bool {
         if term < self.term {
             return false;
         }
         if term > self.term {
             *self = Self {
                 term,
-                began: now,
+                leading_since: now,
                 responsive_since: now,
-                checked: now,
+                last_timeout_check: now,
                 ..Self::default()
             };
         } else if now.saturating_sub(self.last_active) >= PAUSE_THRESHOLD {
-            self.began = now;
+            self.leading_since = now;
         }
         self.last_active = now;
         true
@@ -91,20 +90,20 @@ impl Ledger {
         incarnation: Incarnation,
         now: Duration,
     ) -> Receipt {
-        if !self.lead(term, now) {
+        if !self.note_leading(term, now) {
             return Receipt::TermEnded;
         }
         if self.condemned.contains(&incarnation) {
             return Receipt::Condemned;
         }
-        self.heard.insert(incarnation, now);
+        self.last_renewal.insert(incarnation, now);
         self.renewed.insert(incarnation);
         Receipt::Received
     }
 
     /// Stops granting renewals to a run. It is declared dead once its current lease expires.
     pub(super) fn condemn(&mut self, term: u64, incarnation: Incarnation, now: Duration) {
-        if self.lead(term, now) && self.condemned.insert(incarnation) {
+        if self.note_leading(term, now) && self.condemned.insert(incarnation) {
             tracing::info!(%incarnation, term, "revoking the lease of a member");
         }
     }
@@ -121,17 +120,17 @@ impl Ledger {
         live: &BTreeSet<Incarnation>,
         now: Duration,
     ) -> Vec<Incarnation> {
-        if !self.lead(term, now) {
+        if !self.note_leading(term, now) {
             return Vec::new();
         }
-        self.heard.retain(|known, _| live.contains(known));
+        self.last_renewal.retain(|known, _| live.contains(known));
         self.renewed.retain(|known| live.contains(known));
         self.condemned.retain(|known| live.contains(known));
         let mut dead = Vec::new();
         for incarnation in live {
             // The lease of a newly registered run starts now.
-            let heard = *self.heard.entry(*incarnation).or_insert(now);
-            if now < heard.max(self.began) + LEASE + LEASE_MARGIN {
+            let last_renewal = *self.last_renewal.entry(*incarnation).or_insert(now);
+            if now < last_renewal.max(self.leading_since) + LEASE + LEASE_MARGIN {
                 continue;
             }
             self.expire(*incarnation);
@@ -150,19 +149,24 @@ impl Ledger {
         now: Duration,
     ) -> (Vec<Incarnation>, Duration) {
         let (mut dead, mut next) = (Vec::new(), Duration::MAX);
-        if !self.lead(term, now) {
+        if !self.note_leading(term, now) {
             return (dead, next);
         }
-        if !has_quorum || now.saturating_sub(self.checked) >= LATE_THRESHOLD {
+        if !has_quorum || now.saturating_sub(self.last_timeout_check) >= LATE_THRESHOLD {
             self.responsive_since = now;
         }
-        self.checked = now;
-        for RunTimeout { run, timeout, led } in runs.iter().copied() {
-            let heard = *self.heard.entry(run).or_insert(now);
-            let deadline = if led && !self.renewed.contains(&run) {
+        self.last_timeout_check = now;
+        for RunTimeout {
+            run,
+            timeout,
+            was_previous_leader,
+        } in runs.iter().copied()
+        {
+            let last_renewal = *self.last_renewal.entry(run).or_insert(now);
+            let deadline = if was_previous_leader && !self.renewed.contains(&run) {
                 self.responsive_since + timeout - HEAD_START
             } else {
-                self.responsive_since.max(heard) + timeout
+                self.responsive_since.max(last_renewal) + timeout
             };
             if now < deadline {
                 next = next.min(deadline - now);
@@ -200,13 +204,13 @@ mod tests {
         (from, upto): (u64, u64),
     ) -> BTreeMap<Incarnation, u64> {
         let live: BTreeSet<_> = live.iter().copied().collect();
-        let mut found = BTreeMap::new();
+        let mut first_reports = BTreeMap::new();
         for now in (from..=upto).step_by(250) {
             for dead in ledger.dead(term, &live, ms(now)) {
-                found.entry(dead).or_insert(now);
+                first_reports.entry(dead).or_insert(now);
             }
         }
-        found
+        first_reports
     }
 
     #[test]
@@ -214,9 +218,9 @@ mod tests {
         let mut ledger = Ledger::default();
         assert!(poll_dead(&mut ledger, 3, &[A, B], (1000, 4000)).is_empty());
         assert_eq!(ledger.received(3, A, ms(4000)), Receipt::Received);
-        let found = poll_dead(&mut ledger, 3, &[A, B], (4000, 10_750));
+        let first_reports = poll_dead(&mut ledger, 3, &[A, B], (4000, 10_750));
         let expected = [(B, 1000 + 6500), (A, 4000 + 6500)];
-        assert_eq!(found, expected.into_iter().collect());
+        assert_eq!(first_reports, expected.into_iter().collect());
         assert_eq!(ledger.received(3, A, ms(10_800)), Receipt::Condemned);
         assert_eq!(poll_dead(&mut ledger, 3, &[B], (11_000, 11_000)).len(), 1);
     }
@@ -240,9 +244,9 @@ mod tests {
         assert_eq!(ledger.received(3, A, ms(4000)), Receipt::Received);
         ledger.condemn(3, A, ms(4100));
         assert_eq!(ledger.received(3, A, ms(5000)), Receipt::Condemned);
-        let found = poll_dead(&mut ledger, 3, &[A], (5000, 11_000));
+        let first_reports = poll_dead(&mut ledger, 3, &[A], (5000, 11_000));
         assert_eq!(
-            found.get(&A),
+            first_reports.get(&A),
             Some(&10_500),
             "6.5 s after the last accepted renewal"
         );
@@ -256,8 +260,8 @@ mod tests {
     fn a_paused_leader_restarts_the_timers() {
         let mut ledger = Ledger::default();
         poll_dead(&mut ledger, 3, &[A], (0, 6000));
-        let found = poll_dead(&mut ledger, 3, &[A], (16_000, 25_000));
-        assert_eq!(found.get(&A), Some(&22_500));
+        let first_reports = poll_dead(&mut ledger, 3, &[A], (16_000, 25_000));
+        assert_eq!(first_reports.get(&A), Some(&22_500));
         // A renewal may be the first call after the pause.
         let mut ledger = Ledger::default();
         poll_dead(&mut ledger, 3, &[A, B], (0, 6000));
@@ -270,7 +274,10 @@ mod tests {
         let mut ledger = Ledger::default();
         poll_dead(&mut ledger, 3, &[A], (0, 5000));
         assert_eq!(ledger.received(3, A, ms(5000)), Receipt::Received);
-        let found = poll_dead(&mut ledger, 3, &[A, B], (5250, 12_000));
-        assert_eq!(found, [(A, 11_500), (B, 11_750)].into_iter().collect());
+        let first_reports = poll_dead(&mut ledger, 3, &[A, B], (5250, 12_000));
+        assert_eq!(
+            first_reports,
+            [(A, 11_500), (B, 11_750)].into_iter().collect()
+        );
     }
 }

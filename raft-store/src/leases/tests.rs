@@ -249,7 +249,7 @@ impl World {
             let timed = [RunTimeout {
                 run: RUN,
                 timeout,
-                led: true,
+                was_previous_leader: true,
             }];
             dead.extend(ledger.timed_out(term as u64 + 1, &timed, true, clock).0);
         }

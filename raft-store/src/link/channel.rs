@@ -23,7 +23,7 @@ use crate::notifier::Notifier;
 /// Credit is returned once this many bytes have been read.
 const CREDIT_STEP: usize = CHANNEL_BYTES / 4;
 /// Copied frames are collected into buffers of about this size.
-const PIECE_BYTES: usize = 32 * 1024;
+const COPY_BUFFER_BYTES: usize = 32 * 1024;
 
 /// The peer's process is no longer reachable: the connection has closed, or the peer has restarted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -74,14 +74,14 @@ impl Channel {
 
     /// Waits until the peer has opened this channel. Returns `false` if the connection closes first.
     pub(super) async fn opened_by_peer(&self) -> bool {
-        let known = || {
+        let outcome = || {
             if self.sender.connection.channels.has_ended() {
                 Some(false)
             } else {
                 self.is_opened_by_peer().then_some(true)
             }
         };
-        self.sender.outgoing.changed.wait(known).await
+        self.sender.outgoing.changed.wait(outcome).await
     }
 }
 
@@ -98,8 +98,8 @@ pub struct ChannelReceiver {
     inbox: Arc<Inbox>,
     /// The unread frames of the current buffer.
     current: Bytes,
-    /// Bytes that were read but not yet returned to the sender as credit.
-    owed: usize,
+    /// Bytes that were read since credit was last returned to the sender.
+    unreturned_credit: usize,
 }
 
 /// The sending end.
@@ -127,8 +127,8 @@ struct InboxState {
     number: Option<u16>,
     /// How many bytes the peer may still send: none before the channel is opened here.
     credit: usize,
-    /// `gone`: the connection has closed. `stale`: the sending process is dead or replaced, so its frames are dropped.
-    gone: bool,
+    connection_closed: bool,
+    /// The sending process is dead or replaced, so its frames are dropped.
     stale: bool,
 }
 
@@ -139,20 +139,19 @@ pub(super) struct Channels(Mutex<ChannelTable>);
 #[derive(Default)]
 struct ChannelTable {
     by_name: BTreeMap<String, Endpoint>,
-    /// How many outgoing channel numbers have been assigned.
-    sending: u16,
+    outgoing_count: u16,
     /// Inboxes in the order of the peer's channel numbers.
-    receiving: Vec<Arc<Inbox>>,
+    inboxes: Vec<Arc<Inbox>>,
     ended: bool,
     /// The incarnation that the peer announced.
-    token: Option<Incarnation>,
+    peer_run: Option<Incarnation>,
 }
 
 #[derive(Default)]
 struct Endpoint {
     outgoing: Option<Arc<Outgoing>>,
     inbox: Arc<Inbox>,
-    taken: bool,
+    has_receiver: bool,
 }
 
 /// A protocol violation by the peer.
@@ -171,23 +170,23 @@ impl Channels {
         if table.ended {
             return Err(ChannelError::Unreachable);
         }
-        let known = table.by_name.get(name);
-        let new = known.is_none_or(|endpoint| endpoint.outgoing.is_none());
-        let full = new && usize::from(table.sending) >= CHANNELS;
-        if full || name.is_empty() || name.len() > frame::NAME_BYTES {
+        let existing = table.by_name.get(name);
+        let is_new = existing.is_none_or(|endpoint| endpoint.outgoing.is_none());
+        let is_full = is_new && usize::from(table.outgoing_count) >= CHANNELS;
+        if is_full || name.is_empty() || name.len() > frame::NAME_BYTES {
             return Err(ChannelError::TooMany);
         }
         let endpoint = table.by_name.entry(name.to_owned()).or_default();
-        if std::mem::replace(&mut endpoint.taken, true) {
+        if std::mem::replace(&mut endpoint.has_receiver, true) {
             return Err(ChannelError::Taken);
         }
         let outgoing = endpoint.outgoing.get_or_insert_with(|| {
-            let number = frame::FIRST_CHANNEL + table.sending;
-            table.sending += 1;
-            let mut arrived = endpoint.inbox.state.lock();
-            arrived.credit = CHANNEL_BYTES;
-            let credit = arrived.number.map_or(0, |_| CHANNEL_BYTES);
-            drop(arrived);
+            let number = frame::FIRST_CHANNEL + table.outgoing_count;
+            table.outgoing_count += 1;
+            let mut inbox_state = endpoint.inbox.state.lock();
+            inbox_state.credit = CHANNEL_BYTES;
+            let credit = inbox_state.number.map_or(0, |_| CHANNEL_BYTES);
+            drop(inbox_state);
             let name = name.to_owned();
             let token = own.0;
             connection.send_control(&Control::Open {
@@ -209,26 +208,26 @@ impl Channels {
             connection: connection.clone(),
             inbox: endpoint.inbox.clone(),
             current: Bytes::new(),
-            owed: 0,
+            unreturned_credit: 0,
         };
         Ok(Channel { sender, receiver })
     }
 
-    /// Handles the peer opening a channel. `token` is the peer's incarnation, and `floor` its oldest one that may be alive.
-    pub(super) fn opened(
+    /// Handles the peer opening a channel. `peer_run` is the peer's incarnation, and `floor` its oldest one that may be alive.
+    pub(super) fn handle_open(
         &self,
         number: u16,
-        token: Incarnation,
+        peer_run: Incarnation,
         name: String,
         floor: Incarnation,
     ) -> Result<(), ProtocolViolation> {
         let mut table = self.0.lock();
         let expected = usize::from(number.wrapping_sub(frame::FIRST_CHANNEL));
-        if table.token.is_some_and(|known| known != token) {
+        if table.peer_run.is_some_and(|known| known != peer_run) {
             return Err(ProtocolViolation);
         }
         // Channel numbers must be assigned consecutively.
-        if expected != table.receiving.len() || expected >= CHANNELS {
+        if expected != table.inboxes.len() || expected >= CHANNELS {
             return Err(ProtocolViolation);
         }
         let ended = table.ended;
@@ -241,9 +240,9 @@ impl Channels {
             *outgoing.credit.lock() = CHANNEL_BYTES;
             outgoing.changed.notify_all();
         }
-        let stale = token < floor;
-        table.receiving.push(inbox);
-        table.token = Some(token);
+        let stale = peer_run < floor;
+        table.inboxes.push(inbox);
+        table.peer_run = Some(peer_run);
         drop(table);
         if stale {
             self.raise_floor(floor);
@@ -252,13 +251,13 @@ impl Channels {
     }
 
     /// Adds credit that the peer has returned.
-    pub(super) fn credited(&self, number: u16, bytes: u64) -> Result<(), ProtocolViolation> {
+    pub(super) fn add_credit(&self, number: u16, bytes: u64) -> Result<(), ProtocolViolation> {
         let table = self.0.lock();
         let outgoing = table
             .by_name
             .values()
-            .filter_map(|one| one.outgoing.as_ref());
-        let outgoing = outgoing.clone().find(|one| one.number == number);
+            .filter_map(|endpoint| endpoint.outgoing.as_ref());
+        let outgoing = outgoing.clone().find(|other| other.number == number);
         let outgoing = outgoing.ok_or(ProtocolViolation)?.clone();
         if table.ended {
             return Ok(());
@@ -280,7 +279,7 @@ impl Channels {
     /// The inbox of the channel to which the peer has assigned `number`.
     pub(super) fn inbox(&self, number: u16) -> Option<Arc<Inbox>> {
         let at = usize::from(number.wrapping_sub(frame::FIRST_CHANNEL));
-        self.0.lock().receiving.get(at).cloned()
+        self.0.lock().inboxes.get(at).cloned()
     }
 
     /// Closes all channels and wakes their users.
@@ -288,7 +287,7 @@ impl Channels {
         let mut table = self.0.lock();
         table.ended = true;
         for endpoint in table.by_name.values() {
-            endpoint.inbox.state.lock().gone = true;
+            endpoint.inbox.state.lock().connection_closed = true;
             endpoint.inbox.arrived.notify_one();
             if let Some(outgoing) = &endpoint.outgoing {
                 *outgoing.credit.lock() = 0;
@@ -300,7 +299,7 @@ impl Channels {
     /// Closes the channels if the peer's run is older than `floor`. Returns the number of dropped frames.
     pub(super) fn raise_floor(&self, floor: Incarnation) -> u64 {
         let table = self.0.lock();
-        if table.token.is_none_or(|token| token >= floor) {
+        if table.peer_run.is_none_or(|run| run >= floor) {
             return 0;
         }
         let drop_all = |inbox: &Arc<Inbox>| {
@@ -311,14 +310,14 @@ impl Channels {
             let buffers = buffers.iter().map(|buffer| frame::count(buffer));
             buffers.sum::<u64>() + frame::count(&copied)
         };
-        let dropped = table.receiving.iter().map(drop_all).sum();
+        let dropped = table.inboxes.iter().map(drop_all).sum();
         drop(table);
         self.end();
         dropped
     }
 
     fn gone(&self) -> Gone {
-        let incarnation = self.0.lock().token;
+        let incarnation = self.0.lock().peer_run;
         Gone { incarnation }
     }
 
@@ -329,8 +328,8 @@ impl Channels {
     fn release(&self, inbox: &Arc<Inbox>) {
         let mut table = self.0.lock();
         let mut endpoints = table.by_name.values_mut();
-        if let Some(endpoint) = endpoints.find(|one| Arc::ptr_eq(&one.inbox, inbox)) {
-            endpoint.taken = false;
+        if let Some(endpoint) = endpoints.find(|endpoint| Arc::ptr_eq(&endpoint.inbox, inbox)) {
+            endpoint.has_receiver = false;
         }
     }
 }
@@ -341,7 +340,7 @@ impl InboxState {
         if copy {
             self.copied.extend_from_slice(frames);
         }
-        if !self.copied.is_empty() && (!copy || self.copied.len() >= PIECE_BYTES) {
+        if !self.copied.is_empty() && (!copy || self.copied.len() >= COPY_BUFFER_BYTES) {
             self.buffers.push_back(self.copied.split().freeze());
         }
         if !copy {
@@ -388,10 +387,10 @@ impl Inbox {
             // Dropped frames return no credit, so the sender stops.
             return Ok(false);
         }
-        let first = state.is_empty();
+        let was_empty = state.is_empty();
         state.put(frames, copy);
         drop(state);
-        if first {
+        if was_empty {
             self.arrived.notify_one();
         }
         Ok(true)
@@ -406,11 +405,11 @@ impl ChannelSender {
     /// Waits until the peer has opened the channel too, and returns its incarnation, which may be newer than the last known one.
     pub async fn run(&self) -> Result<Incarnation, Gone> {
         let channels = &self.connection.channels;
-        let known = || match channels.gone().incarnation {
+        let outcome = || match channels.gone().incarnation {
             _ if channels.has_ended() => Some(Err(channels.gone())),
             run => run.map(Ok),
         };
-        self.outgoing.changed.wait(known).await
+        self.outgoing.changed.wait(outcome).await
     }
 
     /// Sends a frame of at most 1 MiB minus six bytes. Waits while the reader or the connection is behind.
@@ -430,7 +429,7 @@ impl ChannelSender {
                 Err(SendError::Full) => self.flush(),
                 other => return other,
             }
-            self.room(HEAD_BYTES + frame.len()).await;
+            self.wait_for_room(HEAD_BYTES + frame.len()).await;
         }
     }
 
@@ -469,7 +468,7 @@ impl ChannelSender {
         }
     }
 
-    async fn room(&self, cost: usize) {
+    async fn wait_for_room(&self, cost: usize) {
         let has_credit = || {
             let enough = *self.outgoing.credit.lock() >= cost;
             (enough || self.connection.channels.has_ended()).then_some(())
@@ -493,7 +492,7 @@ impl ChannelReceiver {
             }
             {
                 let state = self.inbox.state.lock();
-                if state.is_empty() && (state.gone || state.stale) {
+                if state.is_empty() && (state.connection_closed || state.stale) {
                     drop(state);
                     return Err(self.connection.channels.gone());
                 }
@@ -510,24 +509,24 @@ impl ChannelReceiver {
         let length = frame::body_bytes(&self.current);
         self.current.advance(HEAD_BYTES);
         let frame = self.current.split_to(length);
-        self.owed += HEAD_BYTES + length;
-        if self.owed >= CREDIT_STEP {
-            self.give_credit();
+        self.unreturned_credit += HEAD_BYTES + length;
+        if self.unreturned_credit >= CREDIT_STEP {
+            self.return_credit();
         }
         Some(frame)
     }
 
-    fn give_credit(&mut self) {
+    fn return_credit(&mut self) {
         let mut state = self.inbox.state.lock();
-        state.credit += self.owed;
+        state.credit += self.unreturned_credit;
         let number = state
             .number
             .expect("the peer opened the channel before sending");
         drop(state);
-        let bytes = self.owed as u64;
+        let bytes = self.unreturned_credit as u64;
         self.connection
             .send_control(&Control::Credit { number, bytes });
-        self.owed = 0;
+        self.unreturned_credit = 0;
     }
 }
 
@@ -538,8 +537,8 @@ impl Drop for ChannelReceiver {
             self.inbox.state.lock().buffers.push_front(rest);
             self.inbox.arrived.notify_one();
         }
-        if self.owed > 0 {
-            self.give_credit();
+        if self.unreturned_credit > 0 {
+            self.return_credit();
         }
         self.connection.channels.release(&self.inbox);
     }

@@ -76,20 +76,21 @@ pub(super) struct Connection {
     pub(super) channels: Channels,
     calls: Mutex<Calls>,
     /// Notified when a reply arrives or the connection closes.
-    freed: Notifier,
-    /// Stops the reader, which is the only waiter.
-    end: Notify,
-    pings: AtomicU64,
-    pongs: AtomicU64,
-    ponged: Notifier,
+    call_freed: Notifier,
+    /// The reader is the only waiter.
+    stop_reader: Notify,
+    pings_sent: AtomicU64,
+    highest_pong: AtomicU64,
+    pong_or_close: Notifier,
 }
 
 #[derive(Default)]
 struct Calls {
-    last: u64,
+    last_number: u64,
     waiting: BTreeMap<u64, oneshot::Sender<Reply>>,
     ended: bool,
-    refused: Option<u8>,
+    /// The reason byte with which the peer refused the connection.
+    refusal: Option<u8>,
 }
 
 /// Why a request was not sent.
@@ -109,11 +110,11 @@ impl Connection {
             out: Outbox::default(),
             channels: Channels::default(),
             calls: Mutex::default(),
-            freed: Notifier::default(),
-            end: Notify::new(),
-            pings: AtomicU64::new(0),
-            pongs: AtomicU64::new(0),
-            ponged: Notifier::default(),
+            call_freed: Notifier::default(),
+            stop_reader: Notify::new(),
+            pings_sent: AtomicU64::new(0),
+            highest_pong: AtomicU64::new(0),
+            pong_or_close: Notifier::default(),
         })
     }
 
@@ -123,7 +124,7 @@ impl Connection {
             .map_err(NotSent::TooLarge)?;
         frame::close(&mut body);
         self.out.room().await;
-        let (number, receiver) = self.freed.wait(|| self.reserve_call()).await?;
+        let (number, receiver) = self.call_freed.wait(|| self.reserve_call()).await?;
         body[frame::HEAD_BYTES..frame::HEAD_BYTES + 8].copy_from_slice(&number.to_le_bytes());
         if self.out.put(&body) {
             Ok(receiver)
@@ -140,8 +141,9 @@ impl Connection {
         if calls.waiting.len() >= CALLS_IN_FLIGHT {
             return None;
         }
-        calls.last += 1;
-        let (number, (sender, receiver)) = (calls.last, oneshot::channel());
+        calls.last_number += 1;
+        let number = calls.last_number;
+        let (sender, receiver) = oneshot::channel();
         calls.waiting.insert(number, sender);
         Some(Ok((number, receiver)))
     }
@@ -156,15 +158,15 @@ impl Connection {
         let number = self.ping();
         let answered = || {
             let ended = self.has_ended();
-            let answered = self.pongs.load(Ordering::Acquire) >= number;
+            let answered = self.highest_pong.load(Ordering::Acquire) >= number;
             (ended || answered).then_some(answered)
         };
-        let answer = timeout(clock.wait(limit), self.ponged.wait(answered)).await;
+        let answer = timeout(clock.wait(limit), self.pong_or_close.wait(answered)).await;
         answer.unwrap_or(false)
     }
 
     fn ping(&self) -> u64 {
-        let number = self.pings.fetch_add(1, Ordering::AcqRel) + 1;
+        let number = self.pings_sent.fetch_add(1, Ordering::AcqRel) + 1;
         self.send_control(&Control::Ping(number));
         number
     }
@@ -175,12 +177,14 @@ impl Connection {
 
     /// Completes when the connection has ended.
     pub(super) async fn ended(&self) {
-        self.ponged.wait(|| self.has_ended().then_some(())).await;
+        self.pong_or_close
+            .wait(|| self.has_ended().then_some(()))
+            .await;
     }
 
     /// The reason byte, if the peer refused the connection.
     pub(super) fn refused(&self) -> Option<u8> {
-        self.calls.lock().refused
+        self.calls.lock().refusal
     }
 
     /// Closes the connection. Pending requests get no reply.
@@ -193,9 +197,9 @@ impl Connection {
         drop(waiting);
         self.out.close();
         self.channels.end();
-        self.end.notify_one();
-        self.freed.notify_all();
-        self.ponged.notify_all();
+        self.stop_reader.notify_one();
+        self.call_freed.notify_all();
+        self.pong_or_close.notify_all();
     }
 
     /// Sends the reason and closes the connection.
@@ -252,7 +256,7 @@ impl Connection {
             buffer,
             allocated_bytes: 0,
             serving: FuturesUnordered::new(),
-            served_bytes: 0,
+            serving_bytes: 0,
             inbox: None,
             last_received: now,
             last_used: now,
@@ -291,9 +295,10 @@ struct Reader<'a> {
     buffer: BytesMut,
     /// Size of the buffer's allocation. Any remaining slice keeps all of it allocated.
     allocated_bytes: usize,
+    /// Each future yields the request's number, its size and the reply.
     serving: FuturesUnordered<BoxFuture<'static, (u64, usize, Reply)>>,
     /// Total size of the requests in `serving`.
-    served_bytes: usize,
+    serving_bytes: usize,
     /// Cached inbox of the channel that last received a frame.
     inbox: Option<(u16, Arc<Inbox>)>,
     /// When data was last received, or else when the connection opened.
@@ -314,7 +319,7 @@ impl Reader<'_> {
                 if channel >= FIRST_CHANNEL {
                     self.deliver(channel, bytes)?;
                 } else if let Some((_, body)) = frame::next(&mut self.buffer, FRAME_BYTES)? {
-                    self.take(channel, &body)?;
+                    self.handle_frame(channel, &body)?;
                 }
             }
             if !self.connection.out.is_read() {
@@ -322,10 +327,10 @@ impl Reader<'_> {
             }
             tokio::select! {
                 biased;
-                () = self.connection.end.notified() => return Err(CloseReason::Closed),
+                () = self.connection.stop_reader.notified() => return Err(CloseReason::Closed),
                 Some((number, bytes, reply)) = self.serving.next() => {
-                    self.served_bytes -= bytes;
-                    self.answer(number, &reply)?;
+                    self.serving_bytes -= bytes;
+                    self.send_reply(number, &reply)?;
                 }
                 count = read(&mut self.half, &mut self.buffer, &mut self.allocated_bytes), if self.has_room() => {
                     if count? == 0 {
@@ -344,14 +349,14 @@ impl Reader<'_> {
 
     /// Whether another request could be served.
     fn has_room(&self) -> bool {
-        self.serving.len() < CALLS_SERVED && self.served_bytes < CALLS_SERVED_BYTES
+        self.serving.len() < CALLS_SERVED && self.serving_bytes < CALLS_SERVED_BYTES
     }
 
     /// Moves the next `bytes` bytes of frames to the channel's inbox.
     fn deliver(&mut self, channel: u16, bytes: usize) -> Result<(), CloseReason> {
         let frames = self.buffer.split_to(bytes).freeze();
-        let known = self.inbox.take().filter(|(number, _)| *number == channel);
-        let inbox = match known {
+        let cached = self.inbox.take().filter(|(number, _)| *number == channel);
+        let inbox = match cached {
             Some((_, inbox)) => inbox,
             None => self
                 .connection
@@ -369,9 +374,9 @@ impl Reader<'_> {
     }
 
     /// Handles a control message, a request or a reply.
-    fn take(&mut self, channel: u16, body: &[u8]) -> Result<(), CloseReason> {
+    fn handle_frame(&mut self, channel: u16, body: &[u8]) -> Result<(), CloseReason> {
         match channel {
-            CONTROL => self.control(Control::decode(body)?),
+            CONTROL => self.handle_control(Control::decode(body)?),
             REQUEST => {
                 let (number, body) = frame::numbered(body)?;
                 let request = wire::decode_request(&body)?;
@@ -380,7 +385,7 @@ impl Reader<'_> {
                 }
                 let reply = self.context.serve.serve(self.connection.peer, request);
                 let bytes = body.len();
-                self.served_bytes += bytes;
+                self.serving_bytes += bytes;
                 let serving = async move { (number, bytes, reply.await) };
                 self.serving.push(Box::pin(serving));
                 Ok(())
@@ -393,26 +398,26 @@ impl Reader<'_> {
                 let waiting = waiting.ok_or(CloseReason::ProtocolViolation)?;
                 // The caller may have timed out.
                 let _ = waiting.send(reply);
-                self.connection.freed.notify_all();
+                self.connection.call_freed.notify_all();
                 Ok(())
             }
             _ => Err(CloseReason::ProtocolViolation),
         }
     }
 
-    fn control(&mut self, control: Control) -> Result<(), CloseReason> {
+    fn handle_control(&mut self, control: Control) -> Result<(), CloseReason> {
         let connection = self.connection;
         match control {
             Control::Ping(number) => connection.send_control(&Control::Pong(number)),
-            Control::Pong(number) if number > connection.pings.load(Ordering::Acquire) => {
+            Control::Pong(number) if number > connection.pings_sent.load(Ordering::Acquire) => {
                 return Err(CloseReason::ProtocolViolation);
             }
             Control::Pong(number) => {
-                connection.pongs.fetch_max(number, Ordering::AcqRel);
-                connection.ponged.notify_all();
+                connection.highest_pong.fetch_max(number, Ordering::AcqRel);
+                connection.pong_or_close.notify_all();
             }
             Control::Refused(reason) => {
-                connection.calls.lock().refused = Some(reason);
+                connection.calls.lock().refusal = Some(reason);
                 if let Some(why) = wire::reason(reason) {
                     self.context.serve.refused(connection.peer, why);
                 }
@@ -433,9 +438,11 @@ impl Reader<'_> {
                 }
                 let token = Incarnation(token);
                 let floor = self.context.events.floor(connection.peer, token);
-                connection.channels.opened(number, token, name, floor)?;
+                connection
+                    .channels
+                    .handle_open(number, token, name, floor)?;
             }
-            Control::Credit { number, bytes } => connection.channels.credited(number, bytes)?,
+            Control::Credit { number, bytes } => connection.channels.add_credit(number, bytes)?,
             Control::Hello(lane, hello) => {
                 let same = (lane, hello.member, hello.nonce)
                     == (connection.lane, connection.peer, connection.nonce);
@@ -451,7 +458,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    fn answer(&mut self, number: u64, reply: &Reply) -> Result<(), CloseReason> {
+    fn send_reply(&mut self, number: u64, reply: &Reply) -> Result<(), CloseReason> {
         let mut body = wire::encode_reply(reply, frame::begin(REPLY, Some(number)))?;
         frame::close(&mut body);
         self.connection.out.put(&body);

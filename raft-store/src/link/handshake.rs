@@ -189,7 +189,7 @@ impl Shared {
                 }
             }
             if any_alive {
-                peer.two_runs(others[0].nonce, hello.nonce, self.clock().now());
+                peer.refuse_both_runs(others[0].nonce, hello.nonce, self.clock().now());
                 return refuse(Refused::TwoRuns);
             }
             others.iter().for_each(|one| one.close());

@@ -96,8 +96,8 @@ impl Shared {
     pub(super) fn hold(self: &Arc<Self>, id: MemberId) -> (Arc<Peer>, PeerGuard) {
         let mut peers = self.peers.lock();
         let peer = self.peer(&mut peers, id);
-        let held = peer.hold();
-        (peer, held)
+        let guard = peer.hold();
+        (peer, guard)
     }
 
     fn peer(
@@ -120,11 +120,11 @@ impl Shared {
     /// Removes a peer if it is still unused.
     pub(super) fn forget(&self, peer: &Peer) -> bool {
         let mut peers = self.peers.lock();
-        let forget = peer.to_dial(self.stays_connected(peer.id)) == ToDial::Forget;
-        if forget {
+        let is_unused = peer.to_dial(self.stays_connected(peer.id)) == ToDial::Forget;
+        if is_unused {
             peers.remove(&peer.id);
         }
-        forget
+        is_unused
     }
 
     /// Whether connections to `member` are kept open even while unused.
@@ -187,7 +187,9 @@ impl Shared {
         self.closed.store(true, Ordering::Release);
         self.closing.notify_all();
         for peer in self.all_peers() {
-            peer.connections().iter().for_each(|one| one.close());
+            peer.connections()
+                .iter()
+                .for_each(|connection| connection.close());
             peer.changed.notify_all();
         }
     }
@@ -205,12 +207,12 @@ impl Shared {
         if let Some(connection) = known.and_then(|peer| peer.live(lane)) {
             return Ok(connection);
         }
-        let (peer, _held) = self.hold(to);
+        let (peer, _guard) = self.hold(to);
         let (_wanted, dial) = peer.want(lane, true);
         let outcome = || match (self.is_closed(), peer.live(lane)) {
             (true, _) => Some(Err(LinkError::Unreachable)),
             (false, Some(connection)) => Some(Ok(connection)),
-            (false, None) => peer.failed(dial).map(Err),
+            (false, None) => peer.dial_error(dial).map(Err),
         };
         peer.changed.wait(outcome).await
     }
@@ -256,7 +258,7 @@ impl Shared {
         if member == self.me {
             return Err(LinkError::Unreachable);
         }
-        let (peer, _held) = self.hold(member);
+        let (peer, _guard) = self.hold(member);
         if peer.live(Lane::Raft).is_none() {
             let result = self.introduce(&peer, Lane::Raft, stream).await;
             peer.clear_hello_sent();
@@ -318,7 +320,7 @@ impl Shared {
         to: MemberId,
         lane: Lane,
     ) -> Result<Arc<Connection>, ChannelError> {
-        let (peer, _held) = self.hold(to);
+        let (peer, _guard) = self.hold(to);
         let (_wanted, _) = peer.want(lane, true);
         let live = || {
             if self.is_closed() {
@@ -379,7 +381,7 @@ impl Link for Manager {
 
     fn connected(&self, to: MemberId) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let (peer, _held) = self.0.hold(to);
+            let (peer, _guard) = self.0.hold(to);
             let (_wanted, _) = peer.want(Lane::Raft, false);
             peer.changed.wait(|| peer.live(Lane::Raft).map(drop)).await;
         })
@@ -433,7 +435,7 @@ impl Link for Manager {
 
     fn runs_over(&self, floors: &BTreeMap<MemberId, Incarnation>) {
         for (member, floor) in floors.iter().filter(|(id, _)| **id != self.0.me) {
-            let (_peer, _held) = self.0.hold(*member);
+            let (_peer, _guard) = self.0.hold(*member);
             self.0.floor(*member, *floor);
         }
     }

@@ -39,16 +39,17 @@ struct State {
     /// The hello of the connected run.
     hello: Option<Hello>,
     lanes: [Option<Arc<Connection>>; LANES.len()],
+    /// The number of [`Wanted`] guards of each lane.
     wanted: [usize; LANES.len()],
-    /// Number of [`PeerGuard`] guards, which keep this entry from being removed and recreated.
-    held: usize,
+    /// Each [`PeerGuard`] keeps this entry from being removed and recreated.
+    guard_count: usize,
     /// A caller is waiting, so the next dial skips the backoff.
     urgent: bool,
     /// Lane and send time of our unanswered hello.
     hello_sent: Option<(Lane, Duration)>,
     dials: Dials,
     /// After two live runs with this id were detected (a copied disk): when each last sent a hello. Otherwise empty.
-    runs: BTreeMap<BootNonce, Duration>,
+    duplicate_runs: BTreeMap<BootNonce, Duration>,
     /// The peer's oldest incarnation that may still be alive.
     floor: Option<Incarnation>,
 }
@@ -56,11 +57,10 @@ struct State {
 /// Connection attempts, numbered consecutively.
 #[derive(Default)]
 struct Dials {
-    begun: u64,
-    under_way: bool,
-    /// The number of the latest failed attempt.
-    failed: u64,
-    why: Option<LinkError>,
+    started_count: u64,
+    in_progress: bool,
+    last_failed: u64,
+    last_error: Option<LinkError>,
 }
 
 /// Keeps a lane dialled until it is dropped.
@@ -81,7 +81,7 @@ pub(super) struct PeerGuard(Arc<Peer>);
 impl Drop for PeerGuard {
     fn drop(&mut self) {
         let mut state = self.0.state.lock();
-        state.held -= 1;
+        state.guard_count -= 1;
         if state.lanes.iter().all(Option::is_none) {
             self.0.wake_dialler.notify_one();
         }
@@ -136,18 +136,18 @@ impl Peer {
     }
 
     pub(super) fn hold(self: &Arc<Self>) -> PeerGuard {
-        self.state.lock().held += 1;
+        self.state.lock().guard_count += 1;
         PeerGuard(self.clone())
     }
 
-    /// Requests a lane, without backoff if `urgent`. Also returns the dial number to pass to [`Peer::failed`].
+    /// Requests a lane, without backoff if `urgent`. Also returns the dial number to pass to [`Peer::dial_error`].
     pub(super) fn want(self: &Arc<Self>, lane: Lane, urgent: bool) -> (Wanted, u64) {
         let mut state = self.state.lock();
         state.wanted[lane as usize] += 1;
         let missing = state.live(lane).is_none();
         state.urgent |= urgent && missing;
-        let under_way = u64::from(!state.dials.under_way);
-        let number = state.dials.begun + under_way;
+        // The dial in progress, or else the next one.
+        let number = state.dials.started_count + u64::from(!state.dials.in_progress);
         drop(state);
         if missing {
             self.wake_dialler.notify_one();
@@ -157,27 +157,32 @@ impl Peer {
     }
 
     /// Why the dial with this number, or a later one, failed.
-    pub(super) fn failed(&self, number: u64) -> Option<LinkError> {
+    pub(super) fn dial_error(&self, number: u64) -> Option<LinkError> {
         let state = self.state.lock();
-        (state.dials.failed >= number)
-            .then(|| state.dials.why.clone().unwrap_or(LinkError::Unreachable))
+        (state.dials.last_failed >= number).then(|| {
+            state
+                .dials
+                .last_error
+                .clone()
+                .unwrap_or(LinkError::Unreachable)
+        })
     }
 
     pub(super) fn to_dial(&self, keep_connected: bool) -> ToDial {
         let state = self.state.lock();
-        let wanted = |lane: &&Lane| {
+        let needs_dial = |lane: &&Lane| {
             let always = keep_connected && matches!(lane, Lane::Raft | Lane::Calls);
             (always || state.wanted[**lane as usize] > 0) && state.live(**lane).is_none()
         };
-        if let Some(lane) = LANES.iter().find(wanted) {
+        if let Some(lane) = LANES.iter().find(needs_dial) {
             let (lane, urgent) = (*lane, state.urgent);
             return ToDial::Lane { lane, urgent };
         }
         let needed = keep_connected
-            || state.held > 0
+            || state.guard_count > 0
             || state.wanted.iter().any(|count| *count > 0)
             || state.lanes.iter().any(Option::is_some)
-            || !state.runs.is_empty();
+            || !state.duplicate_runs.is_empty();
         if needed {
             ToDial::Nothing
         } else {
@@ -187,18 +192,18 @@ impl Peer {
 
     pub(super) fn dial_begins(&self) {
         let mut state = self.state.lock();
-        state.dials.begun += 1;
-        state.dials.under_way = true;
+        state.dials.started_count += 1;
+        state.dials.in_progress = true;
         state.urgent = false;
     }
 
-    pub(super) fn dial_ended(&self, failed: Option<LinkError>) {
+    pub(super) fn dial_ended(&self, error: Option<LinkError>) {
         let mut state = self.state.lock();
-        state.dials.under_way = false;
+        state.dials.in_progress = false;
         state.hello_sent = None;
-        if failed.is_some() {
-            state.dials.failed = state.dials.begun;
-            state.dials.why = failed;
+        if error.is_some() {
+            state.dials.last_failed = state.dials.started_count;
+            state.dials.last_error = error;
         }
         drop(state);
         self.changed.notify_all();
@@ -215,7 +220,8 @@ impl Peer {
     }
 
     /// Installs a connection in its lane. If this member has the lower id, an accepted connection yields to our own pending
-    /// dial. Otherwise each side would keep a different connection.
+    /// dial. Otherwise each side would keep a different connection. For an accepted connection, `accepted_by` is this
+    /// member's id and the current time.
     pub(super) fn install(
         &self,
         connection: &Arc<Connection>,
@@ -231,21 +237,21 @@ impl Peer {
             return Err(CROSSED);
         }
         let lane = connection.lane as usize;
-        let mut old: Vec<_> = state.lanes[lane]
+        let mut replaced: Vec<_> = state.lanes[lane]
             .replace(connection.clone())
             .into_iter()
             .collect();
         for other in &mut state.lanes {
             if other
                 .as_ref()
-                .is_some_and(|one| one.nonce != connection.nonce)
+                .is_some_and(|existing| existing.nonce != connection.nonce)
             {
-                old.extend(other.take());
+                replaced.extend(other.take());
             }
         }
         state.hello = Some(hello);
         drop(state);
-        old.iter().for_each(|one| one.close());
+        replaced.iter().for_each(|existing| existing.close());
         self.changed.notify_all();
         Ok(())
     }
@@ -254,7 +260,7 @@ impl Peer {
     pub(super) fn renew(&self, connection: &Connection, hello: Hello) {
         let mut state = self.state.lock();
         let slot = state.lanes[connection.lane as usize].as_ref();
-        if !slot.is_some_and(|one| std::ptr::eq(&**one, connection)) {
+        if !slot.is_some_and(|existing| std::ptr::eq(&**existing, connection)) {
             return;
         }
         state.hello = Some(hello);
@@ -268,7 +274,7 @@ impl Peer {
         let slot = &mut state.lanes[connection.lane as usize];
         if slot
             .as_ref()
-            .is_some_and(|one| Arc::ptr_eq(one, connection))
+            .is_some_and(|existing| Arc::ptr_eq(existing, connection))
         {
             *slot = None;
         }
@@ -289,18 +295,18 @@ impl Peer {
     pub(super) fn check_runs(&self, nonce: BootNonce, now: Duration) -> Runs {
         let mut state = self.state.lock();
         state
-            .runs
+            .duplicate_runs
             .retain(|_, at| now.saturating_sub(*at) < DUPLICATE_RUN_TIMEOUT);
-        if !state.runs.is_empty() {
-            state.runs.insert(nonce, now);
-            if state.runs.len() > 1 {
+        if !state.duplicate_runs.is_empty() {
+            state.duplicate_runs.insert(nonce, now);
+            if state.duplicate_runs.len() > 1 {
                 return Runs::Two;
             }
-            state.runs.clear();
+            state.duplicate_runs.clear();
         }
         let lanes = state.lanes.iter().flatten();
         let others: Vec<_> = lanes
-            .filter(|one| one.nonce != nonce && !one.has_ended())
+            .filter(|existing| existing.nonce != nonce && !existing.has_ended())
             .cloned()
             .collect();
         if others.is_empty() {
@@ -311,14 +317,14 @@ impl Peer {
     }
 
     /// Refuses both runs, because both are alive.
-    pub(super) fn two_runs(&self, one: BootNonce, other: BootNonce, now: Duration) {
+    pub(super) fn refuse_both_runs(&self, first: BootNonce, second: BootNonce, now: Duration) {
         let mut state = self.state.lock();
-        state.runs.extend([(one, now), (other, now)]);
+        state.duplicate_runs.extend([(first, now), (second, now)]);
         let all: Vec<_> = state.lanes.iter_mut().filter_map(Option::take).collect();
         state.hello = None;
         drop(state);
         let reason = wire::reason_byte(Refused::TwoRuns);
-        all.iter().for_each(|one| one.refuse(reason));
+        all.iter().for_each(|connection| connection.refuse(reason));
         self.changed.notify_all();
     }
 
@@ -334,6 +340,6 @@ impl Peer {
 impl State {
     fn live(&self, lane: Lane) -> Option<Arc<Connection>> {
         let connection = self.lanes[lane as usize].as_ref();
-        connection.filter(|one| !one.has_ended()).cloned()
+        connection.filter(|existing| !existing.has_ended()).cloned()
     }
 }

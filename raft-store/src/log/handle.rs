@@ -1,10 +1,10 @@
 //! The handle through which a log is used.
 //!
-//! The log has three background jobs: the writer, the reader, and the *keeper*, which preallocates and deletes its files
-//! (segments). A snapshot is *published* once it is durable. The *tail* is the in-memory cache of the newest entries.
+//! The log has three background jobs: the writer, the reader, and one that preallocates and deletes its files (segments). A
+//! snapshot is *published* once it is durable. The *tail* is the in-memory cache of the newest entries.
 
 use super::frame::entry_bytes;
-use super::preallocation::SegmentKeeper;
+use super::preallocation::SegmentJob;
 use super::read::{in_memory, read};
 use super::reader::{ReadRequest, Reader};
 use super::recover;
@@ -39,7 +39,7 @@ impl Drop for Owner {
 fn close(shared: &Shared) {
     shared.lock().closing = true;
     shared.wake_writer();
-    shared.wake_keeper();
+    shared.wake_segment_job();
     shared.wake_reader();
 }
 
@@ -71,13 +71,13 @@ impl Log {
         let io = |error| Error::io(&dir, error);
         let writer = spawner.spawn("log", Box::new(writer)).map_err(io)?;
         shared.writer.get_or_init(|| writer.waker.clone());
-        let keeper = Box::new(SegmentKeeper::new(shared.clone()));
-        let keeper = spawner.spawn("log-segments", keeper).map_err(io)?;
-        shared.keeper.get_or_init(|| keeper.waker.clone());
+        let segment_job = Box::new(SegmentJob::new(shared.clone()));
+        let segment_job = spawner.spawn("log-segments", segment_job).map_err(io)?;
+        shared.segment_job.get_or_init(|| segment_job.waker.clone());
         let reader = Box::new(Reader(shared.clone()));
         let reader = spawner.spawn("log-reads", reader).map_err(io)?;
         shared.reader.get_or_init(|| reader.waker.clone());
-        log.owner.jobs.lock().extend([writer, keeper, reader]);
+        log.owner.jobs.lock().extend([writer, segment_job, reader]);
         Ok(log)
     }
 
@@ -269,7 +269,7 @@ impl Log {
         self.reset_if_covered(&mut state);
         drop(state);
         self.owner.shared.wake_writer();
-        self.owner.shared.wake_keeper();
+        self.owner.shared.wake_segment_job();
         Ok(())
     }
 
@@ -282,7 +282,7 @@ impl Log {
         self.reset_if_covered(&mut state);
         drop(state);
         self.owner.shared.wake_writer();
-        self.owner.shared.wake_keeper();
+        self.owner.shared.wake_segment_job();
     }
 
     /// Queues the reset that a purge has deferred, once a published snapshot covers the purged entries.

@@ -98,12 +98,12 @@ pub fn make(
     in_progress.finish(settings, disk)
 }
 
-pub struct SegmentKeeper {
+pub struct SegmentJob {
     shared: Arc<Shared>,
     in_progress: Option<UnfinishedSegment>,
 }
 
-impl SegmentKeeper {
+impl SegmentJob {
     pub fn new(shared: Arc<Shared>) -> Self {
         let in_progress = None;
         Self {
@@ -164,7 +164,7 @@ impl SegmentKeeper {
     }
 }
 
-impl Job for SegmentKeeper {
+impl Job for SegmentJob {
     fn step(&mut self) -> Next {
         let removal = self.remove_one();
         if removal.as_ref().is_ok_and(|removed| *removed) {
@@ -192,7 +192,7 @@ impl Job for SegmentKeeper {
     }
 }
 
-impl Drop for SegmentKeeper {
+impl Drop for SegmentJob {
     /// Wakes a writer that waits for a segment, even after a panic.
     fn drop(&mut self) {
         let mut state = self.shared.lock();

@@ -36,18 +36,18 @@ struct Replay {
     sequence: u64,
     chain: Chain,
     /// No frame was read yet.
-    fresh: bool,
+    is_empty: bool,
 }
 
 /// A segment while it is read.
 struct Scanned {
     segment: Segment,
     bytes: Vec<u8>,
-    /// Offset of the last valid frame.
-    newest: u64,
-    /// Offset of the end of that frame.
-    end: u64,
+    /// The offsets of the last valid frame.
+    last_frame_start: u64,
+    last_frame_end: u64,
     frames: u64,
+    /// The highest index of an entry in the segment.
     highest: Option<u64>,
 }
 
@@ -61,8 +61,8 @@ impl Scanned {
         Ok(Self {
             segment,
             bytes,
-            newest: FRAMES_AT,
-            end: FRAMES_AT,
+            last_frame_start: FRAMES_AT,
+            last_frame_end: FRAMES_AT,
             frames: 0,
             highest: None,
         })
@@ -81,17 +81,17 @@ impl Scanned {
     /// Rewrites and syncs the last frame. After a kill it may exist only in the page cache. After a failed sync its pages may
     /// be marked clean, so a sync alone would succeed without writing them.
     fn make_durable(&mut self) -> io::Result<()> {
-        let frame = self.newest as usize..self.end as usize;
+        let frame = self.last_frame_start as usize..self.last_frame_end as usize;
         self.segment
             .file
-            .write_at(&self.bytes[frame], self.newest)?;
+            .write_at(&self.bytes[frame], self.last_frame_start)?;
         self.segment.file.sync_data()?;
         self.segment.file.wait_for_sync();
         Ok(())
     }
 
     /// Whether a frame with this or a later sequence number starts at or after `from`.
-    fn has_later(&self, from: u64, sequence: u64) -> bool {
+    fn has_frame_from(&self, from: u64, sequence: u64) -> bool {
         let rest = self.bytes.get(from as usize..).unwrap_or_default();
         // Unwritten pages are all zeros and cannot contain the start of a frame.
         let pages = (from..).step_by(PAGE_BYTES).zip(rest.chunks(PAGE_BYTES));
@@ -105,9 +105,9 @@ impl Scanned {
     /// Whether the last valid frame is followed by zeros or a seal.
     fn ends_cleanly(&self) -> bool {
         let sealed = self
-            .frame(self.end)
+            .frame(self.last_frame_end)
             .is_some_and(|frame| frame.kind == Kind::Seal);
-        let rest = &self.bytes[self.end as usize..];
+        let rest = &self.bytes[self.last_frame_end as usize..];
         sealed || rest.iter().take(HEAD_BYTES).all(|byte| *byte == 0)
     }
 }
@@ -123,25 +123,25 @@ impl Replay {
             marks: Marks::default(),
             sequence: 1,
             chain: Chain::default(),
-            fresh: true,
+            is_empty: true,
         }
     }
 
     /// Whether `frame` continues the chain. Any batch may start it if older segments were deleted.
     fn follows(&self, frame: &Frame<'_>, first_of_log: bool) -> bool {
-        let next = frame.sequence == self.sequence && frame.previous == self.chain;
-        let begins = self.fresh && !first_of_log;
-        frame.kind == Kind::Batch && (next || begins)
+        let is_next = frame.sequence == self.sequence && frame.previous == self.chain;
+        let starts_chain = self.is_empty && !first_of_log;
+        frame.kind == Kind::Batch && (is_next || starts_chain)
     }
 
     /// Replays the valid frames of a segment.
     fn read(&mut self, scanned: &mut Scanned) -> Result<(), Error> {
         let id = scanned.segment.id();
-        while let Some(frame) = scanned.frame(scanned.end) {
+        while let Some(frame) = scanned.frame(scanned.last_frame_end) {
             if !self.follows(&frame, id == FIRST_ID) {
                 break;
             }
-            let offset = scanned.end;
+            let offset = scanned.last_frame_end;
             let records = frame::records(frame.body)
                 .map_err(|_| scanned.corrupt(offset, "a valid frame contains an invalid record"))?;
             (self.sequence, self.chain) = (frame.sequence + 1, frame.chain);
@@ -161,9 +161,9 @@ impl Replay {
                 self.apply(record, mark, &mut scanned.highest)
                     .map_err(|what| scanned.corrupt(offset, what))?;
             }
-            self.fresh = false;
+            self.is_empty = false;
             scanned.frames += 1;
-            (scanned.newest, scanned.end) = (offset, next);
+            (scanned.last_frame_start, scanned.last_frame_end) = (offset, next);
         }
         Ok(())
     }
@@ -181,7 +181,7 @@ impl Replay {
                 vote,
                 committed,
             } => {
-                if self.fresh {
+                if self.is_empty {
                     (self.purged, self.last) = (last, last);
                     self.tail.restart(last.map_or(0, |id| id.index + 1));
                 } else if last != self.last {
@@ -250,7 +250,7 @@ pub fn open(
             return Err(Error::Missing(dir.clone()));
         }
         let first = preallocation::make(settings, disk, random, FIRST_ID)?;
-        return Ok(state(
+        return Ok(initial_state(
             Replay::new(settings),
             VecDeque::new(),
             first,
@@ -258,16 +258,16 @@ pub fn open(
         ));
     }
     let mut replay = Replay::new(settings);
-    let (held, current, spares) = scan(disk, settings, &ids, &mut replay)?;
+    let (used, current, spares) = scan(disk, settings, &ids, &mut replay)?;
     check_gap(settings, &replay)?;
     let mut current = current;
-    let made = current.make_durable();
-    made.map_err(|error| Error::io(&current.segment.readable.path, error))?;
-    let end = current.end;
-    let begun = current.frames > 0;
-    let (mut state, mut position) = state(replay, held, current.segment, spares);
+    let synced = current.make_durable();
+    synced.map_err(|error| Error::io(&current.segment.readable.path, error))?;
+    let end = current.last_frame_end;
+    let has_begin_record = current.frames > 0;
+    let (mut state, mut position) = initial_state(replay, used, current.segment, spares);
     position.offset = end;
-    position.begun = begun;
+    position.has_begin_record = has_begin_record;
     state.next_segment = ids.last().map_or(FIRST_ID, |id| *id) + 1;
     Ok((state, position))
 }
@@ -281,7 +281,7 @@ fn scan(
     ids: &[u64],
     replay: &mut Replay,
 ) -> Result<Segments, Error> {
-    let mut held = VecDeque::new();
+    let mut used = VecDeque::new();
     let mut current = Scanned::open(disk, settings, ids[0])?;
     replay.read(&mut current)?;
     if current.frames == 0 && ids[0] != FIRST_ID {
@@ -298,7 +298,7 @@ fn scan(
             spares.push(next);
             break;
         }
-        held.push_back(to_used_segment(&current));
+        used.push_back(to_used_segment(&current));
         current = next;
     }
     for id in rest {
@@ -306,10 +306,10 @@ fn scan(
     }
     refuse_damage(&current, &spares, replay)?;
     if current.frames > 0 {
-        held.push_back(to_used_segment(&current));
+        used.push_back(to_used_segment(&current));
     }
     let spares = spares.into_iter().map(|spare| spare.segment).collect();
-    Ok((held, current, spares))
+    Ok((used, current, spares))
 }
 
 fn to_used_segment(scanned: &Scanned) -> UsedSegment {
@@ -324,21 +324,23 @@ fn to_used_segment(scanned: &Scanned) -> UsedSegment {
 fn refuse_damage(current: &Scanned, spares: &[Scanned], replay: &Replay) -> Result<(), Error> {
     const WHAT: &str = "a damaged frame precedes a valid one";
     let sequence = replay.sequence;
-    let seals = |frame: &Frame<'_>| {
+    let is_matching_seal = |frame: &Frame<'_>| {
         frame.kind == Kind::Seal && frame.sequence == sequence && frame.previous == replay.chain
     };
-    let foreign = current
-        .frame(current.end)
-        .is_some_and(|frame| !seals(&frame));
-    if foreign || current.has_later(current.end + ALIGN_BYTES as u64, sequence) {
-        return Err(current.corrupt(current.end, WHAT));
+    let is_unexpected = current
+        .frame(current.last_frame_end)
+        .is_some_and(|frame| !is_matching_seal(&frame));
+    if is_unexpected
+        || current.has_frame_from(current.last_frame_end + ALIGN_BYTES as u64, sequence)
+    {
+        return Err(current.corrupt(current.last_frame_end, WHAT));
     }
-    let later = |spare: &Scanned| spare.has_later(FRAMES_AT, sequence);
+    let later = |spare: &Scanned| spare.has_frame_from(FRAMES_AT, sequence);
     match spares.first() {
         Some(first) if spares.iter().any(later) => Err(if current.ends_cleanly() {
             first.corrupt(FRAMES_AT, WHAT)
         } else {
-            current.corrupt(current.end, WHAT)
+            current.corrupt(current.last_frame_end, WHAT)
         }),
         _ => Ok(()),
     }
@@ -355,7 +357,7 @@ fn check_gap(settings: &Settings, replay: &Replay) -> Result<(), Error> {
     }
 }
 
-fn state(
+fn initial_state(
     replay: Replay,
     segments: VecDeque<UsedSegment>,
     current: Segment,
@@ -395,7 +397,7 @@ fn state(
         last: replay.last,
         vote: replay.vote,
         committed: replay.committed,
-        begun: false,
+        has_begin_record: false,
     };
     (state, position)
 }

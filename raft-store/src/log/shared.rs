@@ -1,7 +1,7 @@
 //! State shared by callers and the log's jobs, behind one lock that is never held during I/O.
 //!
-//! The log has three background jobs: the writer, the reader, and the *keeper*, which preallocates and deletes its files
-//! (segments). A snapshot is *published* once it is durable. The *tail* is the in-memory cache of the newest entries.
+//! The log has three background jobs: the writer, the reader, and one that preallocates and deletes its files (segments). A
+//! snapshot is *published* once it is durable. The *tail* is the in-memory cache of the newest entries.
 
 use super::reader::ReadRequest;
 use super::segment::{ReadableSegment, Segment};
@@ -151,7 +151,7 @@ pub struct Shared {
     pub random: Arc<dyn Random>,
     state: Mutex<State>,
     pub writer: OnceLock<Waker>,
-    pub keeper: OnceLock<Waker>,
+    pub segment_job: OnceLock<Waker>,
     pub reader: OnceLock<Waker>,
 }
 
@@ -168,7 +168,7 @@ impl Shared {
             random,
             state: Mutex::new(state),
             writer: OnceLock::new(),
-            keeper: OnceLock::new(),
+            segment_job: OnceLock::new(),
             reader: OnceLock::new(),
         }
     }
@@ -181,8 +181,8 @@ impl Shared {
         self.writer.get().inspect(|waker| waker.wake_by_ref());
     }
 
-    pub fn wake_keeper(&self) {
-        self.keeper.get().inspect(|waker| waker.wake_by_ref());
+    pub fn wake_segment_job(&self) {
+        self.segment_job.get().inspect(|waker| waker.wake_by_ref());
     }
 
     pub fn wake_reader(&self) {
@@ -205,6 +205,6 @@ impl Shared {
         for (done, failure) in failures {
             done(Err(failure));
         }
-        self.wake_keeper();
+        self.wake_segment_job();
     }
 }

@@ -24,8 +24,8 @@ pub struct Position {
     pub last: Option<LogId>,
     pub vote: Option<Vote>,
     pub committed: Option<LogId>,
-    /// Whether the current segment already has its `Begin` record.
-    pub begun: bool,
+    /// Whether the current segment already starts with a `Begin` record.
+    pub has_begin_record: bool,
 }
 
 /// A batch that is written and synced.
@@ -39,6 +39,7 @@ struct Written {
 enum Seal {
     /// The last frame is sealed (followed by a marker that proves it durable), or there is no frame.
     Done,
+    /// A frame was written, and the delay before its seal has not started yet.
     Due,
     /// The seal will be written unless more work arrives first.
     Waiting,
@@ -47,8 +48,7 @@ enum Seal {
 pub struct Writer {
     shared: Arc<Shared>,
     position: Position,
-    /// A batch that is waiting for a spare segment.
-    held: Option<Batch>,
+    awaiting_spare: Option<Batch>,
     /// A batch that is waiting for its simulated sync to finish.
     in_flight: Option<Written>,
     buffer: Vec<u8>,
@@ -67,19 +67,19 @@ impl Writer {
         let writer = Self {
             shared,
             position,
-            held: None,
+            awaiting_spare: None,
             in_flight: None,
             buffer: Vec::new(),
             seal: Seal::Due,
         };
-        writer.shared.lock().left_bytes = writer.left_for_entries();
+        writer.shared.lock().left_bytes = writer.bytes_left_for_entries();
         writer
     }
 
     /// Writes all queued operations at startup, ignoring simulated sync times.
     pub fn write_all_now(&mut self) -> io::Result<()> {
         while let Some(batch) = Batch::take(&self.shared, self.position.committed) {
-            match self.room(&batch)? {
+            match self.find_room(&batch)? {
                 Room::Here => {
                     let (mark, bytes, _time) = self.write(&batch)?;
                     self.position.segment.file.wait_for_sync();
@@ -91,7 +91,7 @@ impl Writer {
         Ok(())
     }
 
-    fn left_for_entries(&self) -> u64 {
+    fn bytes_left_for_entries(&self) -> u64 {
         let reserve = self.shared.settings.reserve_bytes();
         let length = self.position.segment.length();
         length
@@ -100,7 +100,7 @@ impl Writer {
     }
 
     /// Encodes the `Begin` record for the first frame of a segment.
-    fn begin(&self) -> Vec<u8> {
+    fn begin_record(&self) -> Vec<u8> {
         let mut writer = codec::Writer::new(256);
         let begin = Record::Begin {
             last: self.position.last,
@@ -112,16 +112,16 @@ impl Writer {
     }
 
     /// Finds room for a batch, switching to the spare segment if it does not fit in the current one.
-    fn room(&mut self, batch: &Batch) -> io::Result<Room> {
+    fn find_room(&mut self, batch: &Batch) -> io::Result<Room> {
         let reserve = if batch.has_entries {
             self.shared.settings.reserve_bytes()
         } else {
             0
         };
-        let begin = if self.position.begun {
+        let begin = if self.position.has_begin_record {
             0
         } else {
-            self.begin().len()
+            self.begin_record().len()
         };
         let needed = frame_bytes(begin + batch.body.len()) as u64;
         if self.position.offset + needed + reserve <= self.position.segment.length() {
@@ -138,18 +138,18 @@ impl Writer {
         }
         drop(state);
         self.position.offset = FRAMES_AT;
-        self.position.begun = false;
+        self.position.has_begin_record = false;
         self.seal = Seal::Done;
-        self.shared.wake_keeper();
+        self.shared.wake_segment_job();
         Ok(Room::Here)
     }
 
     /// Writes and syncs a frame. Returns its position, its size, and the simulated duration of the sync.
     fn write(&mut self, batch: &Batch) -> io::Result<(Mark, u64, Duration)> {
-        let begin = if self.position.begun {
+        let begin = if self.position.has_begin_record {
             Vec::new()
         } else {
-            self.begin()
+            self.begin_record()
         };
         let nonce = self.position.segment.readable.header.nonce;
         self.buffer.clear();
@@ -175,7 +175,7 @@ impl Writer {
         self.position.offset += bytes;
         self.position.sequence += 1;
         self.position.chain = chain;
-        self.position.begun = true;
+        self.position.has_begin_record = true;
         self.position.committed = batch.committed;
         self.seal = Seal::Due;
         Ok((mark, bytes, time))
@@ -203,7 +203,7 @@ impl Writer {
                     state
                         .segments
                         .iter_mut()
-                        .for_each(|held| held.highest = None);
+                        .for_each(|segment| segment.highest = None);
                 }
                 Operation::Entries(entries) => {
                     self.position.last =
@@ -219,7 +219,7 @@ impl Writer {
         }
         state.counters.frames += 1;
         state.counters.bytes += written.bytes;
-        state.left_bytes = self.left_for_entries();
+        state.left_bytes = self.bytes_left_for_entries();
         let unwritten = batch::first_index(state.queue.make_contiguous());
         state.tail.evict(unwritten);
         drop(state);
@@ -229,13 +229,16 @@ impl Writer {
     /// Registers the current segment once it has a durable frame, which allows earlier segments to be deleted.
     fn register_segment(&self, state: &mut State) {
         let readable = &self.position.segment.readable;
-        let newest = state.segments.back().map(|held| held.readable.header.id);
+        let newest = state
+            .segments
+            .back()
+            .map(|segment| segment.readable.header.id);
         if newest != Some(readable.header.id) {
             state.segments.push_back(UsedSegment {
                 readable: readable.clone(),
                 highest: None,
             });
-            self.shared.wake_keeper();
+            self.shared.wake_segment_job();
         }
     }
 
@@ -258,7 +261,7 @@ impl Writer {
                 let _ = self.write_seal();
             }
             self.shared.lock().ended = true;
-            self.shared.wake_keeper();
+            self.shared.wake_segment_job();
             return Next::Done;
         }
         match self.seal {
@@ -280,7 +283,7 @@ impl Writer {
     /// The seal is neither synced nor counted, and the next frame overwrites it.
     fn write_seal(&mut self) -> io::Result<()> {
         let fits = self.position.offset + frame_bytes(0) as u64 <= self.position.segment.length();
-        if !fits || !self.position.begun {
+        if !fits || !self.position.has_begin_record {
             return Ok(());
         }
         let nonce = self.position.segment.readable.header.nonce;
@@ -296,8 +299,8 @@ impl Writer {
 
 /// Records that the current segment contains entries up to `last`.
 fn update_highest(state: &mut State, last: Option<LogId>) {
-    if let (Some(held), Some(last)) = (state.segments.back_mut(), last) {
-        held.highest = held.highest.max(Some(last.index));
+    if let (Some(segment), Some(last)) = (state.segments.back_mut(), last) {
+        segment.highest = segment.highest.max(Some(last.index));
     }
 }
 
@@ -308,16 +311,16 @@ impl Job for Writer {
             return Next::Again;
         }
         let Some(batch) = self
-            .held
+            .awaiting_spare
             .take()
             .or_else(|| Batch::take(&self.shared, self.position.committed))
         else {
             return self.idle();
         };
-        match self.room(&batch) {
+        match self.find_room(&batch) {
             Ok(Room::Here) => {}
             Ok(Room::Later) => {
-                self.held = Some(batch);
+                self.awaiting_spare = Some(batch);
                 return Next::Wait(None);
             }
             Err(error) => return self.fail(Some(batch), &error),
@@ -344,7 +347,7 @@ impl Drop for Writer {
         }
         let gone = io::Error::other("the log writer has stopped");
         let batch = self
-            .held
+            .awaiting_spare
             .take()
             .or(self.in_flight.take().map(|written| written.batch));
         self.fail(batch, &gone);

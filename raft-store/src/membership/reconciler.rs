@@ -54,8 +54,8 @@ struct Shared {
 struct State {
     view_builder: ViewBuilder,
     /// The latest view of the cluster, and the term in which it was built.
-    seen: Option<(u64, View)>,
-    next: String,
+    latest_view: Option<(u64, View)>,
+    next_step_text: String,
     /// When the removal of each member was last requested.
     leaving: BTreeMap<MemberId, Duration>,
     /// After a failed change, the time before which no other is started.
@@ -63,7 +63,7 @@ struct State {
     /// This member was the only voter and is handing that role to another. No other change may start meanwhile.
     is_passing_vote: bool,
     /// The term of the change in progress, and a receiver for its completion.
-    running: Option<(u64, oneshot::Receiver<()>)>,
+    change_in_progress: Option<(u64, oneshot::Receiver<()>)>,
 }
 
 impl Reconciler {
@@ -85,18 +85,18 @@ impl Reconciler {
     }
 
     /// A description of the next step for operators. Only the leader has one.
-    pub(crate) fn next(&self) -> Option<String> {
+    pub(crate) fn next_step_text(&self) -> Option<String> {
         let leads = self.0.core.is_leading();
-        leads.then(|| self.0.state.lock().next.clone())
+        leads.then(|| self.0.state.lock().next_step_text.clone())
     }
 
     /// The latest view of the cluster, if this member is the leader.
-    pub(crate) fn seen(&self) -> Option<View> {
+    pub(crate) fn latest_view(&self) -> Option<View> {
         let leadership = self.0.core.leadership();
         let state = self.0.state.lock();
-        let seen = state.seen.as_ref();
-        let seen = seen.filter(|(term, _)| leadership.leading && *term == leadership.term);
-        seen.map(|(_, view)| view.clone())
+        let view = state.latest_view.as_ref();
+        let view = view.filter(|(term, _)| leadership.leading && *term == leadership.term);
+        view.map(|(_, view)| view.clone())
     }
 
     /// Requests the removal of `member`. The request expires unless it is repeated.
@@ -111,8 +111,8 @@ impl Reconciler {
         }
         // A new leader may not have applied the member's registration yet.
         let known = self
-            .seen()
-            .is_none_or(|seen| seen.members.contains_key(&member));
+            .latest_view()
+            .is_none_or(|view| view.members.contains_key(&member));
         if !known {
             return Removing::Unknown;
         }
@@ -128,18 +128,22 @@ impl Reconciler {
     /// Whether a member is being removed and has already left the Raft membership. It may not register a new run.
     pub(crate) fn is_removing(&self, member: MemberId) -> bool {
         let rules = &self.0.rules;
-        let seen = self.seen();
-        seen.is_some_and(|seen| !seen.is_in_membership(member) && seen.is_departing(member, rules))
+        let view = self.latest_view();
+        view.is_some_and(|view| !view.is_in_membership(member) && view.is_departing(member, rules))
     }
 
     /// If this member is the only voter, returns one of `candidates` that is a learner and has caught up.
     pub(crate) fn successor(&self, candidates: &[MemberId]) -> Option<MemberId> {
-        let view = self.seen()?;
+        let view = self.latest_view()?;
         let is_alone = self.0.core.membership().all_voters().len() == 1;
-        let is_fit = |id: &MemberId| {
+        let is_eligible = |id: &MemberId| {
             may_vote(&view, &self.0.rules, *id) && !view.members[id].steady.is_zero()
         };
-        candidates.iter().copied().filter(|_| is_alone).find(is_fit)
+        candidates
+            .iter()
+            .copied()
+            .filter(|_| is_alone)
+            .find(is_eligible)
     }
 
     /// Makes `to` a second voter and then the leader. The new leader then demotes this member to a learner.
@@ -168,7 +172,7 @@ impl Reconciler {
         let work = async {
             loop {
                 if self.0.core.wait_leading(&waiters).await {
-                    self.round().await;
+                    self.reconcile_once().await;
                 }
                 self.sleep().await;
             }
@@ -185,7 +189,7 @@ impl Reconciler {
     }
 
     /// Runs one reconciliation pass, which starts at most one step.
-    async fn round(&self) {
+    async fn reconcile_once(&self) {
         let Some((term, next)) = self.plan() else {
             return;
         };
@@ -207,8 +211,8 @@ impl Reconciler {
             return;
         }
         tracing::info!(%step, reason, "changing the membership");
-        let (done, end) = oneshot::channel();
-        self.0.state.lock().running = Some((term, end));
+        let (done, finished) = oneshot::channel();
+        self.0.state.lock().change_in_progress = Some((term, finished));
         let this = self.clone();
         // Not cancelled on loss of leadership, because a change consists of two entries.
         core.tasks().spawn(async move {
@@ -221,14 +225,17 @@ impl Reconciler {
     /// Whether a change in this term is still running or has just failed, or a leadership transfer is in progress.
     fn is_busy(&self, term: u64) -> bool {
         let mut state = self.0.state.lock();
-        let is_running = match &mut state.running {
-            Some((started_in, end)) if *started_in == term => {
-                matches!(end.try_recv(), Err(oneshot::error::TryRecvError::Empty))
+        let is_running = match &mut state.change_in_progress {
+            Some((started_in, finished)) if *started_in == term => {
+                matches!(
+                    finished.try_recv(),
+                    Err(oneshot::error::TryRecvError::Empty)
+                )
             }
             _ => false,
         };
         if !is_running {
-            state.running = None;
+            state.change_in_progress = None;
         }
         let is_paused = self.0.core.clock().now() < state.paused_until;
         is_running || is_paused || state.is_passing_vote || self.0.hand_over.is_under_way()
@@ -273,9 +280,9 @@ impl Reconciler {
         let mut state = self.0.state.lock();
         let (members, rows) = (core.membership().members(), core.machine().members());
         // A removal no longer expires once the member has left the Raft membership.
-        let is_out = |id: &MemberId| !members.contains(id) && rows.get(*id).is_some();
-        let asked = |at: &Duration| now.saturating_sub(*at) <= REMOVAL_REQUEST_TTL;
-        state.leaving.retain(|id, at| asked(at) || is_out(id));
+        let has_left = |id: &MemberId| !members.contains(id) && rows.get(*id).is_some();
+        let is_recent = |at: &Duration| now.saturating_sub(*at) <= REMOVAL_REQUEST_TTL;
+        state.leaving.retain(|id, at| is_recent(at) || has_left(id));
         let leaving = state.leaving.keys().copied().collect();
         let sample = self.observe(term, now, leaving);
         let view = state.view_builder.view(&sample, &self.0.rules);
@@ -285,8 +292,8 @@ impl Reconciler {
                 self.0.leases.condemn(term, row.incarnation);
             }
         }
-        state.next = next.to_string();
-        state.seen = Some((term, view));
+        state.next_step_text = next.to_string();
+        state.latest_view = Some((term, view));
         Some((term, next))
     }
 

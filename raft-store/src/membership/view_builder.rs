@@ -15,7 +15,7 @@ use crate::state::Members;
 /// A member that has not responded within this time counts as unresponsive.
 const ANSWERS_WITHIN: Duration = Duration::from_millis(1500);
 /// How many samples of the log's length are kept. Each observation adds at most one.
-const MAX_LENGTH_SAMPLES: usize = 64;
+const MAX_LOG_SAMPLES: usize = 64;
 
 /// One observation of the cluster. Times are on the leader's clock.
 pub(crate) struct Observation {
@@ -44,12 +44,12 @@ pub(crate) struct Observation {
 #[derive(Default)]
 pub(crate) struct ViewBuilder {
     term: u64,
-    began: Duration,
+    term_started: Duration,
     steady_since: BTreeMap<MemberId, Duration>,
     /// When there were last at least six members.
     last_had_six: Duration,
     /// Samples of the last log index and the total bytes written by then, oldest first.
-    lengths: VecDeque<(u64, u64)>,
+    log_samples: VecDeque<(u64, u64)>,
 }
 
 impl ViewBuilder {
@@ -58,28 +58,33 @@ impl ViewBuilder {
         if sample.term != self.term {
             *self = Self {
                 term: sample.term,
-                began: sample.now,
+                term_started: sample.now,
                 last_had_six: sample.now,
                 ..Self::default()
             };
         }
         if self
-            .lengths
+            .log_samples
             .back()
             .is_none_or(|(last, _)| *last < sample.last)
         {
-            self.lengths.push_back((sample.last, sample.written_bytes));
+            self.log_samples
+                .push_back((sample.last, sample.written_bytes));
         }
-        if self.lengths.len() > MAX_LENGTH_SAMPLES {
-            self.lengths.pop_front();
+        if self.log_samples.len() > MAX_LOG_SAMPLES {
+            self.log_samples.pop_front();
         }
         let rows = sample.rows.iter().map(|(id, _)| id);
         let all: BTreeSet<MemberId> = rows.chain(sample.membership.members()).collect();
-        let members = all.into_iter().map(|id| (id, self.seen(id, sample, rules)));
+        let members = all
+            .into_iter()
+            .map(|id| (id, self.member_status(id, sample, rules)));
         let members: BTreeMap<_, _> = members.collect();
         self.steady_since.retain(|id, _| members.contains_key(id));
-        let common = sample.rows.iter().map(|(_, row)| row.info.formats.1).min();
-        let common = common.unwrap_or(sample.format).min(sample.format_known);
+        let common_format = sample.rows.iter().map(|(_, row)| row.info.formats.1).min();
+        let common_format = common_format
+            .unwrap_or(sample.format)
+            .min(sample.format_known);
         let mut view = View {
             leader: sample.leader,
             voters: sample.membership.voters.clone(),
@@ -87,7 +92,7 @@ impl ViewBuilder {
             committed: sample.committed,
             members,
             few: Duration::ZERO,
-            formats: (sample.format, common),
+            formats: (sample.format, common_format),
         };
         if view.present(Duration::ZERO, rules) >= THREE_BELOW {
             self.last_had_six = sample.now;
@@ -97,7 +102,7 @@ impl ViewBuilder {
     }
 
     /// Derives one member's status from an observation.
-    fn seen(&mut self, id: MemberId, sample: &Observation, rules: &Rules) -> Seen {
+    fn member_status(&mut self, id: MemberId, sample: &Observation, rules: &Rules) -> Seen {
         let row = sample.rows.get(id);
         let leads = id == sample.leader;
         let answered = sample.answered.get(&id).copied();
@@ -110,13 +115,13 @@ impl ViewBuilder {
         } else {
             sample.connected.contains(&id)
         };
-        let heard = if answering {
+        let last_heard = if answering {
             sample.now
         } else {
-            answered.unwrap_or(self.began).max(self.began)
+            answered.unwrap_or(self.term_started).max(self.term_started)
         };
         let (lowest, highest) = row.map_or((0, 0), |row| row.info.formats);
-        let steady = if answering && (leads || self.is_caught_up(id, sample, rules)) {
+        let steady_start = if answering && (leads || self.is_caught_up(id, sample, rules)) {
             *self.steady_since.entry(id).or_insert(sample.now)
         } else {
             self.steady_since.remove(&id);
@@ -127,8 +132,8 @@ impl ViewBuilder {
             zone: row.map_or_else(String::new, |row| row.info.zone.clone()),
             reads_format: (lowest..=highest).contains(&sample.format),
             answering,
-            steady: sample.now.saturating_sub(steady),
-            silent: sample.now.saturating_sub(heard),
+            steady: sample.now.saturating_sub(steady_start),
+            silent: sample.now.saturating_sub(last_heard),
             barred: sample.barred.contains(&id),
             leaving: sample.leaving.contains(&id),
             stopping: sample.stopping.contains(&id),
@@ -144,8 +149,12 @@ impl ViewBuilder {
             return true;
         }
         // The member lacks at most the bytes written since the newest sample that it has reached.
-        let had = self.lengths.iter().rev().find(|(last, _)| *last <= matched);
-        had.is_some_and(|(_, bytes)| {
+        let reached_sample = self
+            .log_samples
+            .iter()
+            .rev()
+            .find(|(last, _)| *last <= matched);
+        reached_sample.is_some_and(|(_, bytes)| {
             sample.written_bytes.saturating_sub(*bytes) <= rules.close_bytes
         })
     }

@@ -14,7 +14,7 @@ use crate::limits::{COMMANDS_WAITING, ENTRY_BYTES, ENTRY_PROPOSALS, PROPOSALS_IN
 use crate::waiters::Waiters;
 
 /// Bytes reserved for `lowest_unanswered`, which is filled in later.
-const NUMBERS_BYTES: usize = 10;
+const LOWEST_UNANSWERED_BYTES: usize = 10;
 
 /// The queue of calls and commands that wait to be proposed. A clone is another handle to the same queue.
 #[derive(Clone, Default)]
@@ -30,7 +30,7 @@ struct Shared {
 #[derive(Default)]
 struct Inner {
     /// This process's proposals, by sequence number.
-    own: BTreeMap<u64, Local>,
+    own: BTreeMap<u64, OwnProposal>,
     waiting: VecDeque<Waiting>,
     /// The number of forwarded proposals in `waiting`.
     forwarded: usize,
@@ -41,7 +41,7 @@ struct Inner {
     paused: bool,
 }
 
-struct Local {
+struct OwnProposal {
     guard_number: u64,
     proposal: Proposal,
     bytes: usize,
@@ -53,7 +53,9 @@ struct Local {
 }
 
 enum Waiting {
-    Local(u64),
+    /// The sequence number of a proposal in `Inner::own`.
+    Own(u64),
+    /// A proposal and its encoded size.
     Forwarded(Proposal, usize),
 }
 
@@ -87,7 +89,7 @@ impl QueueGuard {
         if is_queued {
             let sequence = self.sequence;
             inner.waiting.retain(
-                |waiting| !matches!(waiting, Waiting::Local(waiting) if *waiting == sequence),
+                |waiting| !matches!(waiting, Waiting::Own(waiting) if *waiting == sequence),
             );
         }
         sent
@@ -102,7 +104,7 @@ impl Drop for QueueGuard {
 
 /// The encoded size of a proposal. Fails with `TooLarge` if it does not fit in an entry.
 fn size(proposal: &Proposal) -> Result<usize, Error> {
-    let bytes = proposal.encoded_bytes() + NUMBERS_BYTES;
+    let bytes = proposal.encoded_bytes() + LOWEST_UNANSWERED_BYTES;
     if bytes > ENTRY_BYTES {
         let (what, limit_bytes) = ("a proposal", ENTRY_BYTES);
         return Err(Error::TooLarge { what, limit_bytes });
@@ -122,14 +124,14 @@ impl Queue {
         let bytes = size(&proposal)?;
         let sequence = id.sequence;
         let mut inner = self.0.inner.lock();
-        let before = inner.own.get(&sequence);
-        let (is_queued, sent) = before.map_or((false, false), |own| (own.is_queued, own.sent));
-        if before.is_none() && inner.own.len() >= PROPOSALS_IN_FLIGHT {
+        let replaced = inner.own.get(&sequence);
+        let (is_queued, sent) = replaced.map_or((false, false), |own| (own.is_queued, own.sent));
+        if replaced.is_none() && inner.own.len() >= PROPOSALS_IN_FLIGHT {
             return Err(Error::Busy);
         }
         let number = inner.next_guard_number;
         inner.next_guard_number += 1;
-        let own = Local {
+        let own = OwnProposal {
             guard_number: number,
             proposal,
             bytes,
@@ -139,7 +141,7 @@ impl Queue {
         };
         inner.own.insert(sequence, own);
         if !is_queued {
-            inner.waiting.push_back(Waiting::Local(sequence));
+            inner.waiting.push_back(Waiting::Own(sequence));
         }
         drop(inner);
         self.0.added.notify_one();
@@ -160,9 +162,9 @@ impl Queue {
             return Err(Error::Busy);
         }
         inner.forwarded += proposals.len();
-        let both = proposals.into_iter().zip(sizes);
-        let both = both.map(|(proposal, bytes)| Waiting::Forwarded(proposal, bytes));
-        inner.waiting.extend(both);
+        let sized = proposals.into_iter().zip(sizes);
+        let sized = sized.map(|(proposal, bytes)| Waiting::Forwarded(proposal, bytes));
+        inner.waiting.extend(sized);
         drop(inner);
         self.0.added.notify_one();
         Ok(())
@@ -210,27 +212,27 @@ impl Queue {
         }
         let (mut batch, mut bytes) = (Batch::default(), 0);
         while batch.proposals.len() < ENTRY_PROPOSALS {
-            let more = match inner.waiting.front() {
-                Some(Waiting::Local(sequence)) => {
-                    inner.own.get(sequence).map_or(0, |own| own.bytes)
-                }
+            let next_bytes = match inner.waiting.front() {
+                Some(Waiting::Own(sequence)) => inner.own.get(sequence).map_or(0, |own| own.bytes),
                 Some(Waiting::Forwarded(_, bytes)) => *bytes,
                 None => break,
             };
-            if bytes + more > ENTRY_BYTES {
+            if bytes + next_bytes > ENTRY_BYTES {
                 break;
             }
-            bytes += more;
+            bytes += next_bytes;
             match inner.waiting.pop_front() {
                 Some(Waiting::Forwarded(proposal, _)) => {
                     inner.forwarded -= 1;
                     batch.proposals.push(proposal);
                 }
-                Some(Waiting::Local(sequence)) => {
+                Some(Waiting::Own(sequence)) => {
                     let Some(own) = inner.own.get_mut(&sequence) else {
                         continue;
                     };
-                    (own.is_queued, own.sent_before, own.sent) = (false, own.sent, true);
+                    own.is_queued = false;
+                    own.sent_before = own.sent;
+                    own.sent = true;
                     let mut proposal = own.proposal.clone();
                     proposal.lowest_unanswered = lowest.min(sequence);
                     batch.proposals.push(proposal);
@@ -303,7 +305,7 @@ impl Queue {
         inner.forwarded = 0;
         inner
             .waiting
-            .retain(|waiting| matches!(waiting, Waiting::Local(_)));
+            .retain(|waiting| matches!(waiting, Waiting::Own(_)));
     }
 
     /// The numbers of this process's unanswered proposals, of forwarded proposals, and of commands.
@@ -320,7 +322,7 @@ impl Inner {
                 Some(own) if !own.is_queued => own.is_queued = true,
                 _ => continue,
             }
-            self.waiting.push_front(Waiting::Local(*sequence));
+            self.waiting.push_front(Waiting::Own(*sequence));
         }
     }
 }

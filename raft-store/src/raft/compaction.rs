@@ -101,7 +101,7 @@ impl Compaction {
                 .needed()
                 .map_or(u64::MAX, |index| index.max(first));
             let keep = self.settings.log_keep_entries;
-            self.core.published(keep, needed).await;
+            self.core.purge_behind_snapshot(keep, needed).await;
         }
     }
 

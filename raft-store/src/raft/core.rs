@@ -51,8 +51,8 @@ struct Shared {
     /// The stored vote at startup.
     startup_vote: log::Vote,
     leading: AtomicBool,
-    leader: Mutex<Leadership>,
-    leadership: Notifier,
+    leadership: Mutex<Leadership>,
+    leadership_changed: Notifier,
     /// Held while answering a vote request, and while deciding whether to start an election.
     voting: tokio::sync::Mutex<()>,
     /// [`Core::shutdown`] was called.
@@ -204,8 +204,8 @@ pub(crate) async fn start(
         },
         startup_vote,
         leading: AtomicBool::new(false),
-        leader: Mutex::default(),
-        leadership: Notifier::default(),
+        leadership: Mutex::default(),
+        leadership_changed: Notifier::default(),
         voting: tokio::sync::Mutex::default(),
         stopping: AtomicBool::new(false),
         failure: Mutex::new(None),
@@ -220,9 +220,9 @@ impl Core {
     /// Spawns a task that monitors the core and reports a fatal error.
     fn spawn_monitor(&self) -> oneshot::Receiver<Fatal> {
         let (sender, receiver) = oneshot::channel();
-        let watching = self.clone();
+        let core = self.clone();
         self.tasks().spawn(async move {
-            if let Some(fatal) = watching.watch().await {
+            if let Some(fatal) = core.watch_until_stopped().await {
                 // The receiver may have been dropped.
                 let _ = sender.send(fatal);
             }
@@ -236,7 +236,7 @@ impl Core {
         if raft.is_initialized().await.map_err(|e| e.to_string())? {
             return Ok(());
         }
-        self.0.deps.peers.electing();
+        self.0.deps.peers.record_election_start();
         let alone = BTreeSet::from([self.0.member.0]);
         raft.initialize(alone).await.map_err(|e| e.to_string())
     }
@@ -251,14 +251,14 @@ impl Core {
         };
         let voters = raft.with_raft_state(voters).await.map_err(text)?;
         if voters == BTreeSet::from([member.0]) {
-            self.0.deps.peers.electing();
+            self.0.deps.peers.record_election_start();
             raft.trigger().elect().await.map_err(text)?;
         }
         Ok(())
     }
 
     /// Tracks leadership until the core stops. Returns `None` after a requested shutdown.
-    async fn watch(&self) -> Option<Fatal> {
+    async fn watch_until_stopped(&self) -> Option<Fatal> {
         let mut metrics = self.0.raft.server_metrics();
         loop {
             let membership = {
@@ -268,15 +268,15 @@ impl Core {
             };
             let peers = &self.0.deps.peers;
             peers.set_voters(members::configurations(membership.membership()));
-            self.0.leadership.notify_all();
+            self.0.leadership_changed.notify_all();
             if metrics.changed().await.is_err() {
                 break;
             }
         }
         self.0.leading.store(false, Ordering::Release);
-        *self.0.leader.lock() = Leadership::default();
+        *self.0.leadership.lock() = Leadership::default();
         self.0.machine.close();
-        self.0.leadership.notify_all();
+        self.0.leadership_changed.notify_all();
         if self.0.stopping.load(Ordering::Acquire) {
             return None;
         }
@@ -293,7 +293,7 @@ impl Core {
 
     fn update_leadership(&self, metrics: &RaftServerMetrics<u64, EmptyNode>) {
         let leading = metrics.state == ServerState::Leader;
-        *self.0.leader.lock() = Leadership {
+        *self.0.leadership.lock() = Leadership {
             term: metrics.vote.leader_id.term,
             leader: metrics.current_leader.map(MemberId),
             leading,
@@ -362,7 +362,7 @@ impl Core {
     }
 
     pub(crate) fn leadership(&self) -> Leadership {
-        *self.0.leader.lock()
+        *self.0.leadership.lock()
     }
 
     pub(crate) fn leader(&self) -> Option<MemberId> {
@@ -371,7 +371,7 @@ impl Core {
 
     /// Waits until `ready` returns a value. Calls it again whenever the leadership changes.
     pub(crate) async fn wait_leadership<T>(&self, ready: impl FnMut() -> Option<T>) -> T {
-        self.0.leadership.wait(ready).await
+        self.0.leadership_changed.wait(ready).await
     }
 
     /// Waits until this member is the leader. Returns `false` if the store closes first.
@@ -380,7 +380,7 @@ impl Core {
             let leading = self.is_leading();
             (leading || waiters.is_closed()).then_some(leading)
         };
-        self.0.leadership.wait(ready).await
+        self.0.leadership_changed.wait(ready).await
     }
 
     /// Passes an entry to the core. Returns `None` if the core has stopped.
@@ -409,8 +409,8 @@ impl Core {
 
     /// Reports a published snapshot to the log and the core, and purges the entries that it covers, except the last
     /// `keep_entries` and those from index `needed` on.
-    pub(crate) async fn published(&self, keep_entries: u64, needed: u64) {
-        let Some(published) = self.0.machine.known() else {
+    pub(crate) async fn purge_behind_snapshot(&self, keep_entries: u64, needed: u64) {
+        let Some(published) = self.0.machine.reportable_snapshot() else {
             return;
         };
         if let Ok((Some(last), _)) = decode_meta(&published.meta) {
@@ -422,8 +422,8 @@ impl Core {
         if purged.is_some_and(|purged| purged >= upto) || upto == 0 {
             return;
         }
-        // An error means that the core has stopped, which `watch` reports. The core purges only entries that it has seen in a
-        // snapshot, so this is repeated until the log is purged.
+        // An error means that the core has stopped, which `watch_until_stopped` reports. The core purges only entries that it
+        // has seen in a snapshot, so this is repeated until the log is purged.
         let trigger = self.0.raft.trigger();
         let _ = trigger.snapshot().await;
         let _ = trigger.purge_log(upto).await;

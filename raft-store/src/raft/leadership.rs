@@ -117,7 +117,7 @@ impl Core {
         if !precondition(&self.vote_state().await?) {
             return Some(false);
         }
-        self.peers().electing();
+        self.peers().record_election_start();
         self.raft().trigger().elect().await.ok().map(|()| true)
     }
 
@@ -141,7 +141,7 @@ impl Core {
             return true;
         }
         let members = self.membership().members().into_iter();
-        if let Some(stuck) = self.peers().beat(members, vote_state.vote) {
+        if let Some(stuck) = self.peers().count_heartbeat(members, vote_state.vote) {
             let reason = format!("the stream to member {stuck} is stuck");
             self.fail(reason).await;
             return false;

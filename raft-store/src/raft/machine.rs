@@ -69,10 +69,11 @@ struct Shared {
     read_gate: Arc<ReadGate>,
     observer: Observer,
     spawner: Arc<dyn Spawner>,
-    applied: Notifier,
-    known: Mutex<Option<Published>>,
+    applied_changed: Notifier,
+    /// The last result of `reportable_snapshot`.
+    reported_snapshot: Mutex<Option<Published>>,
     /// Notified when the table of members may have changed.
-    members: Notifier,
+    members_changed: Notifier,
 }
 
 /// The state machine's dependencies.
@@ -124,17 +125,17 @@ impl Machine {
             read_gate,
             observer,
             spawner,
-            applied: Notifier::default(),
-            known: Mutex::default(),
-            members: Notifier::default(),
+            applied_changed: Notifier::default(),
+            reported_snapshot: Mutex::default(),
+            members_changed: Notifier::default(),
         })))
     }
 
     /// The state, or `None` while it is still catching up after a restart, and after a failure or shutdown.
     pub(crate) fn read(&self) -> Option<impl std::ops::Deref<Target = State>> {
         let live = self.0.live.read();
-        let open = live.next() >= self.0.read_gate.next() && !live.failed;
-        open.then(|| RwLockReadGuard::map(live, |live| &live.state))
+        let is_readable = live.next_index() >= self.0.read_gate.next() && !live.failed;
+        is_readable.then(|| RwLockReadGuard::map(live, |live| &live.state))
     }
 
     /// The last applied entry. Also `None` after a failed apply or a shutdown.
@@ -150,7 +151,7 @@ impl Machine {
     pub(crate) fn progress(&self) -> Progress {
         let live = self.0.live.read();
         Progress {
-            next: live.next(),
+            next: live.next_index(),
             entries: live.applied_entries,
             bytes: live.applied_bytes,
             keys: live.state.map().len() as u64,
@@ -161,10 +162,10 @@ impl Machine {
     pub(crate) async fn wait_applied(&self, index: u64) -> bool {
         let ready = || {
             let live = self.0.live.read();
-            let done = live.next() > index && !live.failed;
+            let done = live.next_index() > index && !live.failed;
             (done || live.failed).then_some(done)
         };
-        self.0.applied.wait(ready).await
+        self.0.applied_changed.wait(ready).await
     }
 
     /// The newest recorded state hash and its index, for comparison with other members.
@@ -207,17 +208,17 @@ impl Machine {
             let members = live.state.shared_members();
             (!Arc::ptr_eq(members, known)).then(|| Some(members.clone()))
         };
-        self.0.members.wait(ready).await
+        self.0.members_changed.wait(ready).await
     }
 
     /// Clones the state and its snapshot metadata. Returns `None` if no applied entry is newer than the published snapshot.
     pub(super) fn capture(&self) -> Result<Option<(State, Vec<u8>)>, Error> {
         let published = self.0.snapshots.published();
-        self.copy(published.map(|published| published.index))
+        self.clone_if_newer(published.map(|published| published.index))
     }
 
     /// Clones the state and its snapshot metadata, if an entry later than `after` has been applied.
-    fn copy(&self, after: Option<u64>) -> Result<Option<(State, Vec<u8>)>, Error> {
+    fn clone_if_newer(&self, after: Option<u64>) -> Result<Option<(State, Vec<u8>)>, Error> {
         let live = self.0.live.read();
         let applied = live.applied.filter(|_| !live.failed);
         let new = applied.filter(|applied| Some(applied.index) > after);
@@ -230,7 +231,7 @@ impl Machine {
 
     /// The state and metadata for a backup. Returns `None` if nothing is applied or the store has failed.
     pub(crate) fn to_save(&self) -> Result<Option<(State, Vec<u8>)>, String> {
-        self.copy(None).map_err(|error| error.to_string())
+        self.clone_if_newer(None).map_err(|error| error.to_string())
     }
 
     /// Stops serving and wakes all waiters.
@@ -240,17 +241,17 @@ impl Machine {
         self.0.pacing.fail();
         self.0.waiters.close();
         self.0.hub.close();
-        self.0.applied.notify_all();
-        self.0.members.notify_all();
+        self.0.applied_changed.notify_all();
+        self.0.members_changed.notify_all();
     }
 
     /// Applies one entry, then notifies watches and waiting callers. After an error or a panic, the state is unusable.
     fn apply_one(&self, entry: &Entry) -> Result<(), String> {
         let index = entry.log_id.index;
-        let nothing = EntryBody::default();
+        let empty_body = EntryBody::default();
         let body = match &entry.payload {
             EntryPayload::Normal(command) => command.body(),
-            EntryPayload::Blank | EntryPayload::Membership(_) => &nothing,
+            EntryPayload::Blank | EntryPayload::Membership(_) => &empty_body,
         };
         let mut live = self.0.live.write();
         if live.failed {
@@ -277,15 +278,15 @@ impl Machine {
         self.0.hub.publish(&applied.events);
         self.0.waiters.applied(body, applied);
         self.0.pacing.applied(index);
-        self.0.applied.notify_all();
+        self.0.applied_changed.notify_all();
         if body.command.is_some() {
-            self.0.members.notify_all();
+            self.0.members_changed.notify_all();
         }
         Ok(())
     }
 
     /// Replaces the state with that of a snapshot, and sends the differences to the watches.
-    fn swap(&self, meta: &SnapshotMeta, state: State) {
+    fn replace_state(&self, meta: &SnapshotMeta, state: State) {
         // Only this task changes the state, so the comparison can run on a clone without blocking readers.
         let old = self.0.live.read().state.clone();
         let events = watch::installed(&old, &state, DIFFERENCE_CHANGES);
@@ -303,24 +304,24 @@ impl Machine {
             let (id, hash) = (to_log_id(last), state.hash());
             self.0.observer.see(|| Seen::Installed { id, hash });
         }
-        self.0.applied.notify_all();
-        self.0.members.notify_all();
+        self.0.applied_changed.notify_all();
+        self.0.members_changed.notify_all();
     }
 
     /// The newest published snapshot that may be reported to openraft. A received snapshot is published before it is installed,
     /// and openraft would skip the installation if it learned of it earlier.
-    pub(super) fn known(&self) -> Option<Published> {
+    pub(super) fn reportable_snapshot(&self) -> Option<Published> {
         let newest = self.0.snapshots.published();
-        let next = self.0.live.read().next();
-        let mut known = self.0.known.lock();
+        let next = self.0.live.read().next_index();
+        let mut reported = self.0.reported_snapshot.lock();
         if let Some(newest) = newest.filter(|newest| newest.index < next) {
-            *known = Some(newest);
+            *reported = Some(newest);
         }
-        known.clone()
+        reported.clone()
     }
 
-    fn current(&self) -> Result<Option<Snapshot>, StorageError> {
-        let Some(published) = self.known() else {
+    fn current_snapshot(&self) -> Result<Option<Snapshot>, StorageError> {
+        let Some(published) = self.reportable_snapshot() else {
             return Ok(None);
         };
         let meta = meta_of(&published)
@@ -340,7 +341,7 @@ fn meta_of(published: &Published) -> Result<SnapshotMeta, Error> {
 }
 
 impl Live {
-    fn next(&self) -> u64 {
+    fn next_index(&self) -> u64 {
         self.applied.map_or(0, |id| id.index + 1)
     }
 
@@ -408,7 +409,7 @@ impl RaftStateMachine<Types> for Machine {
             let error = AnyError::error("a snapshot without a state");
             return Err(StorageIOError::read_snapshot(signature, error).into());
         };
-        let swapped = catch_unwind(AssertUnwindSafe(|| self.swap(meta, state)));
+        let swapped = catch_unwind(AssertUnwindSafe(|| self.replace_state(meta, state)));
         if swapped.is_err() {
             self.close();
             let error = AnyError::error("installing a snapshot panicked");
@@ -418,14 +419,14 @@ impl RaftStateMachine<Types> for Machine {
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, StorageError> {
-        self.current()
+        self.current_snapshot()
     }
 }
 
 impl RaftSnapshotBuilder<Types> for Machine {
     /// Returns the published snapshot, which `compaction` built before it triggered this call.
     async fn build_snapshot(&mut self) -> Result<Snapshot, StorageError> {
-        self.current()?.ok_or_else(|| {
+        self.current_snapshot()?.ok_or_else(|| {
             let error = AnyError::error("no snapshot is published");
             StorageIOError::read_snapshot(None, error).into()
         })

@@ -107,7 +107,7 @@ impl Core {
         others
             .filter(|(member, _)| !self.is_barred(**member))
             .filter(|(member, _)| self.peers().last_answer(**member) >= Some(cutoff))
-            .map(|(member, matched)| (*matched).max(self.peers().sending(*member)))
+            .map(|(member, matched)| (*matched).max(self.peers().snapshot_index(*member)))
             .map(|has| has.map_or(0, |index| index + 1))
             .min()
     }

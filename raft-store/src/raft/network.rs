@@ -64,7 +64,7 @@ pub(super) enum Failure {
 type RpcError = RPCError<u64, EmptyNode, RaftError<u64>>;
 type AppendResponse = AppendEntriesResponse<u64>;
 
-fn failed(failure: &Failure) -> NetworkError {
+fn network_error(failure: &Failure) -> NetworkError {
     NetworkError::new(failure)
 }
 
@@ -86,7 +86,7 @@ struct Append {
     entries: Vec<log::Entry>,
     committed: Option<log::LogId>,
     /// Whether entries were left out to stay within the peer's byte limit.
-    cut: bool,
+    shortened: bool,
 }
 
 impl Append {
@@ -94,14 +94,14 @@ impl Append {
         let entries = rpc.entries.iter().map(to_logged);
         let mut entries: Vec<_> = entries.collect::<Result<_, _>>().map_err(Failure::Entry)?;
         let fit = fitting(entries.iter().map(|entry| entry.body.len()), budget);
-        let cut = fit < entries.len();
+        let shortened = fit < entries.len();
         entries.truncate(fit);
         Ok(Self {
             vote: to_vote(&rpc.vote),
             previous: rpc.prev_log_id.map(to_log_id),
             entries,
             committed: rpc.leader_commit.map(to_log_id),
-            cut,
+            shortened,
         })
     }
 
@@ -136,7 +136,7 @@ impl Client {
             if peers.is_barred(self.to) {
                 return Err(Failure::Barred);
             }
-            let pause = peers.pause(self.to);
+            let pause = peers.retry_delay(self.to);
             if pause.is_zero() {
                 break;
             }
@@ -144,14 +144,14 @@ impl Client {
         }
         let reply = link.call(self.to, request, limit).await;
         match &reply {
-            Ok(_) => peers.replied(self.to),
-            Err(_) => peers.failed(self.to),
+            Ok(_) => peers.clear_retry_delay(self.to),
+            Err(_) => peers.start_retry_delay(self.to),
         }
         reply.map_err(Failure::Link)
     }
 
     /// Waits after a failed append, because openraft retries at once. The module's documentation gives the delay.
-    async fn pause(&self, began: Instant, limit: Duration) {
+    async fn back_off(&self, began: Instant, limit: Duration) {
         tokio::time::sleep(self.network.peers.wait(RETRY_INTERVAL)).await;
         tokio::select! {
             biased;
@@ -173,20 +173,20 @@ impl Client {
             return self.ping(vote, limit).await;
         }
         let append = Append::new(rpc, peers.budget(self.to))?;
-        let (previous, last, cut) = (append.previous, append.last(), append.cut);
+        let (previous, last, shortened) = (append.previous, append.last(), append.shortened);
         let committed = append.committed;
         let with_entries = !append.entries.is_empty();
-        let (sent, since) = (peers.now(), Instant::now());
+        let (sent, started) = (peers.now(), Instant::now());
         let reply = self.ask(append.request(), limit).await?;
         let Reply::Append(appended) = reply else {
-            peers.failed(self.to);
+            peers.start_retry_delay(self.to);
             return Err(Failure::Unfit("no answer to an append"));
         };
         if with_entries {
-            peers.took(self.to, since.elapsed());
+            peers.adjust_budget(self.to, started.elapsed());
         }
-        let answered = |matched: Option<log::LogId>| {
-            peers.answered(self.to, vote, sent, matched.map(|id| id.index));
+        let record_progress = |matched: Option<log::LogId>| {
+            peers.record_append_reply(self.to, vote, sent, matched.map(|id| id.index));
             peers.promises.record_vote(self.to, vote);
             // The peer has durably stored the committed entries up to `matched`.
             if let (Some(matched), Some(committed)) = (matched, committed) {
@@ -196,27 +196,27 @@ impl Client {
         };
         match appended {
             Appended::All => {
-                answered(last);
-                Ok(if cut {
+                record_progress(last);
+                Ok(if shortened {
                     AppendEntriesResponse::PartialSuccess(last.map(from_log_id))
                 } else {
                     AppendEntriesResponse::Success
                 })
             }
             Appended::Some(upto) if previous <= upto && upto <= last => {
-                answered(upto);
+                record_progress(upto);
                 Ok(AppendEntriesResponse::PartialSuccess(upto.map(from_log_id)))
             }
             Appended::Conflict => {
                 self.bar_if_data_lost(previous, vote)?;
-                answered(None);
+                record_progress(None);
                 Ok(AppendEntriesResponse::Conflict)
             }
             Appended::Higher(higher) if higher > vote => {
                 Ok(AppendEntriesResponse::HigherVote(exact_vote(higher)))
             }
             Appended::Some(_) | Appended::Higher(_) | Appended::Superseded => {
-                peers.failed(self.to);
+                peers.start_retry_delay(self.to);
                 Err(Failure::Unfit("appended something else"))
             }
         }
@@ -246,7 +246,7 @@ impl Client {
                 vote: Some(higher), ..
             } if higher > vote => Ok(AppendEntriesResponse::HigherVote(exact_vote(higher))),
             Reply::Pong { .. } => {
-                peers.ponged(self.to, vote, sent);
+                peers.record_pong(self.to, vote, sent);
                 Err(Failure::Mute)
             }
             _ => Err(Failure::Unfit("no answer to a ping")),
@@ -264,8 +264,8 @@ impl RaftNetwork<Types> for Client {
         match self.append(&rpc, limit).await {
             Ok(response) => Ok(response),
             Err(failure) => {
-                self.pause(began, limit).await;
-                Err(RPCError::Network(failed(&failure)))
+                self.back_off(began, limit).await;
+                Err(RPCError::Network(network_error(&failure)))
             }
         }
     }
@@ -275,13 +275,16 @@ impl RaftNetwork<Types> for Client {
         request: VoteRequest<u64>,
         option: RPCOption,
     ) -> Result<VoteResponse<u64>, RpcError> {
-        let _in_flight = self.network.peers.ask_vote(to_vote(&request.vote));
+        let _in_flight = self
+            .network
+            .peers
+            .track_vote_request(to_vote(&request.vote));
         let vote_request = Request::Vote {
             vote: to_vote(&request.vote),
             last: request.last_log_id.map(to_log_id),
         };
         let reply = self.ask(vote_request, option.hard_ttl()).await;
-        match reply.map_err(|failure| RPCError::Network(failed(&failure)))? {
+        match reply.map_err(|failure| RPCError::Network(network_error(&failure)))? {
             Reply::Vote {
                 vote,
                 granted,
@@ -296,7 +299,7 @@ impl RaftNetwork<Types> for Client {
             }
             _ => {
                 let failure = Failure::Unfit("no answer to a request for a vote");
-                Err(RPCError::Network(failed(&failure)))
+                Err(RPCError::Network(network_error(&failure)))
             }
         }
     }

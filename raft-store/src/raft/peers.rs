@@ -22,7 +22,7 @@ const NO_QUORUM_AFTER: Duration = Duration::from_secs(1);
 /// Delay before retrying a peer that did not answer.
 pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 /// A replication stream that sends no request for this many heartbeats (3 s) is stuck.
-const STUCK_BEATS: u32 = 15;
+const STUCK_HEARTBEATS: u32 = 15;
 
 /// The leader's record of each peer's last response and replication progress.
 pub(super) struct Peers {
@@ -30,10 +30,16 @@ pub(super) struct Peers {
     member: MemberId,
     state: Mutex<State>,
     pub(super) promises: Promises,
-    /// This member's newest requested vote, and how many requests for it have finished.
-    voted: Mutex<(Vote, usize)>,
+    finished_requests: Mutex<FinishedRequests>,
     /// Only the election task waits on this.
-    ended: Notify,
+    request_finished: Notify,
+}
+
+/// This member's newest requested vote, and how many requests for it have finished.
+#[derive(Default)]
+struct FinishedRequests {
+    vote: Vote,
+    count: usize,
 }
 
 /// Counts a vote request as finished when it is dropped.
@@ -41,40 +47,39 @@ pub(super) struct VoteRequestGuard<'a>(&'a Peers, Vote);
 
 impl Drop for VoteRequestGuard<'_> {
     fn drop(&mut self) {
-        let mut voted = self.0.voted.lock();
-        if voted.0 < self.1 {
-            *voted = (self.1, 0);
+        let peers = self.0;
+        let vote = self.1;
+        let mut finished = peers.finished_requests.lock();
+        if finished.vote < vote {
+            *finished = FinishedRequests { vote, count: 0 };
         }
-        if voted.0 == self.1 {
-            voted.1 += 1;
+        if finished.vote == vote {
+            finished.count += 1;
         }
-        drop(voted);
-        self.0.ended.notify_one();
+        drop(finished);
+        peers.request_finished.notify_one();
     }
 }
 
 struct State {
     /// The vote that `by_peer` belongs to.
     vote: Vote,
-    /// When that vote was first recorded.
-    began: Duration,
+    vote_since: Duration,
     by_peer: BTreeMap<MemberId, PeerProgress>,
-    /// When this member last began an election.
-    elected: Duration,
+    election_started: Duration,
     voters: Vec<BTreeSet<MemberId>>,
     barred: BTreeSet<MemberId>,
-    /// The peers whose last request failed, and when each may be retried.
-    failed: BTreeMap<MemberId, Duration>,
-    /// When this member last heard from a leader.
-    heard: Duration,
+    /// When each peer whose last request failed may be retried.
+    retry_at: BTreeMap<MemberId, Duration>,
+    last_leader_contact: Duration,
 }
 
 #[derive(Default)]
 struct PeerProgress {
     /// The send time of the newest append that the peer answered.
-    answered: Option<Duration>,
+    answered_append_sent: Option<Duration>,
     /// The send time of the newest ping that the peer answered.
-    ponged: Option<Duration>,
+    answered_ping_sent: Option<Duration>,
     /// When the peer's last reply to an append arrived.
     answer_arrived: Option<Duration>,
     /// When its last pong arrived.
@@ -82,9 +87,9 @@ struct PeerProgress {
     /// The highest index at which its log is known to match.
     matched: Option<u64>,
     /// The last index of the latest snapshot sent to it.
-    sending: Option<u64>,
+    snapshot_index: Option<u64>,
     /// Heartbeats since its replication stream last sent a request.
-    beats: u32,
+    idle_heartbeats: u32,
     budget: Budget,
 }
 
@@ -97,7 +102,7 @@ impl State {
     ) -> Option<&mut BTreeMap<MemberId, PeerProgress>> {
         if vote > self.vote {
             self.vote = vote;
-            self.began = now;
+            self.vote_since = now;
             self.by_peer.clear();
         }
         (vote == self.vote).then_some(&mut self.by_peer)
@@ -109,7 +114,7 @@ impl State {
     }
 
     /// The latest time that a majority of each configuration has reached, by `time_of`. This member counts as `now`.
-    fn quorum(
+    fn quorum_time(
         &self,
         me: MemberId,
         now: Duration,
@@ -137,37 +142,37 @@ impl Peers {
         let now = clock.now();
         let state = State {
             vote: Vote::default(),
-            began: now,
+            vote_since: now,
             by_peer: BTreeMap::new(),
-            elected: now,
+            election_started: now,
             voters: Vec::new(),
             barred: BTreeSet::new(),
-            failed: BTreeMap::new(),
-            heard: now,
+            retry_at: BTreeMap::new(),
+            last_leader_contact: now,
         };
         Self {
             clock,
             member,
             state: Mutex::new(state),
             promises: Promises::default(),
-            voted: Mutex::default(),
-            ended: Notify::new(),
+            finished_requests: Mutex::default(),
+            request_finished: Notify::new(),
         }
     }
 
     /// Returns a guard to hold while a request for `vote` is in flight.
-    pub(super) fn ask_vote(&self, vote: Vote) -> VoteRequestGuard<'_> {
+    pub(super) fn track_vote_request(&self, vote: Vote) -> VoteRequestGuard<'_> {
         VoteRequestGuard(self, vote)
     }
 
     /// Waits until `requests` requests for `vote` have finished.
     pub(super) async fn votes_are_in(&self, vote: Vote, requests: usize) {
         let are_in = || {
-            let voted = self.voted.lock();
-            voted.0 > vote || *voted >= (vote, requests)
+            let finished = self.finished_requests.lock();
+            finished.vote > vote || (finished.vote, finished.count) >= (vote, requests)
         };
         while !are_in() {
-            self.ended.notified().await;
+            self.request_finished.notified().await;
         }
     }
 
@@ -183,19 +188,18 @@ impl Peers {
         self.state.lock().voters = voters;
     }
 
-    /// Records the start of an election.
-    pub(super) fn electing(&self) {
-        self.state.lock().elected = self.clock.now();
+    pub(super) fn record_election_start(&self) {
+        self.state.lock().election_started = self.clock.now();
     }
 
     /// Resets the time since the last contact with a leader.
     pub(super) fn heard(&self) {
-        self.state.lock().heard = self.clock.now();
+        self.state.lock().last_leader_contact = self.clock.now();
     }
 
     /// Time since the last contact with a leader.
     pub(super) fn silence(&self) -> Duration {
-        let heard = self.state.lock().heard;
+        let heard = self.state.lock().last_leader_contact;
         self.clock.now().saturating_sub(heard)
     }
 
@@ -203,27 +207,33 @@ impl Peers {
     pub(super) fn mark_active(&self, to: MemberId, vote: Vote) {
         let now = self.clock.now();
         if let Some(progress) = self.state.lock().progress(to, vote, now) {
-            progress.beats = 0;
+            progress.idle_heartbeats = 0;
         }
     }
 
     /// Records that `to` accepted an append sent at `sent` under `vote`, and that its log matches up to `matched`.
-    pub(super) fn answered(&self, to: MemberId, vote: Vote, sent: Duration, matched: Option<u64>) {
+    pub(super) fn record_append_reply(
+        &self,
+        to: MemberId,
+        vote: Vote,
+        sent: Duration,
+        matched: Option<u64>,
+    ) {
         let now = self.clock.now();
         let mut state = self.state.lock();
         if let Some(progress) = state.progress(to, vote, now) {
-            progress.answered = progress.answered.max(Some(sent));
+            progress.answered_append_sent = progress.answered_append_sent.max(Some(sent));
             progress.answer_arrived = Some(now);
             progress.matched = progress.matched.max(matched);
         }
     }
 
     /// Records that `to` answered a ping sent at `sent`, and holds no vote above `vote`.
-    pub(super) fn ponged(&self, to: MemberId, vote: Vote, sent: Duration) {
+    pub(super) fn record_pong(&self, to: MemberId, vote: Vote, sent: Duration) {
         let now = self.clock.now();
         let mut state = self.state.lock();
         if let Some(progress) = state.progress(to, vote, now) {
-            progress.ponged = progress.ponged.max(Some(sent));
+            progress.answered_ping_sent = progress.answered_ping_sent.max(Some(sent));
             progress.pong_arrived = Some(now);
         }
     }
@@ -239,20 +249,22 @@ impl Peers {
     pub(super) fn last_answer(&self, to: MemberId) -> Option<Duration> {
         let state = self.state.lock();
         let progress = state.by_peer.get(&to)?;
-        progress.answered.max(progress.ponged)
+        progress
+            .answered_append_sent
+            .max(progress.answered_ping_sent)
     }
 
     /// Records that `to` is being sent a snapshot that ends at `index`.
-    pub(super) fn send(&self, to: MemberId, vote: Vote, index: u64) {
+    pub(super) fn record_snapshot_send(&self, to: MemberId, vote: Vote, index: u64) {
         let now = self.clock.now();
         if let Some(progress) = self.state.lock().progress(to, vote, now) {
-            progress.sending = Some(index);
+            progress.snapshot_index = Some(index);
         }
     }
 
     /// The last index of the latest snapshot sent to `to`.
-    pub(super) fn sending(&self, to: MemberId) -> Option<u64> {
-        self.state.lock().by_peer.get(&to)?.sending
+    pub(super) fn snapshot_index(&self, to: MemberId) -> Option<u64> {
+        self.state.lock().by_peer.get(&to)?.snapshot_index
     }
 
     /// The byte limit of an append to `to`.
@@ -265,28 +277,28 @@ impl Peers {
     }
 
     /// Adjusts the byte limit after an append with entries took `time`.
-    pub(super) fn took(&self, to: MemberId, time: Duration) {
+    pub(super) fn adjust_budget(&self, to: MemberId, time: Duration) {
         if let Some(progress) = self.state.lock().by_peer.get_mut(&to) {
             progress.budget.took(time);
         }
     }
 
-    /// Clears the retry delay of `to` after any reply.
-    pub(super) fn replied(&self, to: MemberId) {
-        self.state.lock().failed.remove(&to);
+    /// Called after any reply.
+    pub(super) fn clear_retry_delay(&self, to: MemberId) {
+        self.state.lock().retry_at.remove(&to);
     }
 
-    /// Starts the retry delay of `to` after a missing or invalid reply.
-    pub(super) fn failed(&self, to: MemberId) {
+    /// Called after a missing or invalid reply.
+    pub(super) fn start_retry_delay(&self, to: MemberId) {
         let retry_at = self.clock.now() + RETRY_INTERVAL;
-        self.state.lock().failed.insert(to, retry_at);
+        self.state.lock().retry_at.insert(to, retry_at);
     }
 
     /// Time until `to` may be retried. A result of zero reserves the attempt for the caller.
-    pub(super) fn pause(&self, to: MemberId) -> Duration {
+    pub(super) fn retry_delay(&self, to: MemberId) -> Duration {
         let now = self.clock.now();
         let mut state = self.state.lock();
-        let Some(retry_at) = state.failed.get_mut(&to) else {
+        let Some(retry_at) = state.retry_at.get_mut(&to) else {
             return Duration::ZERO;
         };
         let pause = retry_at.saturating_sub(now);
@@ -301,9 +313,11 @@ impl Peers {
         let now = self.clock.now();
         let state = self.state.lock();
         let answered = (state.vote == vote)
-            .then(|| state.quorum(self.member, now, |progress| progress.answered))
+            .then(|| state.quorum_time(self.member, now, |progress| progress.answered_append_sent))
             .flatten();
-        answered.map_or(state.elected, |answered| answered.max(state.elected))
+        answered.map_or(state.election_started, |answered| {
+            answered.max(state.election_started)
+        })
     }
 
     /// Whether a quorum's responses have arrived recently. They may have been delayed, so no lease may be based on this.
@@ -311,9 +325,11 @@ impl Peers {
         let now = self.clock.now();
         let state = self.state.lock();
         let arrived = (state.vote == vote)
-            .then(|| state.quorum(self.member, now, |progress| progress.answer_arrived))
+            .then(|| state.quorum_time(self.member, now, |progress| progress.answer_arrived))
             .flatten();
-        let newest = arrived.map_or(state.elected, |arrived| arrived.max(state.elected));
+        let newest = arrived.map_or(state.election_started, |arrived| {
+            arrived.max(state.election_started)
+        });
         now.saturating_sub(newest) <= NO_QUORUM_AFTER
     }
 
@@ -324,9 +340,9 @@ impl Peers {
         if state.for_vote(vote, now).is_none() {
             return true;
         }
-        let answered = state.quorum(self.member, now, |progress| progress.answer_arrived);
-        let ponged = state.quorum(self.member, now, |progress| progress.pong_arrived);
-        let newest = answered.max(ponged).max(Some(state.began));
+        let answered = state.quorum_time(self.member, now, |progress| progress.answer_arrived);
+        let ponged = state.quorum_time(self.member, now, |progress| progress.pong_arrived);
+        let newest = answered.max(ponged).max(Some(state.vote_since));
         newest.is_some_and(|newest| now.saturating_sub(newest) > NO_QUORUM_AFTER)
     }
 
@@ -344,7 +360,7 @@ impl Peers {
     }
 
     /// Counts a heartbeat for the replication streams of `members`. Returns a member whose stream is stuck, if any.
-    pub(super) fn beat(
+    pub(super) fn count_heartbeat(
         &self,
         members: impl Iterator<Item = MemberId>,
         vote: Vote,
@@ -355,8 +371,8 @@ impl Peers {
         let mut stuck = None;
         for member in members.filter(|member| *member != self.member) {
             let progress = by_peer.entry(member).or_default();
-            progress.beats += 1;
-            if progress.beats > STUCK_BEATS {
+            progress.idle_heartbeats += 1;
+            if progress.idle_heartbeats > STUCK_HEARTBEATS {
                 stuck = Some(member);
             }
         }

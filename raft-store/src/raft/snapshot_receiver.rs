@@ -77,7 +77,7 @@ impl Receiving {
             .as_ref()
             .filter(|transfer| transfer.incoming.id() == id)
         {
-            let offset = transfer.incoming.have();
+            let offset = transfer.incoming.written_bytes();
             return Reply::SnapshotHave { offset };
         }
         // Abort any transfer from another leader first.
@@ -116,7 +116,7 @@ impl Receiving {
             return Reply::SnapshotBad;
         };
         if crc32c::crc32c(&chunk) != crc {
-            let offset = transfer.incoming.have();
+            let offset = transfer.incoming.written_bytes();
             return Reply::SnapshotHave { offset };
         }
         match transfer.incoming.chunk(offset, chunk).await {

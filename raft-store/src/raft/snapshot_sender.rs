@@ -58,7 +58,7 @@ impl Client {
             };
             let index = outgoing.published.index;
             tracing::info!(to = %self.to(), index, "sending a snapshot");
-            self.peers().send(self.to(), vote, index);
+            self.peers().record_snapshot_send(self.to(), vote, index);
             if let Some(vote) = self.send_one(&outgoing, vote).await {
                 let vote = exact_vote(vote);
                 return SnapshotResponse { vote };
@@ -142,13 +142,13 @@ impl Client {
             }
             Reply::SnapshotBad => TransferReply::Bad,
             Reply::Pong { .. } => {
-                peers.ponged(self.to(), vote, sent);
+                peers.record_pong(self.to(), vote, sent);
                 return Err(Failure::Mute);
             }
             _ => return Err(Failure::Unfit("no answer to a snapshot")),
         };
         // The reply counts as contact with the peer, although it acknowledges no entry.
-        peers.ponged(self.to(), vote, sent);
+        peers.record_pong(self.to(), vote, sent);
         Ok(status)
     }
 }

@@ -47,7 +47,7 @@ struct Inner {
     /// Serialises publishing. It is held during I/O.
     publishing: Mutex<()>,
     /// Numbers incoming files, so that the name of an aborted transfer is never reused.
-    received: AtomicU64,
+    incoming_count: AtomicU64,
     closed: AtomicBool,
 }
 
@@ -63,15 +63,15 @@ impl Snapshots {
         limits: Limits,
     ) -> Result<(Self, Option<Loaded>), Error> {
         disk.create_dir(dir)?;
-        let mut found = None;
+        let mut newest = None;
         for path in disk.list(dir)?.iter().rev() {
             let extension = path.extension().and_then(|extension| extension.to_str());
             match extension {
                 Some(UNFINISHED) => disk.remove(path)?,
                 // An older snapshot that was not deleted before the process exited.
-                Some(FINISHED) if found.is_some() => disk.remove(path)?,
+                Some(FINISHED) if newest.is_some() => disk.remove(path)?,
                 Some(FINISHED) => match load(&*disk, path, limits) {
-                    Ok(loaded) => found = Some((path.clone(), loaded)),
+                    Ok(loaded) => newest = Some((path.clone(), loaded)),
                     // Not corruption: another build or a retry may be able to read it.
                     Err(
                         error @ (Error::Io(_) | Error::Format { .. } | Error::ClusterFormat { .. }),
@@ -83,7 +83,7 @@ impl Snapshots {
                 _ => {}
             }
         }
-        let published = found.as_ref().map(|(path, loaded)| Published {
+        let published = newest.as_ref().map(|(path, loaded)| Published {
             index: loaded.state.applied(),
             meta: Bytes::copy_from_slice(&loaded.meta),
             bytes: loaded.bytes,
@@ -96,10 +96,10 @@ impl Snapshots {
             limits,
             published: Mutex::new(published),
             publishing: Mutex::default(),
-            received: AtomicU64::default(),
+            incoming_count: AtomicU64::default(),
             closed: AtomicBool::default(),
         }));
-        Ok((snapshots, found.map(|(_, loaded)| loaded)))
+        Ok((snapshots, newest.map(|(_, loaded)| loaded)))
     }
 
     /// The newest published snapshot.
@@ -130,20 +130,20 @@ impl Snapshots {
     }
 
     /// A temporary path for the next snapshot from a peer.
-    pub(super) fn incoming(&self) -> PathBuf {
-        let number = self.0.received.fetch_add(1, Ordering::Relaxed);
+    pub(super) fn incoming_path(&self) -> PathBuf {
+        let number = self.0.incoming_count.fetch_add(1, Ordering::Relaxed);
         let name = format!("incoming-{number}.{UNFINISHED}");
         self.0.dir.join(name)
     }
 
     /// Creates a file and reserves `bytes` of space for it.
     pub(super) fn create(&self, path: &Path, bytes: u64) -> io::Result<FileWriter> {
-        self.clear(path)?;
+        self.remove_if_exists(path)?;
         let out = FileWriter::create(&*self.0.disk, path)?;
         out.claim(bytes)
     }
 
-    fn clear(&self, path: &Path) -> io::Result<()> {
+    fn remove_if_exists(&self, path: &Path) -> io::Result<()> {
         let disk = &*self.0.disk;
         if disk.list(&self.0.dir)?.iter().any(|found| found == path) {
             disk.remove(path)
@@ -179,7 +179,7 @@ impl Snapshots {
     }
 
     /// Describes a loaded snapshot as it will be once published.
-    pub(super) fn of_loaded(&self, loaded: &Loaded) -> Published {
+    pub(super) fn describe(&self, loaded: &Loaded) -> Published {
         let index = loaded.state.applied();
         Published {
             index,
@@ -261,7 +261,7 @@ impl Build {
 
     fn begin(&mut self, state: State) -> Result<Next, Error> {
         let path = self.unfinished();
-        self.snapshots.clear(&path)?;
+        self.snapshots.remove_if_exists(&path)?;
         let writer = PacedWriter::begin(&*self.snapshots.0.disk, &path, state, &self.meta)?;
         self.step = Step::Write(Box::new(writer));
         Ok(Next::Again)
@@ -345,7 +345,7 @@ mod tests {
     }
 
     /// A disk with a published snapshot of entry 5, and what it was published with.
-    fn published(seed: u64) -> (SimDisk, Snapshots, Inline) {
+    fn with_snapshot_5(seed: u64) -> (SimDisk, Snapshots, Inline) {
         let disk = disk(seed);
         let (snapshots, _) = open(&disk);
         let jobs = Inline::default();
@@ -356,7 +356,7 @@ mod tests {
 
     #[test]
     fn publish_is_monotone() {
-        let (disk, snapshots, jobs) = published(1);
+        let (disk, snapshots, jobs) = with_snapshot_5(1);
         let slower_build = build(&snapshots, &jobs, 7);
         // Writes, and does not publish yet.
         jobs.step_once();
@@ -378,18 +378,18 @@ mod tests {
     #[test]
     fn a_power_cut_at_any_time_leaves_one_that_was_published() {
         for operation in 0.. {
-            let (disk, snapshots, jobs) = published(operation);
+            let (disk, snapshots, jobs) = with_snapshot_5(operation);
             disk.fail_at(disk.operations() + operation, Fault::Refused);
             let outcome = build(&snapshots, &jobs, 6);
             jobs.run();
             let answered = outcome.lock().take().expect("a result");
-            disk.forgive();
+            disk.cancel_faults();
             disk.power_cut();
             drop(snapshots);
-            let found = open(&disk).1;
+            let loaded_index = open(&disk).1;
             match answered {
-                Ok(_) => assert_eq!(found, Some(6), "operation {operation}"),
-                Err(_) => assert!(matches!(found, Some(5 | 6)), "operation {operation}"),
+                Ok(_) => assert_eq!(loaded_index, Some(6), "operation {operation}"),
+                Err(_) => assert!(matches!(loaded_index, Some(5 | 6)), "operation {operation}"),
             }
             if answered.is_ok() && operation > 40 {
                 return;
@@ -399,7 +399,7 @@ mod tests {
 
     #[test]
     fn older_snapshots_are_deleted_at_startup() {
-        let (disk, snapshots, jobs) = published(1);
+        let (disk, snapshots, jobs) = with_snapshot_5(1);
         let older = disk.copy();
         build(&snapshots, &jobs, 7);
         jobs.run();
@@ -419,7 +419,7 @@ mod tests {
 
     #[test]
     fn an_unknown_snapshot_format_is_an_error() {
-        let (disk, snapshots, _) = published(1);
+        let (disk, snapshots, _) = with_snapshot_5(1);
         let path = snapshots.published().expect("there is one").path;
         // The number of the format follows eight bytes of magic.
         assert!(disk.flip(&path, 8, 2));
@@ -500,7 +500,7 @@ mod tests {
 
     #[test]
     fn a_damaged_snapshot_is_skipped() {
-        let (disk, snapshots, _) = published(1);
+        let (disk, snapshots, _) = with_snapshot_5(1);
         let path = snapshots.published().expect("there is one").path;
         assert!(disk.flip(&path, 30, 1));
         drop(snapshots);

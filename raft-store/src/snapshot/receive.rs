@@ -34,8 +34,7 @@ struct Shared {
 
 #[derive(Default)]
 struct State {
-    /// The number of bytes written so far.
-    have: u64,
+    written_bytes: u64,
     requests: VecDeque<Request>,
     cancelled: bool,
 }
@@ -66,7 +65,7 @@ impl Incoming {
         id: [u8; 32],
         bytes: u64,
     ) -> Result<Self, Error> {
-        let path = snapshots.incoming();
+        let path = snapshots.incoming_path();
         let shared = Arc::new(Shared {
             bytes,
             state: Mutex::default(),
@@ -74,8 +73,8 @@ impl Incoming {
         let job = Receive {
             snapshots: snapshots.clone(),
             shared: shared.clone(),
-            out: None,
-            failure: None,
+            file: None,
+            create_error: None,
             path,
             id,
             step: Step::Create,
@@ -92,9 +91,9 @@ impl Incoming {
         self.shared.bytes
     }
 
-    /// The number of bytes written so far, which is the offset of the next chunk.
-    pub(crate) fn have(&self) -> u64 {
-        self.shared.state.lock().have
+    /// The offset of the next chunk.
+    pub(crate) fn written_bytes(&self) -> u64 {
+        self.shared.state.lock().written_bytes
     }
 
     fn enqueue(&self, request: Request) {
@@ -148,9 +147,9 @@ struct Receive {
     snapshots: Snapshots,
     shared: Arc<Shared>,
     /// `None` after the transfer has failed or finished.
-    out: Option<FileWriter>,
+    file: Option<FileWriter>,
     /// The error from creating the file, kept for the first chunk.
-    failure: Option<Error>,
+    create_error: Option<Error>,
     path: PathBuf,
     id: [u8; 32],
     step: Step,
@@ -158,16 +157,16 @@ struct Receive {
 
 impl Receive {
     fn write(&mut self, offset: u64, chunk: &Bytes) -> Result<(), Error> {
-        let Some(out) = self.out.as_mut() else {
-            return Err(self.failure.take().unwrap_or(ENDED));
+        let Some(file) = self.file.as_mut() else {
+            return Err(self.create_error.take().unwrap_or(ENDED));
         };
-        if offset != out.at {
+        if offset != file.at {
             return Ok(());
         }
-        if out.at + chunk.len() as u64 > self.shared.bytes {
+        if file.at + chunk.len() as u64 > self.shared.bytes {
             return Err(Error::Content("more than was offered"));
         }
-        out.write_all(chunk)?;
+        file.write_all(chunk)?;
         Ok(())
     }
 
@@ -177,7 +176,7 @@ impl Receive {
         if loaded.hash != self.id || loaded.bytes != self.shared.bytes {
             return Err(Error::Content("another snapshot than was offered"));
         }
-        let published = self.snapshots.of_loaded(&loaded);
+        let published = self.snapshots.describe(&loaded);
         let published = self.snapshots.publish(&self.path, published)?;
         Ok(Received { loaded, published })
     }
@@ -195,20 +194,20 @@ impl Receive {
         };
         let result = self.clean_up_on_error(result);
         // The temporary file was renamed or deleted, so it needs no cleanup.
-        self.out = None;
+        self.file = None;
         let _ = sender.send(result);
         Next::Again
     }
 
     /// Deletes the file after an error, so the transfer must start again.
     fn clean_up_on_error<T>(&mut self, result: Result<T, Error>) -> Result<T, Error> {
-        if result.is_err() && self.out.take().is_some() {
+        if result.is_err() && self.file.take().is_some() {
             self.snapshots.remove(&self.path);
         }
         result
     }
 
-    fn begin(&mut self, request: Request) -> Next {
+    fn start_request(&mut self, request: Request) -> Next {
         match request {
             Request::Chunk {
                 offset,
@@ -222,8 +221,8 @@ impl Receive {
                 }
             }
             Request::Finish(sender) => {
-                let synced = match &mut self.out {
-                    Some(out) => out.flush().map_err(Error::Io),
+                let synced = match &mut self.file {
+                    Some(file) => file.flush().map_err(Error::Io),
                     None => Err(ENDED),
                 };
                 match self.clean_up_on_error(synced) {
@@ -232,7 +231,10 @@ impl Receive {
                 }
             }
         }
-        let took = self.out.as_mut().map(|out| std::mem::take(&mut out.took));
+        let took = self
+            .file
+            .as_mut()
+            .map(|file| std::mem::take(&mut file.took));
         Next::After(took.unwrap_or_default())
     }
 }
@@ -242,19 +244,19 @@ impl Job for Receive {
         match std::mem::replace(&mut self.step, Step::NextRequest) {
             Step::Create => {
                 match self.snapshots.create(&self.path, self.shared.bytes) {
-                    Ok(out) => self.out = Some(out),
+                    Ok(file) => self.file = Some(file),
                     Err(error) => {
                         self.snapshots.remove(&self.path);
-                        self.failure = Some(Error::Io(error));
+                        self.create_error = Some(Error::Io(error));
                     }
                 }
                 Next::Again
             }
             Step::Wrote(sender) => {
-                let have = self.out.as_ref().map_or(0, |out| out.at);
-                self.shared.state.lock().have = have;
+                let written_bytes = self.file.as_ref().map_or(0, |file| file.at);
+                self.shared.state.lock().written_bytes = written_bytes;
                 // The caller may have been cancelled.
-                let _ = sender.send(Ok(have));
+                let _ = sender.send(Ok(written_bytes));
                 Next::Again
             }
             Step::Synced(sender) => {
@@ -270,14 +272,14 @@ impl Job for Receive {
                 let mut state = self.shared.state.lock();
                 if state.cancelled {
                     drop(state);
-                    if self.out.take().is_some() {
+                    if self.file.take().is_some() {
                         self.snapshots.remove(&self.path);
                     }
                     return Next::Done;
                 }
                 let request = state.requests.pop_front();
                 drop(state);
-                request.map_or(Next::Wait(None), |request| self.begin(request))
+                request.map_or(Next::Wait(None), |request| self.start_request(request))
             }
         }
     }

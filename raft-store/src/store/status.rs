@@ -129,7 +129,7 @@ impl Store {
         let now = core.clock().now();
         let quorum = core.quorum_clock();
         // The lease also locks the state, so read it first: a recursive read lock can deadlock with a waiting writer.
-        let (lease, next_step) = (self.lease().state(), self.0.reconciler.next());
+        let (lease, next_step) = (self.lease().state(), self.0.reconciler.next_step_text());
         let state = self.state()?;
         let (prefixes, prefixes_complete) = state.usage(PREFIXES);
         let prefix = |(prefix, usage): (Bytes, crate::state::map::Usage)| Prefix {
@@ -172,7 +172,7 @@ impl Store {
         let rows = core.machine().members();
         let membership = core.membership();
         let leader = core.leader();
-        let seen = self.0.reconciler.seen();
+        let seen = self.0.reconciler.latest_view();
         let (matched, last) = (core.progress(), core.last().map_or(0, |last| last.index));
         let mut all = membership.members();
         all.extend(rows.iter().map(|(id, _)| id));

@@ -77,7 +77,7 @@ impl Network {
     pub fn set_loss(&self, from: MemberId, to: MemberId, writes_per_million: u32) {
         let mut world = self.0.lock();
         let route = world.route(from, to);
-        route.loss = writes_per_million;
+        route.loss_per_million = writes_per_million;
         route.faults += 1;
     }
 
@@ -90,7 +90,7 @@ impl Network {
     pub fn black_hole(&self, from: MemberId, to: MemberId) {
         let mut world = self.0.lock();
         let route = world.route(from, to);
-        route.hole = true;
+        route.is_black_hole = true;
         route.faults += 1;
     }
 
@@ -169,7 +169,7 @@ impl Network {
 
     /// Whether `from` reaches `to`, as far as the network is concerned.
     pub fn is_open(&self, from: MemberId, to: MemberId) -> bool {
-        !self.0.lock().route(from, to).hole
+        !self.0.lock().route(from, to).is_black_hole
     }
 }
 

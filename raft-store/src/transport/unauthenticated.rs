@@ -15,9 +15,9 @@ use crate::limits::{
 };
 
 /// Average interval between handshakes from one address.
-const STEP: Duration = Duration::from_micros(1_000_000 / HANDSHAKES_PER_SECOND);
+const ADDRESS_INTERVAL: Duration = Duration::from_micros(1_000_000 / HANDSHAKES_PER_SECOND);
 /// Average interval between handshakes from all unknown addresses together.
-const UNKNOWN_STEP: Duration = Duration::from_micros(1_000_000 / UNKNOWN_HANDSHAKES_PER_SECOND);
+const UNKNOWN_INTERVAL: Duration = Duration::from_micros(1_000_000 / UNKNOWN_HANDSHAKES_PER_SECOND);
 /// Allows a burst of one second's worth of handshakes.
 const BURST: Duration = Duration::from_secs(1);
 /// A handshake that the rate limit would delay for longer is refused.
@@ -33,14 +33,14 @@ pub(crate) struct Unauthenticated(Mutex<Table>);
 
 #[derive(Default)]
 struct Table {
-    next: u64,
+    next_number: u64,
     /// The connections by number, so oldest first.
     open: BTreeMap<u64, Entry>,
     /// Rate limiters by address.
     limiters: BTreeMap<IpAddr, RateLimiter>,
     unknown_limiter: RateLimiter,
-    /// Member addresses, oldest first.
-    members: VecDeque<IpAddr>,
+    /// Oldest first.
+    member_addresses: VecDeque<IpAddr>,
     closed: bool,
 }
 
@@ -53,15 +53,14 @@ impl RateLimiter {
         self.0.saturating_sub(now + BURST)
     }
 
-    fn take(&mut self, step: Duration, now: Duration) {
-        self.0 = now.max(self.0) + step;
+    fn take(&mut self, interval: Duration, now: Duration) {
+        self.0 = now.max(self.0) + interval;
     }
 }
 
 struct Entry {
     from: IpAddr,
-    /// Whether it comes from a member address.
-    member: bool,
+    from_member: bool,
     /// Whether its TLS ClientHello has arrived.
     sent_hello: bool,
     /// `None` while the task is being spawned.
@@ -114,11 +113,11 @@ impl Unauthenticated {
     pub(crate) fn add_member_address(&self, address: IpAddr) {
         let (mut table, address) = (self.0.lock(), origin(address));
         // Evict the least recently seen address.
-        table.members.retain(|known| *known != address);
-        if table.members.len() == MAX_MEMBER_ADDRESSES {
-            table.members.pop_front();
+        table.member_addresses.retain(|known| *known != address);
+        if table.member_addresses.len() == MAX_MEMBER_ADDRESSES {
+            table.member_addresses.pop_front();
         }
-        table.members.push_back(address);
+        table.member_addresses.push_back(address);
     }
 
     /// Reserves a handshake under the rate limits. Returns how long it must wait, or `None` if that would be too long.
@@ -129,7 +128,7 @@ impl Unauthenticated {
         }
         let mut own = table.limiters.get(&from).copied().unwrap_or_default();
         let mut wait = own.wait(now);
-        let is_unknown = !table.members.contains(&from);
+        let is_unknown = !table.member_addresses.contains(&from);
         if is_unknown {
             wait = wait.max(table.unknown_limiter.wait(now));
         }
@@ -137,9 +136,9 @@ impl Unauthenticated {
             return None;
         }
         if is_unknown {
-            table.unknown_limiter.take(UNKNOWN_STEP, now);
+            table.unknown_limiter.take(UNKNOWN_INTERVAL, now);
         }
-        own.take(STEP, now);
+        own.take(ADDRESS_INTERVAL, now);
         table.limiters.insert(from, own);
         Some(wait)
     }
@@ -193,11 +192,11 @@ impl Table {
         while self.open.len() >= UNFINISHED {
             displaced.extend(self.displace(|_| true));
         }
-        let number = self.next;
-        self.next += 1;
+        let number = self.next_number;
+        self.next_number += 1;
         let entry = Entry {
             from,
-            member: self.members.contains(&from),
+            from_member: self.member_addresses.contains(&from),
             sent_hello: false,
             task: None,
         };
@@ -219,7 +218,8 @@ impl Table {
     /// Removes a connection, preferring unknown addresses, then those that have sent no ClientHello, then the oldest.
     fn displace(&mut self, among: impl Fn(&Entry) -> bool) -> Option<Entry> {
         let open = self.open.iter().filter(|(_, entry)| among(entry));
-        let rank = |(number, entry): &(&u64, &Entry)| (entry.member, entry.sent_hello, **number);
+        let rank =
+            |(number, entry): &(&u64, &Entry)| (entry.from_member, entry.sent_hello, **number);
         let number = *open.min_by_key(rank)?.0;
         self.open.remove(&number)
     }
@@ -229,7 +229,7 @@ impl Table {
 mod tests {
     use super::*;
 
-    /// Registers a connection whose task never finishes.
+    /// Registers a connection whose task never finishes. Returns its number, its task, and how many connections it displaced.
     fn begin(
         connections: &Unauthenticated,
         address: &str,
@@ -274,18 +274,18 @@ mod tests {
     fn handshakes_of_an_address_take_turns() {
         let connections = Unauthenticated::default();
         let (flood, other) = ("10.0.0.1:1", "10.0.0.2:1");
-        let turn = |address: &str, now| {
+        let reserve = |address: &str, now| {
             connections.reserve_handshake(address.parse().expect("an address"), now)
         };
         let (mut admitted, mut refused) = (Vec::new(), 0);
         for at in 0..10_000 {
             let now = Duration::from_millis(at);
-            match turn(flood, now) {
+            match reserve(flood, now) {
                 Some(wait) => admitted.push(now + wait),
                 None => refused += 1,
             }
             if at % 100 == 0 {
-                assert_eq!(turn(other, now), Some(Duration::ZERO), "{at}");
+                assert_eq!(reserve(other, now), Some(Duration::ZERO), "{at}");
             }
         }
         assert!(admitted.is_sorted() && refused > 9_000);
@@ -298,7 +298,10 @@ mod tests {
             let count = within(second, second + 1);
             assert!(count.abs_diff(HANDSHAKES_PER_SECOND) <= 1, "{count}");
         }
-        assert_eq!(turn(flood, Duration::from_secs(20)), Some(Duration::ZERO));
+        assert_eq!(
+            reserve(flood, Duration::from_secs(20)),
+            Some(Duration::ZERO)
+        );
     }
 
     /// A distinct address for each number.
@@ -311,7 +314,7 @@ mod tests {
     fn unknown_addresses_share_a_rate_limit_that_spares_members() {
         let connections = Unauthenticated::default();
         let member: SocketAddr = "192.0.2.1:1".parse().expect("an address");
-        let (mut admitted, mut turns_of_member) = (0, 0);
+        let (mut admitted, mut member_handshakes) = (0, 0);
         for number in 0..100_000_u32 {
             // Ten a millisecond, each from somewhere else.
             let now = Duration::from_micros(u64::from(number) * 100);
@@ -329,7 +332,7 @@ mod tests {
                     connections.reserve_handshake(member, now),
                     Some(Duration::ZERO)
                 );
-                turns_of_member += 1;
+                member_handshakes += 1;
             }
         }
         // Ten seconds at the rate limit, plus one second of burst and one of waiting.
@@ -338,7 +341,7 @@ mod tests {
             "{admitted}"
         );
         assert!(admitted >= 10 * UNKNOWN_HANDSHAKES_PER_SECOND, "{admitted}");
-        assert_eq!(turns_of_member, 49);
+        assert_eq!(member_handshakes, 49);
         assert!(connections.0.lock().limiters.len() <= SWEEP_AT);
     }
 
@@ -360,7 +363,10 @@ mod tests {
         for number in 0..1_000 {
             connections.add_member_address(host(number).ip());
         }
-        assert_eq!(connections.0.lock().members.len(), MAX_MEMBER_ADDRESSES);
+        assert_eq!(
+            connections.0.lock().member_addresses.len(),
+            MAX_MEMBER_ADDRESSES
+        );
     }
 
     /// Unregisters a connection when dropped, as the real task does.

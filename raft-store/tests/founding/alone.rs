@@ -4,9 +4,8 @@
 //! `belonging()` reports a member's cluster, what it waits for, and the `other` cluster if the record names a different
 //! one.
 //!
-//! The row's founder becomes `NOBODY` when founding is complete. The leader checks the row once a minute, hence the
-//! waits of 61 seconds. The numbers passed to `disk` and, as the last argument, to `Member`'s constructors are random
-//! seeds. `disk.forgive()` cancels pending disk faults.
+//! The row's founder becomes `NOBODY` when founding is complete. The leader checks the row once a minute, hence the waits of
+//! 61 seconds. The numbers passed to `disk` and, as the last argument, to `Member`'s constructors are random seeds.
 
 use std::time::Duration;
 
@@ -36,8 +35,8 @@ async fn a_power_cut_at_each_write_of_founding_leaves_one_cluster_to_be_founded(
             let _ = member.store.ready(deadline_in(5)).await;
             member.kill();
         }
-        let done = disk.operations() <= operation;
-        disk.forgive();
+        let fault_not_reached = disk.operations() <= operation;
+        disk.cancel_faults();
         disk.power_cut();
         let before = record.row();
         let member = Member::ready(&disk, &record, "member", 2).await;
@@ -48,7 +47,7 @@ async fn a_power_cut_at_each_write_of_founding_leaves_one_cluster_to_be_founded(
         }
         assert_eq!(record.created(), 1, "operation {operation}");
         member.put("key", "value").await;
-        if done {
+        if fault_not_reached {
             assert!(operation > 20, "founding writes: {operation}");
             return;
         }

@@ -4,7 +4,6 @@
 //! The *founding record* is one row outside the store that names the cluster, so that only one member founds it. An
 //! *incarnation* numbers a process of a member and serves as its fencing token; the keys that a dead one owned are
 //! *orphaned*. The numbers passed to `disk` and, as the last argument, to `Member`'s constructors are random seeds.
-//! `disk.forgive()` cancels pending disk faults.
 
 use std::path::Path;
 
@@ -39,14 +38,15 @@ async fn restore_into(
     into: &str,
     replaces: Option<ClusterId>,
 ) -> Result<RecoveredCluster, OfflineError> {
-    restore_at(disk, record, into, (replaces, Date(1))).await
+    restore_at(disk, record, into, replaces, Date(1)).await
 }
 
 async fn restore_at(
     disk: &SimDisk,
     record: &Record,
     into: &str,
-    (replaces, date): (Option<ClusterId>, Date),
+    replaces: Option<ClusterId>,
+    date: Date,
 ) -> Result<RecoveredCluster, OfflineError> {
     let (parts, _gate) = parts(disk, record, 9);
     let file = Path::new("saved/one");
@@ -188,13 +188,13 @@ async fn a_power_cut_at_each_write_of_recover_loses_nothing() {
         record.set(row);
         disk.fail_at(operation, Fault::PowerCut);
         let interrupted = recover_into(&disk, &record, "new", operation).await;
-        let done = disk.operations() <= operation;
+        let fault_not_reached = disk.operations() <= operation;
         assert_eq!(
             interrupted.is_ok(),
             record.row() != row,
             "operation {operation}"
         );
-        disk.forgive();
+        disk.cancel_faults();
         disk.power_cut();
         if let Some(member) = try_start(&disk, &record, "new").await {
             member.assert_has_keys(0..200);
@@ -212,7 +212,7 @@ async fn a_power_cut_at_each_write_of_recover_loses_nothing() {
             member.assert_has_keys(0..200);
             member.kill();
         }
-        if done {
+        if fault_not_reached {
             assert!(interrupted.is_ok() && operation > 20, "{operation}");
             return;
         }
@@ -292,10 +292,11 @@ async fn what_is_restored_twice_counts_on() {
     let saved = member.store.save_snapshot(Path::new("saved/one")).await;
     saved.expect("saved");
     let disk = member.kill();
+    // The previous cluster's next log index, which is above all its incarnations, and its revision.
     let mut highest = (0, 0);
     for (turn, seconds) in [1_800_000_000, 1_800_000_060].into_iter().enumerate() {
         let (into, old) = (format!("new/{turn}"), record.row().map(|row| row.uuid));
-        let recovered = restore_at(&disk, &record, &into, (old, Date(seconds))).await;
+        let recovered = restore_at(&disk, &record, &into, old, Date(seconds)).await;
         recovered.expect("restored");
         let member = Member::ready(&disk, &record, &into, 10 + turn as u64).await;
         let run = member.incarnation().0;
@@ -338,9 +339,9 @@ async fn a_save_that_fails_leaves_no_file_that_could_be_restored() {
         let first = disk.operations();
         disk.fail_at(first + operation, Fault::PowerCut);
         let saved = member.store.save_snapshot(Path::new("saved/one")).await;
-        let done = disk.operations() <= first + operation;
+        let fault_not_reached = disk.operations() <= first + operation;
         member.kill();
-        disk.forgive();
+        disk.cancel_faults();
         disk.power_cut();
         let restored = restore_into(&disk, &Record::default(), "new", None).await;
         match saved {
@@ -350,7 +351,7 @@ async fn a_save_that_fails_leaves_no_file_that_could_be_restored() {
                 assert!(restored.is_err() || restored.is_ok_and(|recovered| recovered.keys == 5))
             }
         }
-        if done {
+        if fault_not_reached {
             assert!(operation > 3);
             return;
         }

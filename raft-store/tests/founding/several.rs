@@ -64,7 +64,7 @@ impl World {
         let (mut parts, gate) = with_transport(&machine.disk, &self.record, self.seed, transport);
         let stream = match machine.starts {
             0 => machine.stream.clone(),
-            life => format!("{}/{life}", machine.stream),
+            start_count => format!("{}/{start_count}", machine.stream),
         };
         parts.random = Arc::new(Seeded::new(self.seed, &stream));
         let fixed: Box<dyn Discovery> = Box::new(Fixed(self.addresses.clone()));
@@ -184,7 +184,7 @@ fn voters_seen(member: &Member) -> usize {
     let status = member.store.status();
     let members = status.map(|status| status.members).unwrap_or_default();
     let votes = |role| matches!(role, Role::Leader | Role::Voter);
-    members.iter().filter(|one| votes(one.role)).count()
+    members.iter().filter(|entry| votes(entry.role)).count()
 }
 
 /// Waits until some member reports `count` voters.
@@ -262,8 +262,8 @@ async fn an_old_backup_is_found_out() {
         let id = machines[index].id(seed);
         let barred = |member: &Member| {
             let members = member.store.status().expect("open").members;
-            let seen = members.into_iter().find(|one| one.member == id);
-            seen.and_then(|one| one.seen)
+            let seen = members.into_iter().find(|entry| entry.member == id);
+            seen.and_then(|entry| entry.seen)
                 .is_some_and(|seen| seen.barred)
         };
         assert!(members.iter().any(barred), "seed {seed}");
@@ -274,8 +274,12 @@ async fn an_old_backup_is_found_out() {
         sleep(Duration::from_secs(15)).await;
         for member in &members {
             let status = member.store.status().expect("open");
-            let role = status.members.iter().find(|one| one.member == id);
-            assert_eq!(role.map(|one| one.role), Some(Role::Removed), "seed {seed}");
+            let role = status.members.iter().find(|entry| entry.member == id);
+            assert_eq!(
+                role.map(|entry| entry.role),
+                Some(Role::Removed),
+                "seed {seed}"
+            );
         }
     }
 }
@@ -309,22 +313,22 @@ async fn a_leader_without_a_quorum_says_so_at_once() {
 #[tokio::test(start_paused = true)]
 async fn the_address_of_another_cluster_leads_nobody_astray() {
     let (world, mut machines) = World::new(60, 6);
-    let (mut one, mut other) = (machines.split_off(3), machines);
-    let first_members = world.start_all(&mut one).await;
+    let (mut first_machines, mut second_machines) = (machines.split_off(3), machines);
+    let first_members = world.start_all(&mut first_machines).await;
     all_ready(&first_members, 60).await;
     // A second cluster with its own founding record.
     let second = World {
         seed: world.seed,
         network: world.network.clone(),
         record: Record::default(),
-        addresses: other
+        addresses: second_machines
             .iter()
             .map(|machine| machine.address.clone())
             .collect(),
     };
-    let second_members = second.start_all(&mut other).await;
+    let second_members = second.start_all(&mut second_machines).await;
     all_ready(&second_members, 60).await;
-    let both = World {
+    let second_knowing_all = World {
         addresses: world.addresses.clone(),
         ..second
     };
@@ -337,12 +341,12 @@ async fn the_address_of_another_cluster_leads_nobody_astray() {
     );
     assert_ne!(clusters(&first_members), clusters(&second_members));
     // Swap two addresses between the clusters, and restart all members with the addresses of both.
-    let swapped = one[0].address.clone();
-    one[0].address = other[0].address.clone();
-    other[0].address = swapped;
+    let swapped = first_machines[0].address.clone();
+    first_machines[0].address = second_machines[0].address.clone();
+    second_machines[0].address = swapped;
     for (world, machines, members) in [
-        (&world, &mut one, first_members),
-        (&both, &mut other, second_members),
+        (&world, &mut first_machines, first_members),
+        (&second_knowing_all, &mut second_machines, second_members),
     ] {
         let before = clusters(&members);
         for (machine, member) in machines.iter().zip(members) {

@@ -15,7 +15,7 @@ const CONTROL: &str = "RAFT_STORE_KVCTL";
 
 /// Where members run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Ground {
+pub enum NetworkMode {
     /// Each in a network namespace of its own, so that links can be cut.
     Namespaces,
     /// All on loopback: they can be killed and stopped only.
@@ -24,9 +24,9 @@ pub enum Ground {
 
 /// Re-executes this binary, with the arguments that it needs to reach [`daemon_if_asked`].
 #[derive(Debug, Clone, Copy)]
-pub struct Again(pub &'static [&'static str]);
+pub struct Launcher(pub &'static [&'static str]);
 
-impl Again {
+impl Launcher {
     /// The whole command line.
     pub fn words(self) -> Vec<String> {
         let program = std::env::current_exe().expect("it runs");
@@ -142,9 +142,9 @@ pub fn command(words: &[String], seconds: u64) -> Command {
 
 /// Re-executes the program in a cell, with a time limit of `seconds`. Returns only inside the cell,
 /// or if none can be created.
-pub fn enter(words: &[String], seconds: u64) -> Ground {
+pub fn enter(words: &[String], seconds: u64) -> NetworkMode {
     if inside() {
-        return Ground::Namespaces;
+        return NetworkMode::Namespaces;
     }
     match possible() {
         Ok(()) => {
@@ -154,7 +154,7 @@ pub fn enter(words: &[String], seconds: u64) -> Ground {
         Err(reason) => eprintln!("no network namespaces here, so no link is cut: {reason}"),
     }
     exit_after(seconds);
-    Ground::Loopback
+    NetworkMode::Loopback
 }
 
 /// Whether this process runs in a cell. If so, starts the cell's time limit.

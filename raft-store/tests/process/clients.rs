@@ -26,35 +26,33 @@ const MAX_OPERATIONS_PER_CONNECTION: u64 = 60;
 /// The number of attempts at each final read, after all faults are healed.
 const READ_TRIES: u32 = 20;
 
-/// The settings that all clients share.
 #[derive(Clone)]
-pub struct Work {
+pub struct ClientSettings {
     pub targets: Targets,
     pub seed: u64,
     pub began: Instant,
-    /// How long an answer may take.
-    pub limit: Duration,
-    pub end: Arc<AtomicBool>,
+    pub answer_timeout: Duration,
+    pub should_stop: Arc<AtomicBool>,
 }
 
 struct Worker {
-    work: Work,
+    settings: ClientSettings,
     number: usize,
     random: Seeded,
     /// The connection, and the number of operations left on it.
     connection: Option<(Client, u64)>,
     /// The last seen revision of each key, or 0 if the key was absent.
-    seen: BTreeMap<String, u64>,
-    written: u64,
-    done: Vec<Operation>,
+    last_revisions: BTreeMap<String, u64>,
+    put_count: u64,
+    operations: Vec<Operation>,
 }
 
 /// Starts the client threads. Each returns its operations.
-pub fn start(work: &Work, clients: usize) -> Vec<JoinHandle<Vec<Operation>>> {
+pub fn start(settings: &ClientSettings, clients: usize) -> Vec<JoinHandle<Vec<Operation>>> {
     let numbers = 0..clients;
     let start = |number| {
-        let random = Seeded::new(work.seed, &format!("client/{number}"));
-        let worker = Worker::new(work, number, random);
+        let random = Seeded::new(settings.seed, &format!("client/{number}"));
+        let worker = Worker::new(settings, number, random);
         std::thread::spawn(move || worker.run())
     };
     numbers.map(start).collect()
@@ -63,7 +61,7 @@ pub fn start(work: &Work, clients: usize) -> Vec<JoinHandle<Vec<Operation>>> {
 /// Reads every key at every member, with one client per member. Returns the reads and the number
 /// that were never answered, which leave a key's final state unknown.
 pub fn read_all(
-    work: &Work,
+    settings: &ClientSettings,
     operations: &[Operation],
     first_client: usize,
 ) -> (Vec<Operation>, usize) {
@@ -71,38 +69,38 @@ pub fn read_all(
         .iter()
         .map(|operation| operation.key.clone())
         .collect();
-    let targets = work.targets.lock().expect("not poisoned").clone();
+    let targets = settings.targets.lock().expect("not poisoned").clone();
     let readers = targets.into_iter().enumerate().map(|(index, address)| {
-        let mut worker = Worker::new(work, first_client + index, Seeded::new(0, "none"));
+        let mut worker = Worker::new(settings, first_client + index, Seeded::new(0, "none"));
         let keys = keys.clone();
         std::thread::spawn(move || {
             let unanswered = keys
                 .into_iter()
                 .filter(|key| !worker.read_with_retries(address, key))
                 .count();
-            (worker.done, unanswered)
+            (worker.operations, unanswered)
         })
     });
     let readers: Vec<_> = readers.collect();
     let (mut reads, mut unanswered) = (Vec::new(), 0);
     for reader in readers {
-        let (done, missing) = reader.join().expect("it does not panic");
-        reads.extend(done);
+        let (operations, missing) = reader.join().expect("it does not panic");
+        reads.extend(operations);
         unanswered += missing;
     }
     (reads, unanswered)
 }
 
 impl Worker {
-    fn new(work: &Work, number: usize, random: Seeded) -> Self {
+    fn new(settings: &ClientSettings, number: usize, random: Seeded) -> Self {
         Self {
             random,
-            work: work.clone(),
+            settings: settings.clone(),
             number,
             connection: None,
-            seen: BTreeMap::new(),
-            written: 0,
-            done: Vec::new(),
+            last_revisions: BTreeMap::new(),
+            put_count: 0,
+            operations: Vec::new(),
         }
     }
 
@@ -110,12 +108,12 @@ impl Worker {
     fn read_with_retries(&mut self, address: SocketAddr, key: &str) -> bool {
         for _ in 0..READ_TRIES {
             if self.connection.is_none() {
-                let client = Client::connect(address, self.work.limit);
+                let client = Client::connect(address, self.settings.answer_timeout);
                 self.connection = client.ok().map(|client| (client, u64::MAX));
             }
-            let before = self.done.len();
+            let before = self.operations.len();
             self.operate(Kind::Get, key.to_owned());
-            let read = self.done[before..].first();
+            let read = self.operations[before..].first();
             if read.is_some_and(|read| matches!(read.outcome, Outcome::Value(..) | Outcome::None)) {
                 return true;
             }
@@ -125,39 +123,39 @@ impl Worker {
     }
 
     fn run(mut self) -> Vec<Operation> {
-        while !self.work.end.load(Ordering::Relaxed) {
-            if !self.connected() {
+        while !self.settings.should_stop.load(Ordering::Relaxed) {
+            if !self.ensure_connected() {
                 std::thread::sleep(Duration::from_millis(50));
                 continue;
             }
-            let generation = self.work.began.elapsed().as_secs() / KEY_LIFE.as_secs();
+            let generation = self.settings.began.elapsed().as_secs() / KEY_LIFE.as_secs();
             let key = format!("k{}/{generation}", self.random.below(KEYS));
-            let kind = self.kind(&key);
+            let kind = self.draw_kind(&key);
             self.operate(kind, key);
             let pause = self.random.below(MAX_PAUSE.as_micros() as u64);
             std::thread::sleep(Duration::from_micros(pause));
         }
-        self.done
+        self.operations
     }
 
-    fn connected(&mut self) -> bool {
+    fn ensure_connected(&mut self) -> bool {
         if matches!(self.connection, Some((_, left)) if left > 0) {
             return true;
         }
-        let targets = self.work.targets.lock().expect("not poisoned").clone();
+        let targets = self.settings.targets.lock().expect("not poisoned").clone();
         let Some(last) = (targets.len() as u64).checked_sub(1) else {
             return false;
         };
         let address = targets[self.random.below(last + 1) as usize];
         let budget = 1 + self.random.below(MAX_OPERATIONS_PER_CONNECTION);
-        self.connection = Client::connect(address, self.work.limit)
+        self.connection = Client::connect(address, self.settings.answer_timeout)
             .ok()
             .map(|client| (client, budget));
         self.connection.is_some()
     }
 
-    fn kind(&self, key: &str) -> Kind {
-        let known = self.seen.get(key).copied();
+    fn draw_kind(&self, key: &str) -> Kind {
+        let known = self.last_revisions.get(key).copied();
         match (self.random.below(100), known) {
             (0..=4, Some(1..)) => Kind::DeleteIf,
             (0..=49, Some(_)) => Kind::PutIf,
@@ -173,12 +171,12 @@ impl Worker {
         *left -= 1;
         let expected = match kind {
             Kind::Get | Kind::Put => 0,
-            Kind::PutIf | Kind::DeleteIf => self.seen.get(&key).copied().unwrap_or(0),
+            Kind::PutIf | Kind::DeleteIf => self.last_revisions.get(&key).copied().unwrap_or(0),
         };
         let mut value = String::new();
         if matches!(kind, Kind::Put | Kind::PutIf) {
-            self.written += 1;
-            value = format!("c{}-{}", self.number, self.written);
+            self.put_count += 1;
+            value = format!("c{}-{}", self.number, self.put_count);
         }
         let request = match kind {
             Kind::Get => format!("get {key}"),
@@ -186,7 +184,7 @@ impl Worker {
             Kind::PutIf => format!("put-if {key} {expected} {value}"),
             Kind::DeleteIf => format!("delete {key} {expected}"),
         };
-        let began = self.work.began;
+        let began = self.settings.began;
         let now = || began.elapsed().as_nanos() as u64;
         let call = now();
         let answer = client.ask(&request);
@@ -197,11 +195,13 @@ impl Worker {
             Err(Failed::NoAnswer) => Outcome::Unknown,
         };
         match (&outcome, &answer) {
-            (Outcome::Value(revision, _), _) => self.seen.insert(key.clone(), *revision),
-            (Outcome::Written(_), _) if kind == Kind::DeleteIf => self.seen.insert(key.clone(), 0),
-            (Outcome::Written(revision), _) => self.seen.insert(key.clone(), *revision),
-            (Outcome::None, _) => self.seen.insert(key.clone(), 0),
-            (Outcome::Conflict, _) => self.seen.remove(&key),
+            (Outcome::Value(revision, _), _) => self.last_revisions.insert(key.clone(), *revision),
+            (Outcome::Written(_), _) if kind == Kind::DeleteIf => {
+                self.last_revisions.insert(key.clone(), 0)
+            }
+            (Outcome::Written(revision), _) => self.last_revisions.insert(key.clone(), *revision),
+            (Outcome::None, _) => self.last_revisions.insert(key.clone(), 0),
+            (Outcome::Conflict, _) => self.last_revisions.remove(&key),
             // The member may fail the next operation too, so pick one again.
             (Outcome::Unknown | Outcome::Failed, _) => {
                 self.connection = None;
@@ -209,7 +209,7 @@ impl Worker {
             }
         };
         let client = self.number;
-        self.done.push(Operation {
+        self.operations.push(Operation {
             client,
             key,
             kind,

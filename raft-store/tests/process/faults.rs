@@ -1,14 +1,14 @@
 //! Injects faults while the clients work.
 //!
 //! `World` holds the members, which are real daemon processes, and the links between them. Links can be cut only if
-//! each member has its own network namespace (`Ground::Namespaces`).
+//! each member has its own network namespace (`NetworkMode::Namespaces`).
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use raft_store::random::{Random, Seeded};
 
-use super::cell::Ground;
+use super::cell::NetworkMode;
 use super::scale;
 use super::world::World;
 
@@ -108,7 +108,7 @@ pub fn supervise_for(world: &mut World, time: Duration) {
 
 fn draw(world: &World, random: &Seeded) -> Fault {
     let members = world.members.len();
-    let links = world.net.ground() == Ground::Namespaces && members > 1;
+    let links = world.net.mode() == NetworkMode::Namespaces && members > 1;
     let kinds = match random.below(10) {
         0..5 if links => LINK_FAULTS,
         5..7 if members > 1 => MEMBERSHIP_FAULTS,
@@ -149,7 +149,7 @@ fn inject(world: &mut World, fault: Fault, random: &Seeded, duration: Duration) 
         Fault::DeafLeader => world.cut(others(leader).map(|from| (from, leader))),
         Fault::MuteLeader => world.cut(others(leader).map(|to| (leader, to))),
         Fault::Partial => world.cut([(members[0], members[1]), (members[1], members[0])]),
-        Fault::Loss => world.lose(members[0], 33),
+        Fault::Loss => world.set_packet_loss(members[0], 33),
         Fault::Flap => return flap(world, members[0], duration, random),
         // Even at the largest clock difference, members accept each other's certificates.
         Fault::StepClock => {
@@ -158,7 +158,7 @@ fn inject(world: &mut World, fault: Fault, random: &Seeded, duration: Duration) 
         }
         Fault::RollingRestart => return members.iter().for_each(|member| restart(world, *member)),
         Fault::Join => {
-            let number = world.newest + 1;
+            let number = world.highest_number + 1;
             world.add(number);
             world.start(number);
         }

@@ -1,13 +1,12 @@
 //! Many empty members that start at once must always form exactly one cluster.
 //!
-//! `World` holds the members, which are real daemon processes numbered from 1. `Again` starts this binary again as a
-//! daemon, and `Ground` selects network namespaces or loopback.
+//! `World` holds the members, which are real daemon processes numbered from 1.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use super::Directory;
-use super::cell::{Again, Ground};
+use super::cell::{Launcher, NetworkMode};
 use super::client::{self, field};
 use super::net::Net;
 use super::run::ANSWER_TIMEOUT;
@@ -18,13 +17,13 @@ use super::world::World;
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Starts `members` empty members at once, `rounds` times. Returns the violations.
-pub fn run(members: usize, rounds: usize, ground: Ground, again: Again) -> Vec<String> {
-    let mut net = Net::new(ground);
+pub fn run(members: usize, rounds: usize, mode: NetworkMode, launcher: Launcher) -> Vec<String> {
+    let mut net = Net::new(mode);
     let (mut times, mut problems) = (Times::default(), Vec::new());
     for round in 1..=rounds {
         let directory = Directory::new(&format!("founders-{round}"));
-        let mut world = World::new(net, again, directory.0.clone());
-        world.first = members;
+        let mut world = World::new(net, launcher, directory.0.clone());
+        world.seed_members = members;
         (1..=members).for_each(|number| world.add(number));
         let began = Instant::now();
         world.start_all();

@@ -17,7 +17,7 @@ pub struct Situation {
 
 impl Situation {
     /// Whether these are a majority of the voters and all reach each other.
-    fn serves(&self, set: &[usize]) -> bool {
+    fn is_connected_majority(&self, set: &[usize]) -> bool {
         let voters = set.iter().filter(|member| self.voters.contains(member));
         let majority = voters.count() * 2 > self.voters.len();
         let connected = |from: &usize| set.iter().all(|to| self.links.contains(&(*from, *to)));
@@ -35,18 +35,18 @@ impl Situation {
 
     /// Whether a voter that `member` cannot reach has a majority of its own. That voter may be the
     /// leader, and lease renewals are not relayed.
-    fn is_led_without(&self, member: usize) -> bool {
-        let leads = |voter: &usize| {
+    fn may_have_unreachable_leader(&self, member: usize) -> bool {
+        let may_lead = |voter: &usize| {
             let follows =
                 |other: &&usize| self.up.contains(other) && self.reach_each_other(*voter, **other);
             let followers = self.voters.iter().filter(follows).count();
             self.up.contains(voter) && followers * 2 > self.voters.len()
         };
-        let mut apart = self
+        let mut unreachable = self
             .voters
             .iter()
             .filter(|voter| **voter != member && !self.reach_each_other(**voter, member));
-        apart.any(leads)
+        unreachable.any(may_lead)
     }
 }
 
@@ -61,7 +61,7 @@ pub struct Gap {
 
 /// Whether `member` was mutually connected with the same majority for the whole period, and could
 /// reach every possible leader.
-pub fn was_served(member: usize, (from, to): (u64, u64), situations: &[Situation]) -> bool {
+pub fn stayed_connected(member: usize, (from, to): (u64, u64), situations: &[Situation]) -> bool {
     let first = situations
         .partition_point(|situation| situation.at <= from)
         .saturating_sub(1);
@@ -75,11 +75,17 @@ pub fn was_served(member: usize, (from, to): (u64, u64), situations: &[Situation
     let mut sets = subsets(&voters)
         .into_iter()
         .filter(|set| set.contains(&member));
-    let begun = within.first().is_some_and(|first| first.at <= from);
-    let together = !within
+    let covers_start = within.first().is_some_and(|first| first.at <= from);
+    let reaches_leaders = !within
         .iter()
-        .any(|situation| situation.is_led_without(member));
-    begun && together && sets.any(|set| within.iter().all(|situation| situation.serves(&set)))
+        .any(|situation| situation.may_have_unreachable_leader(member));
+    covers_start
+        && reaches_leaders
+        && sets.any(|set| {
+            within
+                .iter()
+                .all(|situation| situation.is_connected_majority(&set))
+        })
 }
 
 fn subsets(of: &BTreeSet<usize>) -> Vec<Vec<usize>> {
@@ -105,14 +111,14 @@ pub fn gaps(commits: &[u64], situations: &[Situation], end: u64) -> Vec<Gap> {
         .zip(ends)
         .filter(|(from, to)| to.saturating_sub(*from) > 500_000_000);
     let mut found: Vec<Gap> = pauses
-        .filter_map(|(from, to)| longest(from, to, situations))
+        .filter_map(|(from, to)| longest_gap(from, to, situations))
         .collect();
     found.sort_by_key(|gap| std::cmp::Reverse(gap.length));
     found
 }
 
 /// The longest time within a pause that one majority was mutually connected.
-fn longest(from: u64, to: u64, situations: &[Situation]) -> Option<Gap> {
+fn longest_gap(from: u64, to: u64, situations: &[Situation]) -> Option<Gap> {
     let first = situations
         .partition_point(|situation| situation.at <= from)
         .saturating_sub(1);
@@ -127,7 +133,7 @@ fn longest(from: u64, to: u64, situations: &[Situation]) -> Option<Gap> {
         let mut since = None;
         for (at, situation) in within.iter().enumerate() {
             let until = within.get(at + 1).map_or(to, |next| next.at).min(to);
-            if !situation.serves(&majority) {
+            if !situation.is_connected_majority(&majority) {
                 since = None;
                 continue;
             }
@@ -190,25 +196,28 @@ mod tests {
             situation(20, &all, &[(1, 2), (2, 1), (1, 3), (3, 1)]),
             situation(30, &all, &[]),
         ];
-        let served =
-            |member, from, to| was_served(member, (from * SECOND, to * SECOND), &situations);
+        let connected =
+            |member, from, to| stayed_connected(member, (from * SECOND, to * SECOND), &situations);
         assert!(
-            served(1, 2, 19) && served(3, 2, 19),
+            connected(1, 2, 19) && connected(3, 2, 19),
             "the leader may have gone"
         );
-        assert!(!served(2, 2, 12), "it was down");
-        assert!(!served(1, 12, 22), "it was cut off");
-        assert!(served(2, 21, 40) && !served(1, 21, 40));
-        assert!(!served(3, 15, 25), "with one majority, then with another");
-        assert!(served(1, 30, 40));
+        assert!(!connected(2, 2, 12), "it was down");
+        assert!(!connected(1, 12, 22), "it was cut off");
+        assert!(connected(2, 21, 40) && !connected(1, 21, 40));
+        assert!(
+            !connected(3, 15, 25),
+            "with one majority, then with another"
+        );
+        assert!(connected(1, 30, 40));
         // Two do not reach each other: the third may follow either.
-        let apart = [situation(0, &all, &[(1, 2), (2, 1)])];
-        let served = |member| was_served(member, (SECOND, 9 * SECOND), &apart);
-        assert!(!served(1) && !served(2) && served(3));
+        let partial_cut = [situation(0, &all, &[(1, 2), (2, 1)])];
+        let connected = |member| stayed_connected(member, (SECOND, 9 * SECOND), &partial_cut);
+        assert!(!connected(1) && !connected(2) && connected(3));
         // A learner needs a majority of the voters beside it.
         let learner = [situation(0, &[1, 2, 4], &[]), situation(5, &[1, 4], &[])];
-        assert!(was_served(4, (SECOND, 4 * SECOND), &learner));
-        assert!(!was_served(4, (SECOND, 6 * SECOND), &learner));
+        assert!(stayed_connected(4, (SECOND, 4 * SECOND), &learner));
+        assert!(!stayed_connected(4, (SECOND, 6 * SECOND), &learner));
     }
 
     #[test]

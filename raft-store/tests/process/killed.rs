@@ -1,8 +1,7 @@
 //! Measures the time to the next commit after killing the leader, transferring leadership, or
 //! killing all members.
 //!
-//! `World` holds the members, which are real daemon processes numbered from 1. `Again` starts this binary again as a
-//! daemon, and `Ground` selects network namespaces or loopback.
+//! `World` holds the members, which are real daemon processes numbered from 1.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -11,7 +10,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use super::Directory;
-use super::cell::{Again, Ground};
+use super::cell::{Launcher, NetworkMode};
 use super::client::{self, Client, field};
 use super::run::{ANSWER_TIMEOUT, SERVE_TIMEOUT, start_cluster};
 use super::times::Times;
@@ -22,16 +21,16 @@ const WRITES_PER_ROUND: u64 = 1_000_000;
 
 /// One continuous writer per member, which records its acknowledged writes.
 struct Writers {
-    end: Arc<AtomicBool>,
+    should_stop: Arc<AtomicBool>,
     /// The number of the last acknowledged write of each.
     acknowledged: Vec<Arc<AtomicU64>>,
     threads: Vec<JoinHandle<Vec<(Instant, Instant)>>>,
 }
 
 impl Writers {
-    /// Each writer counts up from `before`, so that no value is written twice.
-    fn start(world: &World, before: u64) -> Self {
-        let end = Arc::new(AtomicBool::new(false));
+    /// Each writer counts up from `start_number`, so that no value is written twice.
+    fn start(world: &World, start_number: u64) -> Self {
+        let should_stop = Arc::new(AtomicBool::new(false));
         let members: Vec<usize> = world.members.keys().copied().collect();
         let acknowledged: Vec<_> = members
             .iter()
@@ -42,32 +41,36 @@ impl Writers {
             .zip(&acknowledged)
             .map(|(member, acknowledged)| {
                 let address = world.net.client_address(*member);
-                let (end, acknowledged, member) = (end.clone(), acknowledged.clone(), *member);
-                std::thread::spawn(move || write(address, (member, before), &acknowledged, &end))
+                let (should_stop, acknowledged, member) =
+                    (should_stop.clone(), acknowledged.clone(), *member);
+                std::thread::spawn(move || {
+                    write_until_stopped(address, member, start_number, &acknowledged, &should_stop)
+                })
             });
         Self {
             threads: threads.collect(),
-            end,
+            should_stop,
             acknowledged,
         }
     }
 
     /// Stops the writers, and returns the start and end time of each acknowledged write.
     fn finish(self) -> Vec<(Instant, Instant)> {
-        self.end.store(true, Ordering::Relaxed);
+        self.should_stop.store(true, Ordering::Relaxed);
         let join = |thread: JoinHandle<_>| thread.join().expect("a writer does not panic");
         self.threads.into_iter().flat_map(join).collect()
     }
 }
 
-fn write(
+fn write_until_stopped(
     address: SocketAddr,
-    (member, before): (usize, u64),
+    member: usize,
+    start_number: u64,
     acknowledged: &AtomicU64,
-    end: &AtomicBool,
+    should_stop: &AtomicBool,
 ) -> Vec<(Instant, Instant)> {
-    let (mut client, mut done, mut number) = (None, Vec::new(), before);
-    while !end.load(Ordering::Relaxed) {
+    let (mut client, mut writes, mut number) = (None, Vec::new(), start_number);
+    while !should_stop.load(Ordering::Relaxed) {
         let Some(mut connected) = client
             .take()
             .or_else(|| Client::connect(address, ANSWER_TIMEOUT).ok())
@@ -79,24 +82,24 @@ fn write(
         let began = Instant::now();
         if let Ok(answer) = connected.ask(&format!("put w{member} {number}")) {
             if answer.starts_with("written ") {
-                done.push((began, Instant::now()));
+                writes.push((began, Instant::now()));
                 acknowledged.store(number, Ordering::Relaxed);
             }
             client = Some(connected);
         }
         std::thread::sleep(Duration::from_millis(5));
     }
-    done
+    writes
 }
 
 /// From `from` until the first write that began after it is acknowledged.
-fn next_commit(writes: &[(Instant, Instant)], from: Instant) -> Option<Duration> {
+fn time_to_next_commit(writes: &[(Instant, Instant)], from: Instant) -> Option<Duration> {
     let after = writes.iter().filter(|(began, _)| *began > from);
     after.map(|(_, ended)| ended.duration_since(from)).min()
 }
 
 /// The longest time between two acknowledgements around `from`.
-fn pause(writes: &[(Instant, Instant)], from: Instant, to: Instant) -> Duration {
+fn longest_pause(writes: &[(Instant, Instant)], from: Instant, to: Instant) -> Duration {
     let ends = writes
         .iter()
         .map(|(_, ended)| *ended)
@@ -112,9 +115,9 @@ fn pause(writes: &[(Instant, Instant)], from: Instant, to: Instant) -> Duration 
 }
 
 /// Kills the leader `rounds` times. Returns the violations.
-pub fn leader(members: usize, rounds: usize, ground: Ground, again: Again) -> Vec<String> {
+pub fn leader(members: usize, rounds: usize, mode: NetworkMode, launcher: Launcher) -> Vec<String> {
     let directory = Directory::new("leader-killed");
-    let mut world = start_cluster(members, ground, again, &directory.0);
+    let mut world = start_cluster(members, mode, launcher, &directory.0);
     let writers = Writers::start(&world, 0);
     let (mut kills, mut problems) = (Vec::new(), Vec::new());
     for round in 1..=rounds {
@@ -139,7 +142,7 @@ pub fn leader(members: usize, rounds: usize, ground: Ground, again: Again) -> Ve
     let writes = writers.finish();
     let mut times = Times::default();
     for (round, killed_at) in kills {
-        match next_commit(&writes, killed_at) {
+        match time_to_next_commit(&writes, killed_at) {
             Some(time) => times.add(time),
             None => problems.push(format!("round {round}: no commit after the kill")),
         }
@@ -153,7 +156,7 @@ pub fn leader(members: usize, rounds: usize, ground: Ground, again: Again) -> Ve
         world
             .lease_exits
             .iter()
-            .map(|end| format!("a lease was lost: {}", end.line)),
+            .map(|exit| format!("a lease was lost: {}", exit.line)),
     );
     problems.extend(world.violations.iter().cloned());
     problems
@@ -166,12 +169,17 @@ fn settle(world: &mut World) {
 }
 
 /// Transfers leadership `rounds` times. Returns the violations.
-pub fn hand_over(members: usize, rounds: usize, ground: Ground, again: Again) -> Vec<String> {
+pub fn hand_over(
+    members: usize,
+    rounds: usize,
+    mode: NetworkMode,
+    launcher: Launcher,
+) -> Vec<String> {
     let directory = Directory::new("hand-over");
-    let mut world = start_cluster(members, ground, again, &directory.0);
+    let mut world = start_cluster(members, mode, launcher, &directory.0);
     let writers = Writers::start(&world, 0);
-    let (mut calls, mut pauses, mut problems, mut spans) =
-        (Times::default(), Times::default(), Vec::new(), Vec::new());
+    let (mut calls, mut pauses) = (Times::default(), Times::default());
+    let (mut problems, mut spans) = (Vec::new(), Vec::new());
     std::thread::sleep(Duration::from_secs(1));
     for round in 1..=rounds {
         let Some(leader) = world.await_leader(SERVE_TIMEOUT) else {
@@ -195,27 +203,27 @@ pub fn hand_over(members: usize, rounds: usize, ground: Ground, again: Again) ->
     let writes = writers.finish();
     spans
         .iter()
-        .for_each(|(from, to)| pauses.add(pause(&writes, *from, *to)));
+        .for_each(|(from, to)| pauses.add(longest_pause(&writes, *from, *to)));
     calls.print("hand-over, the call");
     pauses.print("hand-over, longest time between two commits around it");
     if calls.percentile(99) > Duration::from_millis(200) {
         problems.push("p99 of the calls is over 200 ms".into());
     }
-    problems.extend(world.lease_exits.iter().map(|end| end.line.clone()));
+    problems.extend(world.lease_exits.iter().map(|exit| exit.line.clone()));
     problems.extend(world.violations.iter().cloned());
     problems
 }
 
 /// Kills and restarts all members at once, `rounds` times. Returns the violations.
-pub fn all(members: usize, rounds: usize, ground: Ground, again: Again) -> Vec<String> {
+pub fn all(members: usize, rounds: usize, mode: NetworkMode, launcher: Launcher) -> Vec<String> {
     let directory = Directory::new("all-killed");
-    let mut world = start_cluster(members, ground, again, &directory.0);
+    let mut world = start_cluster(members, mode, launcher, &directory.0);
     let (mut times, mut problems) = (Times::default(), Vec::new());
     let cluster = |world: &World, member| {
         let status = world.status(member)?;
         field(&status, "cluster").map(str::to_owned)
     };
-    let before = cluster(&world, 1);
+    let first_cluster = cluster(&world, 1);
     // The highest acknowledged number of each member's writer.
     let mut highest = vec![0; world.members.len()];
     for round in 1..=rounds {
@@ -253,7 +261,7 @@ pub fn all(members: usize, rounds: usize, ground: Ground, again: Again) -> Vec<S
                     "round {round}: {number} was acknowledged at {member}, there is {read:?}"
                 ));
             }
-            if cluster(&world, *member) != before {
+            if cluster(&world, *member) != first_cluster {
                 problems.push(format!("round {round}: {member} is of another cluster"));
             }
         }

@@ -1,6 +1,6 @@
 //! Starts, kills, pauses and resumes one daemon process.
 //!
-//! A *run* is one start of the daemon. The daemon is this binary, which `Again` starts with other arguments.
+//! A *run* is one start of the daemon. The daemon is this binary, which `Launcher` starts with other arguments.
 
 use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::cell::{self, Again};
+use super::cell::{self, Launcher};
 
 /// The timeout for a daemon to listen, which it does before it has peers.
 const START_TIMEOUT: Duration = Duration::from_secs(20);
@@ -58,7 +58,7 @@ impl Member {
     }
 
     /// Starts the daemon, waits until it listens, and returns its address.
-    pub fn start(&mut self, again: Again) -> Result<String, String> {
+    pub fn start(&mut self, launcher: Launcher) -> Result<String, String> {
         assert!(self.process.is_none(), "the daemon is already running");
         let log = std::fs::OpenOptions::new()
             .append(true)
@@ -73,7 +73,7 @@ impl Member {
             cell::clock_offset_wrapper(self.ahead_seconds()),
         ]
         .concat();
-        let mut command = again.daemon(&wrapper, &self.arguments);
+        let mut command = launcher.daemon(&wrapper, &self.arguments);
         command.stdout(Stdio::piped()).stderr(log);
         let mut process = command.spawn().expect("it starts");
         let output = process.stdout.take().expect("piped");

@@ -1,7 +1,7 @@
 //! The network between members: a bridge, one namespace per member, and iptables rules that drop
 //! packets by source.
 //!
-//! With `Ground::Loopback`, the fallback for systems without namespaces, members use loopback addresses and no packet
+//! With `NetworkMode::Loopback`, the fallback for systems without namespaces, members use loopback addresses and no packet
 //! is dropped.
 
 use std::collections::BTreeSet;
@@ -10,7 +10,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicU8, Ordering};
 
-use super::cell::Ground;
+use super::cell::NetworkMode;
 
 const BRIDGE: &str = "members";
 const MEMBER_PORT: u16 = 7000;
@@ -18,9 +18,9 @@ const CLIENT_PORT: u16 = 7001;
 
 /// The links between members, which are numbered from 1. Clients can always reach every member.
 pub struct Net {
-    ground: Ground,
+    mode: NetworkMode,
     /// An offset for loopback addresses, which keeps the networks of one process apart.
-    first: u8,
+    address_offset: u8,
     members: BTreeSet<usize>,
     /// The links whose packets are dropped on arrival, as (from, to).
     cut: BTreeSet<(usize, usize)>,
@@ -37,35 +37,38 @@ fn run(line: &str) {
 }
 
 impl Net {
-    pub fn new(ground: Ground) -> Self {
-        if ground == Ground::Namespaces {
+    pub fn new(mode: NetworkMode) -> Self {
+        if mode == NetworkMode::Namespaces {
             run(&format!("ip link add {BRIDGE} type bridge"));
             run(&format!("ip addr add 10.77.0.254/24 dev {BRIDGE}"));
             run(&format!("ip link set {BRIDGE} up"));
         }
         static NETS: AtomicU8 = AtomicU8::new(0);
         Self {
-            ground,
-            first: NETS.fetch_add(80, Ordering::Relaxed) % 240,
+            mode,
+            address_offset: NETS.fetch_add(80, Ordering::Relaxed) % 240,
             members: BTreeSet::new(),
             cut: BTreeSet::new(),
             loss: std::collections::BTreeMap::new(),
         }
     }
 
-    pub fn ground(&self) -> Ground {
-        self.ground
+    pub fn mode(&self) -> NetworkMode {
+        self.mode
     }
 
     fn address(&self, member: usize) -> IpAddr {
         let number = u8::try_from(member).expect("few members");
         // The process ID makes address collisions between two runs on one machine rare.
         let process = std::process::id().to_le_bytes();
-        IpAddr::V4(match self.ground {
-            Ground::Namespaces => Ipv4Addr::new(10, 77, 0, number),
-            Ground::Loopback => {
-                Ipv4Addr::new(127, 64 | (process[1] & 63), process[0], self.first + number)
-            }
+        IpAddr::V4(match self.mode {
+            NetworkMode::Namespaces => Ipv4Addr::new(10, 77, 0, number),
+            NetworkMode::Loopback => Ipv4Addr::new(
+                127,
+                64 | (process[1] & 63),
+                process[0],
+                self.address_offset + number,
+            ),
         })
     }
 
@@ -81,7 +84,7 @@ impl Net {
 
     /// Creates the namespace of a new member.
     pub fn add(&mut self, member: usize) {
-        if !self.members.insert(member) || self.ground == Ground::Loopback {
+        if !self.members.insert(member) || self.mode == NetworkMode::Loopback {
             return;
         }
         let address = self.address(member);
@@ -100,41 +103,41 @@ impl Net {
 
     /// The wrapper command that runs a program in the member's namespace.
     pub fn wrapper(&self, member: usize) -> Vec<String> {
-        match self.ground {
-            Ground::Namespaces => ["ip", "netns", "exec", &format!("m{member}")]
+        match self.mode {
+            NetworkMode::Namespaces => ["ip", "netns", "exec", &format!("m{member}")]
                 .map(str::to_owned)
                 .to_vec(),
-            Ground::Loopback => Vec::new(),
+            NetworkMode::Loopback => Vec::new(),
         }
     }
 
     /// Drops all packets on the given (from, to) links, in that direction only.
     pub fn cut(&mut self, links: impl IntoIterator<Item = (usize, usize)>) {
         self.cut.extend(links);
-        self.apply();
+        self.update_firewalls();
     }
 
     /// Loses `percent` of the packets that reach `member` from other members.
-    pub fn lose(&mut self, member: usize, percent: u32) {
+    pub fn set_packet_loss(&mut self, member: usize, percent: u32) {
         self.loss.insert(member, percent);
-        self.apply();
+        self.update_firewalls();
     }
 
     /// Restores all links.
     pub fn heal(&mut self) {
         self.cut.clear();
         self.loss.clear();
-        self.apply();
+        self.update_firewalls();
     }
 
     /// Whether all packets go from one to the other.
-    pub fn open(&self, from: usize, to: usize) -> bool {
+    pub fn is_link_healthy(&self, from: usize, to: usize) -> bool {
         let lossy = |member| self.loss.contains_key(&member);
         from == to || !(self.cut.contains(&(from, to)) || lossy(from) || lossy(to))
     }
 
-    fn apply(&self) {
-        if self.ground == Ground::Loopback {
+    fn update_firewalls(&self) {
+        if self.mode == NetworkMode::Loopback {
             return;
         }
         for to in &self.members {
@@ -151,11 +154,11 @@ impl Net {
                 }
             }
             rules += "COMMIT\n";
-            self.restore(*to, &rules);
+            self.load_iptables_rules(*to, &rules);
         }
     }
 
-    fn restore(&self, member: usize, rules: &str) {
+    fn load_iptables_rules(&self, member: usize, rules: &str) {
         let words = self.wrapper(member);
         let mut command = Command::new(&words[0]);
         command.args(&words[1..]).arg("iptables-restore");

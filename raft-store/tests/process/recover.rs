@@ -1,8 +1,7 @@
 //! Tests manual recovery with `kvctl` and real daemons: after the permanent loss of a majority,
 //! from a saved snapshot, and after the only member has lost its disk.
 //!
-//! `World` holds the members, which are real daemon processes numbered from 1. `Again` starts this binary again as a
-//! daemon, and `Ground` selects network namespaces or loopback.
+//! `World` holds the members, which are real daemon processes numbered from 1.
 //!
 //! `kvctl` is the daemon's administration tool. The *founding record* is one row outside the store that names the
 //! cluster, so that only one member founds it. An *incarnation* numbers a member's process, and is its fencing token.
@@ -11,7 +10,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::Directory;
-use super::cell::{Again, Ground};
+use super::cell::{Launcher, NetworkMode};
 use super::client::{self, field};
 use super::net::Net;
 use super::run::{ANSWER_TIMEOUT, SERVE_TIMEOUT, start_cluster_on};
@@ -24,21 +23,24 @@ const RECOVERY_JUMP: u64 = 1 << 40;
 
 /// Runs the recovery cases and collects violations.
 struct Script {
-    again: Again,
-    found: Vec<String>,
+    launcher: Launcher,
+    violations: Vec<String>,
 }
 
 /// Runs all cases, and returns the violations.
-pub fn run(ground: Ground, again: Again) -> Vec<String> {
-    let found = Vec::new();
-    let mut script = Script { again, found };
-    let net = script.majority_lost(Net::new(ground));
-    let net = script.restored(net);
-    script.refounded(net);
-    script.found
+pub fn run(mode: NetworkMode, launcher: Launcher) -> Vec<String> {
+    let violations = Vec::new();
+    let mut script = Script {
+        launcher,
+        violations,
+    };
+    let net = script.check_majority_loss(Net::new(mode));
+    let net = script.check_restore(net);
+    script.check_refound(net);
+    script.violations
 }
 
-fn text(path: &Path) -> &str {
+fn path_text(path: &Path) -> &str {
     path.to_str().expect("a path of ours")
 }
 
@@ -52,17 +54,17 @@ impl Script {
         if !holds {
             let what = what();
             eprintln!("{what}");
-            self.found.push(what);
+            self.violations.push(what);
         }
     }
 
     /// Runs `kvctl`, and checks that it exits with `code` and prints `wanted`.
-    fn control(&mut self, words: &[&str], code: i32, wanted: &str) {
-        let (found, printed) = self.again.control(words);
-        let as_expected = found == Some(code) && printed.contains(wanted);
-        println!("kvctl {}: {found:?}", words.join(" "));
+    fn kvctl(&mut self, arguments: &[&str], code: i32, wanted: &str) {
+        let (actual_code, printed) = self.launcher.control(arguments);
+        let as_expected = actual_code == Some(code) && printed.contains(wanted);
+        println!("kvctl {}: {actual_code:?}", arguments.join(" "));
         self.check(as_expected, || {
-            format!("kvctl {words:?}: {found:?}: {printed}")
+            format!("kvctl {arguments:?}: {actual_code:?}: {printed}")
         });
     }
 
@@ -81,12 +83,7 @@ impl Script {
 
     /// Checks at a member that each key has its own name as its value or, unless `present`, is
     /// absent.
-    fn check_keys(
-        &mut self,
-        world: &World,
-        member_number: usize,
-        (keys, present): (&[String], bool),
-    ) {
+    fn check_keys(&mut self, world: &World, member_number: usize, keys: &[String], present: bool) {
         for key in keys {
             let answer = client::ask(
                 world.net.client_address(member_number),
@@ -129,9 +126,9 @@ impl Script {
 
     /// Two of three members are lost. The survivor is recovered as a new cluster, and empty members
     /// join. Then the majority is lost again.
-    fn majority_lost(&mut self, net: Net) -> Net {
+    fn check_majority_loss(&mut self, net: Net) -> Net {
         let directory = Directory::new("majority-lost");
-        let mut world = start_cluster_on(net, 3, self.again, &directory.0);
+        let mut world = start_cluster_on(net, 3, self.launcher, &directory.0);
         let keys: Vec<String> = (0..KEYS).map(|number| format!("key/{number}")).collect();
         for (number, key) in keys.iter().enumerate() {
             self.put(&world, 1 + number % 3, key);
@@ -139,25 +136,25 @@ impl Script {
         let leader = world.await_leader(SERVE_TIMEOUT).unwrap_or(1);
         let others: Vec<usize> = (1..=3).filter(|number| *number != leader).collect();
         let (survivor, old) = (others[0], others[1]);
-        self.check_keys(&world, survivor, (&keys, true));
+        self.check_keys(&world, survivor, &keys, true);
         let old_cluster = status_field(&world, survivor, "cluster");
         let dir = world.members[&survivor].dir.clone();
         let founding = world.founding();
-        let words = ["recover", text(&dir), text(&founding)];
-        self.control(&words, 1, "a daemon runs in");
+        let arguments = ["recover", path_text(&dir), path_text(&founding)];
+        self.kvctl(&arguments, 1, "a daemon runs in");
 
         world.discard(leader);
         world.kill(old);
         let address = world.net.client_address(survivor).to_string();
-        let (code, printed) = self.again.control(&[&address, "put", "late", "late"]);
+        let (code, printed) = self.launcher.control(&[&address, "put", "late", "late"]);
         self.check(matches!(code, Some(1 | 3)), || {
             format!("without a majority: {printed}")
         });
         world.terminate(survivor, SERVE_TIMEOUT);
-        self.control(&words, 0, "cluster ");
+        self.kvctl(&arguments, 0, "cluster ");
         world.start(survivor);
         self.check_serving(&world);
-        self.check_keys(&world, survivor, (&keys, true));
+        self.check_keys(&world, survivor, &keys, true);
         let cluster = status_field(&world, survivor, "cluster");
         self.check(cluster != old_cluster, || "the same cluster".into());
         let incarnation: u64 = status_field(&world, survivor, "incarnation")
@@ -176,30 +173,30 @@ impl Script {
         self.put(&world, 4, "joined");
         let joined = [keys.clone(), vec!["joined".to_owned()]].concat();
         for number in [4, 5, survivor] {
-            self.check_keys(&world, number, (&joined, true));
+            self.check_keys(&world, number, &joined, true);
         }
-        self.drained(&mut world, 4);
-        self.leaves(&mut world, 5);
-        self.old_one_comes_back(&mut world, old, &cluster);
+        self.check_drain(&mut world, 4);
+        self.check_leave(&mut world, 5);
+        self.check_old_member_returns(&mut world, old, &cluster);
 
         // Recovery also works if an earlier one has left its old directory behind.
         [4, 6].into_iter().for_each(|number| world.discard(number));
         world.terminate(survivor, SERVE_TIMEOUT);
-        self.control(&words, 0, "member-before-recovery-2");
+        self.kvctl(&arguments, 0, "member-before-recovery-2");
         world.start(survivor);
         self.check_serving(&world);
-        self.check_keys(&world, survivor, (&joined, true));
+        self.check_keys(&world, survivor, &joined, true);
         self.put(&world, survivor, "again");
-        self.found.append(&mut world.violations);
+        self.violations.append(&mut world.violations);
         world.end()
     }
 
     /// A drained member gives up leadership and refuses writes, while the others accept them.
-    fn drained(&mut self, world: &mut World, number: usize) {
+    fn check_drain(&mut self, world: &mut World, number: usize) {
         let address = world.net.client_address(number).to_string();
-        self.control(&[&address, "drain"], 0, "drained");
-        self.control(&[&address, "put", "drained", "x"], 1, "error refused");
-        self.control(&["--json", &address, "status"], 0, "\"leading\":false");
+        self.kvctl(&[&address, "drain"], 0, "drained");
+        self.kvctl(&[&address, "put", "drained", "x"], 1, "error refused");
+        self.kvctl(&["--json", &address, "status"], 0, "\"leading\":false");
         self.put(world, 5, "meanwhile");
         world.terminate(number, SERVE_TIMEOUT);
         world.start(number);
@@ -207,32 +204,33 @@ impl Script {
     }
 
     /// A member that leaves exits with a dedicated code, also on every later start.
-    fn leaves(&mut self, world: &mut World, number: usize) {
+    fn check_leave(&mut self, world: &mut World, number: usize) {
         world.add(6);
         world.start(6);
         world.leaving.insert(number);
         let address = world.net.client_address(number).to_string();
         let (began, mut printed) = (Instant::now(), (None, String::new()));
-        let ended = |world: &mut World| {
+        let exit_code = |world: &mut World| {
             let member = world.members.get_mut(&number).expect("it was there");
             member.exit_status().map(|status| status.code())
         };
         // Retry until the new member can replace it. The member may exit between two requests.
-        while printed.0 != Some(0) && ended(world).is_none() && began.elapsed() < SERVE_TIMEOUT {
-            printed = self.again.control(&[&address, "leave"]);
+        while printed.0 != Some(0) && exit_code(world).is_none() && began.elapsed() < SERVE_TIMEOUT
+        {
+            printed = self.launcher.control(&[&address, "leave"]);
         }
-        for turn in ["leaves", "is started again"] {
+        for phase in ["leaves", "is started again"] {
             let (began, mut code) = (Instant::now(), None);
             while code.is_none() && began.elapsed() < SERVE_TIMEOUT {
                 std::thread::sleep(Duration::from_millis(50));
-                code = ended(world);
+                code = exit_code(world);
             }
             let as_expected = code == Some(Some(i32::from(REMOVED)));
             self.check(as_expected, || {
-                format!("{number} {turn}: {code:?}, {printed:?}")
+                format!("{number} {phase}: {code:?}, {printed:?}")
             });
             world.kill(number);
-            if turn == "leaves" {
+            if phase == "leaves" {
                 world.start(number);
             }
         }
@@ -243,7 +241,7 @@ impl Script {
 
     /// A member of the old cluster reports the mismatch, serves no request, and does not disturb
     /// the new cluster.
-    fn old_one_comes_back(&mut self, world: &mut World, old: usize, cluster: &str) {
+    fn check_old_member_returns(&mut self, world: &mut World, old: usize, cluster: &str) {
         let leader = world.await_leader(SERVE_TIMEOUT).unwrap_or(4);
         let term = status_field(world, leader, "term");
         world.start(old);
@@ -251,21 +249,23 @@ impl Script {
         let read = client::ask(world.net.client_address(old), "get key/1", ANSWER_TIMEOUT);
         let refused = read.as_ref().is_ok_and(|line| line.starts_with("error "));
         self.check(refused, || format!("the old one answers {read:?}"));
-        let now = status_field(world, leader, "term");
-        self.check(now == term, || format!("term {term} has become {now}"));
+        let new_term = status_field(world, leader, "term");
+        self.check(new_term == term, || {
+            format!("term {term} has become {new_term}")
+        });
         self.put(world, leader, "beside");
         world.discard(old);
     }
 
     /// Restores a new cluster from another cluster's snapshot.
-    fn restored(&mut self, net: Net) -> Net {
+    fn check_restore(&mut self, net: Net) -> Net {
         let directory = Directory::new("restored");
-        let mut world = start_cluster_on(net, 1, self.again, &directory.0);
+        let mut world = start_cluster_on(net, 1, self.launcher, &directory.0);
         self.put(&world, 1, "before");
         let address = world.net.client_address(1).to_string();
-        self.control(&[&address, "save", "../elsewhere"], 1, "error usage");
-        self.control(&[&address, "save", "kept"], 0, "saved ");
-        self.control(&[&address, "save", "kept"], 1, "error refused");
+        self.kvctl(&[&address, "save", "../elsewhere"], 1, "error usage");
+        self.kvctl(&[&address, "save", "kept"], 0, "saved ");
+        self.kvctl(&[&address, "save", "kept"], 1, "error refused");
         self.put(&world, 1, "behind");
         let cluster = status_field(&world, 1, "cluster");
         world.kill(1);
@@ -273,43 +273,48 @@ impl Script {
         world.add(2);
         let (file, founding) = (world.members[&1].dir.join("kept"), world.founding());
         let dir = world.members[&2].dir.clone();
-        let words = ["restore", text(&dir), text(&file), text(&founding)];
-        self.control(&words, 1, "the founding record names cluster");
-        self.control(&[&words[..], &[&cluster]].concat(), 0, "with 1 keys");
+        let arguments = [
+            "restore",
+            path_text(&dir),
+            path_text(&file),
+            path_text(&founding),
+        ];
+        self.kvctl(&arguments, 1, "the founding record names cluster");
+        self.kvctl(&[&arguments[..], &[&cluster]].concat(), 0, "with 1 keys");
         world.start(2);
         self.check_serving(&world);
-        self.check_keys(&world, 2, (&["before".to_owned()], true));
-        self.check_keys(&world, 2, (&["behind".to_owned()], false));
+        self.check_keys(&world, 2, &["before".to_owned()], true);
+        self.check_keys(&world, 2, &["behind".to_owned()], false);
         self.put(&world, 2, "goes-on");
         world.end()
     }
 
     /// The only member has lost its disk. An empty member founds no cluster until `kvctl refound`
     /// allows it.
-    fn refounded(&mut self, net: Net) {
+    fn check_refound(&mut self, net: Net) {
         let directory = Directory::new("refounded");
-        let mut world = start_cluster_on(net, 1, self.again, &directory.0);
+        let mut world = start_cluster_on(net, 1, self.launcher, &directory.0);
         self.put(&world, 1, "lost");
         let cluster = status_field(&world, 1, "cluster");
         let (dir, founding) = (world.members[&1].dir.clone(), world.founding());
-        let words = ["refound", text(&dir), text(&founding), &cluster];
-        self.control(&words, 1, "a daemon runs in");
+        let arguments = ["refound", path_text(&dir), path_text(&founding), &cluster];
+        self.kvctl(&arguments, 1, "a daemon runs in");
         world.kill(1);
-        self.control(&words, 1, "contains a Raft log");
+        self.kvctl(&arguments, 1, "contains a Raft log");
         std::fs::remove_dir_all(&dir).expect("it is there");
         world.start(1);
         self.await_field(&world, 1, "waiting", |waiting| {
             waiting.contains("must_replace_it")
         });
         world.kill(1);
-        self.control(&words, 0, "is founded when");
+        self.kvctl(&arguments, 0, "is founded when");
         world.start(1);
         self.check_serving(&world);
-        let now = status_field(&world, 1, "cluster");
-        self.check(now != cluster && !now.is_empty(), || {
-            format!("cluster {now}")
+        let new_cluster = status_field(&world, 1, "cluster");
+        self.check(new_cluster != cluster && !new_cluster.is_empty(), || {
+            format!("cluster {new_cluster}")
         });
-        self.check_keys(&world, 1, (&["lost".to_owned()], false));
+        self.check_keys(&world, 1, &["lost".to_owned()], false);
         self.put(&world, 1, "new");
     }
 }

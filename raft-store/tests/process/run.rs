@@ -1,7 +1,6 @@
 //! Runs members, clients and faults, and checks the result.
 //!
-//! `World` holds the members, which are real daemon processes numbered from 1. `Again` starts this binary again as a
-//! daemon, and `Ground` selects network namespaces or loopback.
+//! `World` holds the members, which are real daemon processes numbered from 1.
 //!
 //! A *run* here is one whole test. Its *history* records all client operations, and the checker decides whether it is
 //! linearizable.
@@ -14,9 +13,9 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use super::Directory;
-use super::cell::{Again, Ground};
+use super::cell::{Launcher, NetworkMode};
 use super::checker::{self, Verdict};
-use super::clients::{self, Work};
+use super::clients::{self, ClientSettings};
 use super::faults::{self, Fault};
 use super::gaps::{self, Gap};
 use super::history::{self, Count, Operation, Outcome};
@@ -52,7 +51,7 @@ pub struct Report {
 }
 
 /// The longest allowed time without a commit while a majority is connected.
-pub const GAP: Duration = Duration::from_secs(4);
+pub const MAX_GAP: Duration = Duration::from_secs(4);
 /// A daemon's deadline for a request. A client waits one second longer.
 const DEADLINE_SECONDS: u64 = 2;
 pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(DEADLINE_SECONDS + 1);
@@ -60,18 +59,23 @@ pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(DEADLINE_SECONDS + 1);
 pub const SERVE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The lease time plus the longest time without a leader. A member connected to a majority for this
 /// long must have renewed its lease.
-const CONNECTED: Duration = Duration::from_secs(10);
+const RENEWAL_WINDOW: Duration = Duration::from_secs(10);
 /// The checker's time for one key.
 const SECONDS_PER_KEY: u64 = 120;
 
 /// Starts a cluster, and waits until all members serve.
-pub fn start_cluster(members: usize, ground: Ground, again: Again, directory: &Path) -> World {
-    start_cluster_on(Net::new(ground), members, again, directory)
+pub fn start_cluster(
+    members: usize,
+    mode: NetworkMode,
+    launcher: Launcher,
+    directory: &Path,
+) -> World {
+    start_cluster_on(Net::new(mode), members, launcher, directory)
 }
 
 /// Like [`start_cluster`], on an existing network.
-pub fn start_cluster_on(net: Net, members: usize, again: Again, directory: &Path) -> World {
-    let mut world = World::new(net, again, directory.to_owned());
+pub fn start_cluster_on(net: Net, members: usize, launcher: Launcher, directory: &Path) -> World {
+    let mut world = World::new(net, launcher, directory.to_owned());
     let deadline = DEADLINE_SECONDS.to_string();
     world.options = ["--deadline", &deadline].map(str::to_owned).to_vec();
     for number in 1..=members {
@@ -94,27 +98,27 @@ pub fn start_cluster_on(net: Net, members: usize, again: Again, directory: &Path
 
 /// The running clients.
 pub struct Load {
-    work: Work,
+    settings: ClientSettings,
     clients: usize,
     workers: Vec<JoinHandle<Vec<Operation>>>,
     /// When the clients started, in nanoseconds since the run began.
-    since: u64,
+    started_at: u64,
 }
 
 impl Load {
     pub fn start(world: &World, clients: usize, seed: u64) -> Self {
-        let work = Work {
+        let settings = ClientSettings {
             targets: world.targets.clone(),
             seed,
             began: world.began,
-            limit: ANSWER_TIMEOUT,
-            end: Arc::new(AtomicBool::new(false)),
+            answer_timeout: ANSWER_TIMEOUT,
+            should_stop: Arc::new(AtomicBool::new(false)),
         };
         Self {
             clients,
-            workers: clients::start(&work, clients),
-            since: world.began.elapsed().as_nanos() as u64,
-            work,
+            workers: clients::start(&settings, clients),
+            started_at: world.began.elapsed().as_nanos() as u64,
+            settings,
         }
     }
 
@@ -122,7 +126,7 @@ impl Load {
     /// be healed first.
     pub fn finish(self, world: &mut World, history: &Path) -> Report {
         let until = world.began.elapsed().as_nanos() as u64;
-        self.work.end.store(true, Ordering::Relaxed);
+        self.settings.should_stop.store(true, Ordering::Relaxed);
         let mut operations = Vec::new();
         for worker in self.workers {
             operations.extend(worker.join().expect("a client does not panic"));
@@ -130,9 +134,9 @@ impl Load {
         let count = Count::of(&operations);
         let written = operations
             .iter()
-            .filter(|done| matches!(done.outcome, Outcome::Written(_)));
+            .filter(|operation| matches!(operation.outcome, Outcome::Written(_)));
         let mut commits: Vec<u64> = written.map(|operation| operation.end).collect();
-        commits.push(self.since);
+        commits.push(self.started_at);
         commits.sort_unstable();
         let not_serving = world.supervise_until_serving(SERVE_TIMEOUT);
         let mut violations = world.violations.clone();
@@ -140,7 +144,7 @@ impl Load {
             let all = world.describe();
             violations.push(format!("{not_serving:?} do not serve at the end: {all}"));
         }
-        let (reads, unanswered) = clients::read_all(&self.work, &operations, self.clients);
+        let (reads, unanswered) = clients::read_all(&self.settings, &operations, self.clients);
         if unanswered > 0 {
             violations.push(format!("{unanswered} reads at the end had no answer"));
         }
@@ -161,9 +165,9 @@ impl Load {
 
 /// The leases that were lost although their holders were connected to a majority.
 fn unjustified_exits(world: &World) -> Vec<Exit> {
-    let connected = |end: &&Exit| {
-        let from = end.at.saturating_sub(CONNECTED.as_nanos() as u64);
-        gaps::was_served(end.number, (from, end.at), &world.situations)
+    let connected = |exit: &&Exit| {
+        let from = exit.at.saturating_sub(RENEWAL_WINDOW.as_nanos() as u64);
+        gaps::stayed_connected(exit.number, (from, exit.at), &world.situations)
     };
     world
         .lease_exits
@@ -174,9 +178,9 @@ fn unjustified_exits(world: &World) -> Vec<Exit> {
 }
 
 /// Runs a plan.
-pub fn run(plan: &Plan, ground: Ground, again: Again) -> Report {
+pub fn run(plan: &Plan, mode: NetworkMode, launcher: Launcher) -> Report {
     let directory = Directory::new("histories");
-    let mut world = start_cluster(plan.members, ground, again, &directory.0);
+    let mut world = start_cluster(plan.members, mode, launcher, &directory.0);
     let load = Load::start(&world, plan.clients, plan.seed);
     let counts = faults::run(&mut world, plan.seed, Instant::now() + plan.time);
     let file = plan
@@ -215,8 +219,8 @@ impl Report {
                 gap.majority
             );
         }
-        for end in &self.lease_exits {
-            println!("ended by itself: {}", end.line);
+        for exit in &self.lease_exits {
+            println!("ended by itself: {}", exit.line);
         }
         for violation in &self.violations {
             println!("surprise: {violation}");
@@ -245,9 +249,9 @@ impl Report {
             let percent = 100.0 * self.count.unknown_share();
             problems.push(format!("{percent:.1} % unknown"));
         }
-        let long = self.gaps.iter().filter(|gap| gap.length > GAP);
+        let long = self.gaps.iter().filter(|gap| gap.length > MAX_GAP);
         problems.extend(long.map(|gap| format!("no commit: {gap:?}")));
-        let unjustified_exits = self.unjustified_exits.iter().map(|end| &end.line);
+        let unjustified_exits = self.unjustified_exits.iter().map(|exit| &exit.line);
         problems
             .extend(unjustified_exits.map(|line| format!("connected, and the lease lost: {line}")));
         problems

@@ -1,13 +1,12 @@
 //! Scales from three members to nine and back to three under load, replacing all original members.
 //!
-//! `World` holds the members, which are real daemon processes numbered from 1. `Again` starts this binary again as a
-//! daemon, and `Ground` selects network namespaces or loopback.
+//! `World` holds the members, which are real daemon processes numbered from 1.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::Directory;
-use super::cell::{Again, Ground};
+use super::cell::{Launcher, NetworkMode};
 use super::client::{self, field};
 use super::run::{ANSWER_TIMEOUT, Load, Report, start_cluster};
 use super::world::{World, zone};
@@ -16,23 +15,23 @@ use super::world::{World, zone};
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Scales up and down. Returns the report and any additional violations.
-pub fn run(seed: u64, ground: Ground, again: Again) -> (Report, Vec<String>) {
+pub fn run(seed: u64, mode: NetworkMode, launcher: Launcher) -> (Report, Vec<String>) {
     let directory = Directory::new("scale");
-    let mut world = start_cluster(3, ground, again, &directory.0);
+    let mut world = start_cluster(3, mode, launcher, &directory.0);
     let load = Load::start(&world, 12, seed);
     let mut problems = Vec::new();
-    problems.extend(voters(&mut world, 3));
+    problems.extend(check_voter_count(&mut world, 3));
     for number in 4..=9 {
         world.add(number);
         world.start(number);
-        problems.extend(serving(&mut world));
+        problems.extend(check_serving(&mut world));
     }
-    problems.extend(voters(&mut world, 5));
-    problems.extend(spread(&world));
+    problems.extend(check_voter_count(&mut world, 5));
+    problems.extend(check_zone_spread(&world));
     for number in 1..=6 {
         problems.extend(remove(&mut world, number));
     }
-    problems.extend(voters(&mut world, 3));
+    problems.extend(check_voter_count(&mut world, 3));
     let left: Vec<usize> = world.members.keys().copied().collect();
     println!("left: {left:?}");
     let report = load.finish(&mut world, &directory.0.join("history"));
@@ -52,14 +51,14 @@ fn print_progress(world: &World, what: &str) {
     );
 }
 
-fn serving(world: &mut World) -> Option<String> {
+fn check_serving(world: &mut World) -> Option<String> {
     let not_serving = world.await_serving(SETTLE_TIMEOUT);
     print_progress(world, "joined");
     (!not_serving.is_empty()).then(|| format!("{not_serving:?} do not serve: {}", world.describe()))
 }
 
 /// Waits until there are `wanted` voters, none of them a removed member.
-fn voters(world: &mut World, wanted: usize) -> Option<String> {
+fn check_voter_count(world: &mut World, wanted: usize) -> Option<String> {
     let began = Instant::now();
     if world.await_voters(wanted, SETTLE_TIMEOUT) {
         let after = began.elapsed().as_secs_f64();
@@ -73,7 +72,7 @@ fn voters(world: &mut World, wanted: usize) -> Option<String> {
 }
 
 /// Checks that the voters are spread evenly over the zones.
-fn spread(world: &World) -> Option<String> {
+fn check_zone_spread(world: &World) -> Option<String> {
     let mut zones: BTreeMap<String, usize> = BTreeMap::new();
     for voter in world.voters() {
         *zones.entry(zone(voter)).or_default() += 1;
@@ -84,7 +83,7 @@ fn spread(world: &World) -> Option<String> {
 
 /// Removes a member from the cluster, and then kills it.
 pub fn remove(world: &mut World, number: usize) -> Option<String> {
-    let (began, mut last) = (Instant::now(), String::new());
+    let (began, mut last_answer) = (Instant::now(), String::new());
     // A member that has just started reports its ID only once its store is open.
     let id = loop {
         let status = world.status(number).unwrap_or_default();
@@ -111,7 +110,7 @@ pub fn remove(world: &mut World, number: usize) -> Option<String> {
             &format!("remove {id}"),
             ANSWER_TIMEOUT,
         );
-        last = format!("{answer:?}");
+        last_answer = format!("{answer:?}");
         if answer.is_ok_and(|answer| answer.starts_with("removed")) {
             world.discard(number);
             print_progress(
@@ -126,7 +125,7 @@ pub fn remove(world: &mut World, number: usize) -> Option<String> {
         std::thread::sleep(Duration::from_millis(300));
     }
     Some(format!(
-        "{number} is not removed: {last}: {}",
+        "{number} is not removed: {last_answer}: {}",
         world.describe()
     ))
 }

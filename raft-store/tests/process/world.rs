@@ -1,6 +1,6 @@
 //! The cluster of a test with real processes: its members, their links, and who could reach whom at what time.
 //!
-//! Members are numbered from 1. Each is a daemon: this binary, which `Again` starts with other arguments. The *founding
+//! Members are numbered from 1. Each is a daemon: this binary, which `Launcher` starts with other arguments. The *founding
 //! record* is one row outside the store that names the cluster, so that only one member founds it.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use raft_store::random::SystemRandom;
 use raft_store::transport::JoinSecret;
 
-use super::cell::Again;
+use super::cell::Launcher;
 use super::client::{self, field};
 use super::gaps::Situation;
 use super::member::{Condition, Member};
@@ -52,7 +52,7 @@ pub struct World {
     /// The command line options that all members share.
     pub options: Vec<String>,
     /// The number of members whose addresses every member is given.
-    pub first: usize,
+    pub seed_members: usize,
     /// Every change of voters, processes and links since the start.
     pub situations: Vec<Situation>,
     /// Daemons that exited because they lost their lease.
@@ -60,19 +60,19 @@ pub struct World {
     /// Unexpected exits and other violations.
     pub violations: Vec<String>,
     /// Since when a daemon that runs has answered nothing.
-    silent: BTreeMap<usize, Instant>,
+    silent_since: BTreeMap<usize, Instant>,
     /// The highest member number so far. Numbers are not reused.
-    pub newest: usize,
+    pub highest_number: usize,
     /// Members that are being removed, and are expected to exit.
     pub leaving: BTreeSet<usize>,
-    again: Again,
+    launcher: Launcher,
     dir: PathBuf,
     pub began: Instant,
     voters: Option<BTreeSet<usize>>,
 }
 
 impl World {
-    pub fn new(net: Net, again: Again, dir: PathBuf) -> Self {
+    pub fn new(net: Net, launcher: Launcher, dir: PathBuf) -> Self {
         let secret = JoinSecret::mint(&SystemRandom).text();
         std::fs::write(dir.join("secret"), secret).expect("a file in a directory of ours");
         Self {
@@ -80,14 +80,14 @@ impl World {
             members: BTreeMap::new(),
             targets: Targets::default(),
             options: Vec::new(),
-            first: INITIAL_MEMBERS,
+            seed_members: INITIAL_MEMBERS,
             situations: Vec::new(),
             lease_exits: Vec::new(),
             violations: Vec::new(),
-            silent: BTreeMap::new(),
-            newest: 0,
+            silent_since: BTreeMap::new(),
+            highest_number: 0,
             leaving: BTreeSet::new(),
-            again,
+            launcher,
             dir,
             began: Instant::now(),
             voters: None,
@@ -122,7 +122,7 @@ impl World {
         let arguments = own.chain(self.options.iter().cloned()).collect();
         let member = Member::new(dir, self.net.wrapper(number), arguments);
         self.members.insert(number, member);
-        self.newest = self.newest.max(number);
+        self.highest_number = self.highest_number.max(number);
         self.update_targets();
         self.record_situation();
     }
@@ -147,7 +147,7 @@ impl World {
 
     /// The `--peers` value for a new member: the addresses of the initial and the current members.
     fn peers(&self) -> String {
-        let numbers: BTreeSet<usize> = (1..=self.first)
+        let numbers: BTreeSet<usize> = (1..=self.seed_members)
             .chain(self.members.keys().copied())
             .collect();
         let addresses = numbers
@@ -179,19 +179,19 @@ impl World {
     }
 
     pub fn start(&mut self, number: usize) {
-        let again = self.again;
-        let started = self.member(number).start(again);
+        let launcher = self.launcher;
+        let started = self.member(number).start(launcher);
         started.unwrap_or_else(|error| panic!("{error}"));
         self.record_situation();
     }
 
     /// Starts all members concurrently.
     pub fn start_all(&mut self) {
-        let again = self.again;
+        let launcher = self.launcher;
         let started: Vec<_> = std::thread::scope(|scope| {
             let members = self.members.values_mut();
             let starts: Vec<_> = members
-                .map(|member| scope.spawn(move || member.start(again)))
+                .map(|member| scope.spawn(move || member.start(launcher)))
                 .collect();
             starts
                 .into_iter()
@@ -250,8 +250,8 @@ impl World {
         self.record_situation();
     }
 
-    pub fn lose(&mut self, member: usize, percent: u32) {
-        self.net.lose(member, percent);
+    pub fn set_packet_loss(&mut self, member: usize, percent: u32) {
+        self.net.set_packet_loss(member, percent);
         self.record_situation();
     }
 
@@ -306,21 +306,21 @@ impl World {
             }
             self.restart_if_hung(number);
         }
-        self.ask_voters();
+        self.poll_voters();
     }
 
     /// If the member hangs, records a violation and restarts it.
     fn restart_if_hung(&mut self, number: usize) {
         if self.members[&number].condition() != Condition::Up || self.status(number).is_some() {
-            self.silent.remove(&number);
+            self.silent_since.remove(&number);
             return;
         }
-        let since = *self.silent.entry(number).or_insert_with(Instant::now);
+        let since = *self.silent_since.entry(number).or_insert_with(Instant::now);
         if since.elapsed() > HUNG_AFTER {
             let at = self.began.elapsed().as_secs_f64();
             let line = format!("{at:.1} s: member {number} runs and answers nothing");
             self.violations.push(line);
-            self.silent.remove(&number);
+            self.silent_since.remove(&number);
             self.kill(number);
             self.start(number);
         }
@@ -368,7 +368,7 @@ impl World {
     }
 
     /// Polls the leader for the voters. Until one answers, all members count as voters.
-    fn ask_voters(&mut self) {
+    fn poll_voters(&mut self) {
         let Some(leader) = self.leader() else { return };
         let Some(status) = self.status(leader) else {
             return;
@@ -377,13 +377,13 @@ impl World {
             return;
         };
         let ids: BTreeSet<&str> = voters.split(',').collect();
-        let votes = |number: &usize| {
+        let is_voter = |number: &usize| {
             let status = self.status(*number).unwrap_or_default();
             field(&status, "member").is_some_and(|id| ids.contains(id))
         };
-        let found: BTreeSet<usize> = self.up().filter(votes).collect();
-        if found.len() == ids.len() && self.voters.as_ref() != Some(&found) {
-            self.voters = Some(found);
+        let voter_numbers: BTreeSet<usize> = self.up().filter(is_voter).collect();
+        if voter_numbers.len() == ids.len() && self.voters.as_ref() != Some(&voter_numbers) {
+            self.voters = Some(voter_numbers);
             self.record_situation();
         }
     }
@@ -395,7 +395,7 @@ impl World {
         for from in &up {
             links.extend(
                 up.iter()
-                    .filter(|to| self.net.open(*from, **to))
+                    .filter(|to| self.net.is_link_healthy(*from, **to))
                     .map(|to| (*from, *to)),
             );
         }

@@ -1,9 +1,8 @@
 //! Clients that write, read and resolve at every member, and check each answer against the model.
 //!
-//! The *model* is the reference history of all commits. To *resolve* is to ask for the outcome of a write that timed
-//! out. A *revision* numbers each change of the store. A *run* is one process of a member, identified by its
-//! *incarnation*. `World::up` returns a member's process if it is running and not paused. A process's tasks run behind
-//! its *gate*, through which the test pauses or kills them.
+//! The *model* is the reference history of all commits. To *resolve* is to ask for the outcome of a write that timed out. A
+//! *revision* numbers each change of the store. A *run* is one process of a member, identified by its *incarnation*. A
+//! process's tasks run behind its *gate*, through which the test pauses or kills them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -102,8 +101,8 @@ impl World {
         self.history.lock().stopped = true;
     }
 
-    fn check(&self, what: Result<(), String>) {
-        if let Err(violation) = what {
+    fn report(&self, checked: Result<(), String>) {
+        if let Err(violation) = checked {
             self.trace.violated(violation);
         }
     }
@@ -126,39 +125,39 @@ impl Client {
             let pause = self.random.below(2 * self.pause_ms + 1);
             sleep(Duration::from_millis(pause)).await;
             let member = self.random.below(self.world.count() as u64) as usize;
-            let Some(up) = self.world.up(member) else {
+            let Some(process) = self.world.active_process(member) else {
                 continue;
             };
             self.calls += 1;
             match self.random.below(20) {
-                0..=8 => self.write(member, &up, 1).await,
-                9..=10 => self.write(member, &up, 3).await,
-                11..=14 => self.read(member, &up).await,
-                15..=17 => self.read_locally(member, &up).await,
-                _ => self.resolve(member, &up).await,
+                0..=8 => self.write(member, &process, 1).await,
+                9..=10 => self.write(member, &process, 3).await,
+                11..=14 => self.read(member, &process).await,
+                15..=17 => self.read_locally(member, &process).await,
+                _ => self.resolve(member, &process).await,
             }
         }
     }
 
-    fn key(&self) -> Bytes {
+    fn draw_key(&self) -> Bytes {
         format!("key/{}", self.random.below(KEYS)).into()
     }
 
     /// Draws a random put or delete. Each put has a unique value.
-    fn put(&self, up: &Running, part: u64) -> Put {
-        let key = self.key();
+    fn draw_write(&self, process: &Running, part: u64) -> Put {
+        let key = self.draw_key();
         let value = format!("{}.{}.{part}", self.number, self.calls);
         let value = (self.random.below(5) != 0).then(|| value.into());
         let expect = match self.random.below(4) {
             0 => Expect::Absent,
-            1 | 2 => match up.store.get(&key) {
+            1 | 2 => match process.store.get(&key) {
                 Ok((Some(stored), _)) => Expect::Revision(stored.revision),
                 Ok((None, _)) | Err(_) => Expect::Absent,
             },
             _ => Expect::Any,
         };
         let owner = match value {
-            Some(_) if self.random.below(4) == 0 => up.store.incarnation(),
+            Some(_) if self.random.below(4) == 0 => process.store.incarnation(),
             _ => None,
         };
         Put {
@@ -169,65 +168,71 @@ impl Client {
         }
     }
 
-    fn deadline(&self) -> (Instant, Duration) {
-        let time = Duration::from_millis(500 + self.random.below(3000));
-        (Instant::now() + time, time)
+    fn draw_deadline(&self) -> (Instant, Duration) {
+        let time_limit = Duration::from_millis(500 + self.random.below(3000));
+        (Instant::now() + time_limit, time_limit)
     }
 
     /// Runs a call in a member's process. A late answer is a violation.
     async fn call_in_process<T: Send + 'static>(
         &self,
         member: MemberIndex,
-        up: &Running,
-        time: Duration,
+        process: &Running,
+        time_limit: Duration,
         call: impl Future<Output = T> + Send + 'static,
     ) -> Reply<T> {
         let began = Instant::now();
-        let mut call = Tasks::gated(up.gate.clone()).spawn(call);
-        let mut stopped = false;
+        let mut call = Tasks::gated(process.gate.clone()).spawn(call);
+        let mut was_interrupted = false;
         loop {
             match timeout(Duration::from_millis(100), &mut call).await {
                 Ok(Ok(answer)) => return Reply::Answer(answer),
                 Ok(Err(_)) => return Reply::Gone,
                 Err(_) => {}
             }
-            let now = self
+            let same_run = self
                 .world
-                .up(member)
-                .filter(|now| now.start_number == up.start_number);
-            stopped |= now.is_none();
-            if !stopped && began.elapsed() > time + GRACE {
+                .active_process(member)
+                .filter(|current| current.start_number == process.start_number);
+            was_interrupted |= same_run.is_none();
+            if !was_interrupted && began.elapsed() > time_limit + GRACE {
                 self.world
                     .trace
                     .violated(format!("member {member}: a call hangs"));
                 return Reply::Gone;
             }
-            if stopped && began.elapsed() > time + Duration::from_secs(20) {
+            if was_interrupted && began.elapsed() > time_limit + Duration::from_secs(20) {
                 call.abort();
                 return Reply::Gone;
             }
         }
     }
 
-    async fn write(&mut self, member: MemberIndex, up: &Running, parts: u64) {
-        let puts: Vec<_> = (0..parts).map(|part| self.put(up, part)).collect();
-        let (deadline, time) = self.deadline();
-        let began = self.revision_floors();
+    async fn write(&mut self, member: MemberIndex, process: &Running, parts: u64) {
+        let puts: Vec<_> = (0..parts)
+            .map(|part| self.draw_write(process, part))
+            .collect();
+        let (deadline, time_limit) = self.draw_deadline();
+        let floor = self.revision_floor();
         let writes = puts.iter().map(Put::write).collect();
-        let call = call(up.store.clone(), writes, deadline);
-        let reply = self.call_in_process(member, up, time, call).await;
+        let call = send_writes(process.store.clone(), writes, deadline);
+        let reply = self
+            .call_in_process(member, process, time_limit, call)
+            .await;
         let mut history = self.world.history.lock();
         let Reply::Answer(outcome) = reply else {
             history.counts.unknown += 1;
-            return self.note(member, &puts, &"gone");
+            return self.trace_write(member, &puts, &"gone");
         };
-        self.note(member, &puts, &outcome);
+        self.trace_write(member, &puts, &outcome);
         let mut model = self.world.model.lock();
         let checked = match outcome {
-            Ok(outcomes) => self.check_outcomes(&mut history, &mut model, &puts, &outcomes, began),
+            Ok(outcomes) => self.check_outcomes(&mut history, &mut model, &puts, &outcomes, floor),
             Err(Error::Unknown(id)) => {
                 history.counts.unknown += 1;
-                history.unknown.insert(id, (member, up.start_number, puts));
+                history
+                    .unknown
+                    .insert(id, (member, process.start_number, puts));
                 Ok(())
             }
             Err(Error::Stale | Error::Dead) => Ok(()),
@@ -238,7 +243,7 @@ impl Client {
         };
         drop(model);
         drop(history);
-        self.world.check(checked);
+        self.world.report(checked);
     }
 
     /// Checks the outcome of each write in a call, and records that rejected values must never
@@ -249,7 +254,7 @@ impl Client {
         model: &mut Model,
         puts: &[Put],
         outcomes: &[Result<WriteOutcome, Refusal>],
-        (before, floor): (Revision, Revision),
+        floor: Revision,
     ) -> Result<(), String> {
         let mut pairs = puts.iter().zip(outcomes);
         let counts = &mut history.counts;
@@ -263,9 +268,9 @@ impl Client {
                 }
                 _ => Ok(()),
             });
-        self.world.check(rejections_checked);
+        self.world.report(rejections_checked);
         if let ([put], [Ok(WriteOutcome::Conflict(_))]) = (puts, outcomes) {
-            self.world.check(check_conflict(model, put, before));
+            self.world.report(check_conflict(model, put, floor));
         }
         let revisions = outcomes.iter().filter_map(|outcome| match outcome {
             Ok(WriteOutcome::Written(revision)) => Some(*revision),
@@ -275,14 +280,12 @@ impl Client {
         checked
     }
 
-    /// The lowest revision that a call starting now may see, as the bound for conflicts and for
-    /// acknowledged writes.
-    fn revision_floors(&self) -> (Revision, Revision) {
-        let floor = self.world.history.lock().floor;
-        (floor, floor)
+    /// The lowest revision that a call starting now may see.
+    fn revision_floor(&self) -> Revision {
+        self.world.history.lock().floor
     }
 
-    fn note(&self, member: MemberIndex, puts: &[Put], outcome: &dyn std::fmt::Debug) {
+    fn trace_write(&self, member: MemberIndex, puts: &[Put], outcome: &dyn std::fmt::Debug) {
         let number = self.number;
         let keys: Vec<_> = puts.iter().map(|put| (&put.key, &put.value)).collect();
         self.world.trace.note(format_args!(
@@ -290,13 +293,16 @@ impl Client {
         ));
     }
 
-    async fn read(&self, member: MemberIndex, up: &Running) {
-        let (deadline, time) = self.deadline();
-        let (_, floor) = self.revision_floors();
-        let (store, key) = (up.store.clone(), self.key());
+    async fn read(&self, member: MemberIndex, process: &Running) {
+        let (deadline, time_limit) = self.draw_deadline();
+        let floor = self.revision_floor();
+        let (store, key) = (process.store.clone(), self.draw_key());
         let call_key = key.clone();
         let call = async move { store.get_linearizable(&call_key, deadline).await };
-        let Reply::Answer(outcome) = self.call_in_process(member, up, time, call).await else {
+        let Reply::Answer(outcome) = self
+            .call_in_process(member, process, time_limit, call)
+            .await
+        else {
             return;
         };
         let number = self.number;
@@ -317,24 +323,26 @@ impl Client {
                 "a linearizable read at {member} gave {revision} after {floor}"
             ));
         }
-        self.world.check(checked);
+        self.world.report(checked);
     }
 
-    async fn read_locally(&self, member: MemberIndex, up: &Running) {
-        let (store, key) = (up.store.clone(), self.key());
+    async fn read_locally(&self, member: MemberIndex, process: &Running) {
+        let (store, key) = (process.store.clone(), self.draw_key());
         let call_key = key.clone();
-        let seen = self.world.members.lock()[member].read.clone();
+        let highest_read = self.world.members.lock()[member].highest_local_read.clone();
         let call = async move {
             let outcome = store.get(&call_key);
             // There is no await here, so no other read can interleave.
-            let mut seen = seen.lock();
-            let before = *seen;
+            let mut highest_read = highest_read.lock();
+            let before = *highest_read;
             if let Ok((_, revision)) = &outcome {
-                *seen = before.max(*revision);
+                *highest_read = before.max(*revision);
             }
             (outcome, before)
         };
-        let reply = self.call_in_process(member, up, Duration::ZERO, call).await;
+        let reply = self
+            .call_in_process(member, process, Duration::ZERO, call)
+            .await;
         let Reply::Answer((Ok((found, revision)), before)) = reply else {
             return;
         };
@@ -345,16 +353,16 @@ impl Client {
                 "local reads at {member} went back to {revision} from {before}"
             ));
         }
-        self.world.check(checked);
+        self.world.report(checked);
     }
 
     /// Resolves a call with unknown outcome from the member's current run.
-    async fn resolve(&self, member: MemberIndex, up: &Running) {
+    async fn resolve(&self, member: MemberIndex, process: &Running) {
         let unresolved = {
             let mut history = self.world.history.lock();
             let mut all = history.unknown.iter();
             let id = all.find(|(_, (at, start_number, _))| {
-                (*at, *start_number) == (member, up.start_number)
+                (*at, *start_number) == (member, process.start_number)
             });
             let id = id.map(|(id, _)| *id);
             id.and_then(|id| history.unknown.remove_entry(&id))
@@ -362,13 +370,16 @@ impl Client {
         let Some((id, (_, start_number, puts))) = unresolved else {
             return;
         };
-        let (deadline, time) = self.deadline();
-        let store = up.store.clone();
+        let (deadline, time_limit) = self.draw_deadline();
+        let store = process.store.clone();
         let call = async move { store.resolve(id, deadline).await };
-        let Reply::Answer(outcome) = self.call_in_process(member, up, time, call).await else {
+        let Reply::Answer(outcome) = self
+            .call_in_process(member, process, time_limit, call)
+            .await
+        else {
             return;
         };
-        self.note(member, &puts, &outcome);
+        self.trace_write(member, &puts, &outcome);
         let mut history = self.world.history.lock();
         let mut model = self.world.model.lock();
         let checked = match outcome {
@@ -396,12 +407,12 @@ impl Client {
         };
         drop(model);
         drop(history);
-        self.world.check(checked);
+        self.world.report(checked);
     }
 }
 
 /// Sends a single write directly, and several as a batch.
-async fn call(
+async fn send_writes(
     store: Store,
     writes: Vec<Write>,
     deadline: Instant,
@@ -467,28 +478,28 @@ fn check_written(
     floor: Revision,
 ) -> Result<(), String> {
     let describe = || format!("{put:?} was written at {revision}");
-    let found = model.value_at(&put.key, revision);
+    let stored = model.value_at(&put.key, revision);
     let matches_model = match (&put.value, model.event_at(revision)) {
         (Some(value), Some(Event::Put(record))) => {
             record.key() == put.key && record.value() == value
         }
         (Some(_), _) => false,
-        (None, _) => found.is_none(),
+        (None, _) => stored.is_none(),
     };
     if !matches_model {
-        return Err(format!("{}, but the model has {found:?}", describe()));
+        return Err(format!("{}, but the model has {stored:?}", describe()));
     }
     // A delete that changed nothing returns the store's current revision.
     let changed = put.value.is_some() || matches!(put.expect, Expect::Revision(_));
     if changed {
         let before = model.value_at(&put.key, Revision(revision.0 - 1));
         let before = before.map(|(revision, _)| revision);
-        let held = match put.expect {
+        let condition_held = match put.expect {
             Expect::Any => true,
             Expect::Absent => before.is_none(),
             Expect::Revision(expected) => before == Some(expected),
         };
-        if !held {
+        if !condition_held {
             return Err(format!(
                 "{}, but its condition does not match {before:?}",
                 describe()
@@ -496,8 +507,8 @@ fn check_written(
         }
     }
     // Deleting an absent key creates no revision.
-    let least = floor.0 + u64::from(put.value.is_some());
-    if revision.0 < least {
+    let min_revision = floor.0 + u64::from(put.value.is_some());
+    if revision.0 < min_revision {
         return Err(format!(
             "{}, but {floor} was acknowledged earlier",
             describe()
@@ -507,9 +518,9 @@ fn check_written(
 }
 
 /// Checks that a conflicting write's condition was false at some point since the call began.
-fn check_conflict(model: &Model, put: &Put, began: Revision) -> Result<(), String> {
-    let now = model.state().revision();
-    let failed = |at: u64| {
+fn check_conflict(model: &Model, put: &Put, floor: Revision) -> Result<(), String> {
+    let latest = model.state().revision();
+    let was_false_at = |at: u64| {
         let stored = model
             .value_at(&put.key, Revision(at))
             .map(|(revision, _)| revision);
@@ -519,7 +530,7 @@ fn check_conflict(model: &Model, put: &Put, began: Revision) -> Result<(), Strin
             Expect::Revision(revision) => stored != Some(revision),
         }
     };
-    if (began.0..=now.0).any(failed) {
+    if (floor.0..=latest.0).any(was_false_at) {
         return Ok(());
     }
     Err(format!(

@@ -1,8 +1,7 @@
 //! Injects a seeded sequence of faults, some of which overlap.
 //!
-//! `World` is the simulated cluster, and a member's `number` is its index there. `World::up` returns a member's process
-//! if it is running and not paused. A process's tasks run behind its *gate*, through which the test pauses or kills
-//! them. `disk.forgive()` cancels pending disk faults.
+//! `World` is the simulated cluster, and a member's `number` is its index there. A process's tasks run behind its *gate*,
+//! through which the test pauses or kills them.
 
 use std::io;
 use std::path::Path;
@@ -108,15 +107,15 @@ impl World {
         }
     }
 
-    fn others(&self, number: MemberIndex) -> Vec<MemberId> {
+    fn other_ids(&self, number: MemberIndex) -> Vec<MemberId> {
         let all = (0..self.count()).filter(|other| *other != number);
         all.map(|other| self.id(other)).collect()
     }
 
-    fn pair(&self) -> Option<(MemberId, MemberId)> {
+    fn pick_pair(&self) -> Option<(MemberId, MemberId)> {
         let one = self.pick_member();
-        let others = self.others(one);
-        let other = others.get(self.random_below(others.len().max(1) as u64) as usize)?;
+        let other_ids = self.other_ids(one);
+        let other = other_ids.get(self.random_below(other_ids.len().max(1) as u64) as usize)?;
         Some((self.id(one), *other))
     }
 
@@ -126,11 +125,11 @@ impl World {
             return;
         }
         if self.start(number).await
-            && let Some(up) = self.up(number)
+            && let Some(process) = self.active_process(number)
         {
-            watcher::spawn(self, number, &up);
-            if self.shape.talk {
-                talkers::spawn(self, number, &up);
+            watcher::spawn(self, number, &process);
+            if self.shape.uses_channels {
+                talkers::spawn(self, number, &process);
             }
         }
     }
@@ -158,7 +157,7 @@ impl World {
     fn heal_links_of(&self, number: MemberIndex) {
         let id = self.id(number);
         self.trace.note(format_args!("{number} is reachable again"));
-        for other in self.others(number) {
+        for other in self.other_ids(number) {
             self.network.heal(id, other);
         }
     }
@@ -180,7 +179,7 @@ impl World {
         let (least, most) = self.shape.sync_ms;
         disk.set_sync_time(Duration::from_millis(least), Duration::from_millis(most));
         disk.set_capacity_bytes(u64::MAX);
-        disk.forgive();
+        disk.cancel_faults();
     }
 
     async fn inject(&self, kind: Fault) {
@@ -190,23 +189,23 @@ impl World {
         match kind {
             Fault::Kill | Fault::PowerCut => {
                 self.kill(number, kind == Fault::PowerCut).await;
-                let down = self.random_below(3000);
+                let downtime_ms = self.random_below(3000);
                 if self.chance(3, 4) {
-                    sleep(Duration::from_millis(down)).await;
+                    sleep(Duration::from_millis(downtime_ms)).await;
                     self.ensure_started(number).await;
                 }
             }
             Fault::KillAll => self.kill_all().await,
             Fault::Pause => self.pause_for_a_while(number),
-            Fault::Isolate => self.network.cut_groups(&[id], &self.others(number)),
+            Fault::Isolate => self.network.cut_groups(&[id], &self.other_ids(number)),
             Fault::Split => self.split(),
             Fault::Partial => {
-                if let Some((one, other)) = self.pair() {
+                if let Some((one, other)) = self.pick_pair() {
                     self.network.cut(one, other);
                 }
             }
             Fault::OneWayLink => {
-                if let Some((one, other)) = self.pair() {
+                if let Some((one, other)) = self.pick_pair() {
                     let (from, to) = match self.chance(1, 2) {
                         true => (one, other),
                         false => (other, one),
@@ -214,15 +213,15 @@ impl World {
                     self.network.black_hole(from, to);
                 }
             }
-            Fault::OneWay => self.one_way(number),
+            Fault::OneWay => self.cut_off_randomly_one_way(number),
             Fault::Loss => {
-                for other in self.others(number) {
+                for other in self.other_ids(number) {
                     let loss = self.random_below(100_000) as u32;
                     self.network.set_loss(id, other, loss);
                 }
             }
             Fault::Hold => {
-                for other in self.others(number) {
+                for other in self.other_ids(number) {
                     let time = Duration::from_millis(self.random_below(2000));
                     self.network.hold(id, other, time);
                     self.network.hold(other, id, time);
@@ -230,7 +229,7 @@ impl World {
             }
             Fault::Flap => self.flap(),
             Fault::Reset => {
-                if let Some((one, other)) = self.pair() {
+                if let Some((one, other)) = self.pick_pair() {
                     self.network.reset(one, other);
                 }
             }
@@ -239,7 +238,7 @@ impl World {
             | Fault::FailingSync
             | Fault::ShortWrite
             | Fault::BadDisk => self.inject_disk_fault(kind, number),
-            Fault::CutOff => self.cut_off().await,
+            Fault::CutOff => self.cut_off_follower().await,
             Fault::FixedSlowDisk => self.slow_down_disk(number),
             Fault::FlippedBit => self.flip_bit(number).await,
             Fault::MovedAddress => self.move_address(number),
@@ -249,8 +248,8 @@ impl World {
 
     fn pause_for_a_while(&self, number: MemberIndex) {
         self.pause(number, true);
-        let most = if self.chance(1, 4) { 12_000 } else { 2500 };
-        let time = Duration::from_millis(self.random_below(most));
+        let max_ms = if self.chance(1, 4) { 12_000 } else { 2500 };
+        let time = Duration::from_millis(self.random_below(max_ms));
         let world = self.clone();
         tokio::spawn(async move {
             sleep(time).await;
@@ -260,8 +259,8 @@ impl World {
 
     async fn kill_all(&self) {
         for number in 0..self.count() {
-            let power = self.chance(1, 2);
-            self.kill(number, power).await;
+            let power_cut = self.chance(1, 2);
+            self.kill(number, power_cut).await;
         }
         sleep(Duration::from_millis(self.random_below(2000))).await;
         for number in 0..self.count() {
@@ -271,27 +270,27 @@ impl World {
     }
 
     fn split(&self) {
-        let (mut some, mut others) = (Vec::new(), Vec::new());
+        let (mut left, mut right) = (Vec::new(), Vec::new());
         for number in 0..self.count() {
             let side = if self.chance(1, 2) {
-                &mut some
+                &mut left
             } else {
-                &mut others
+                &mut right
             };
             side.push(self.id(number));
         }
-        self.network.cut_groups(&some, &others);
+        self.network.cut_groups(&left, &right);
     }
 
-    fn one_way(&self, number: MemberIndex) {
+    fn cut_off_randomly_one_way(&self, number: MemberIndex) {
         self.cut_off_one_way(number, self.chance(1, 2));
     }
 
-    /// Lets the member only send if `sends` is set, and otherwise only receive.
-    fn cut_off_one_way(&self, number: MemberIndex, sends: bool) {
+    /// Lets the member only send if `can_send` is set, and otherwise only receive.
+    fn cut_off_one_way(&self, number: MemberIndex, can_send: bool) {
         let id = self.id(number);
-        for other in self.others(number) {
-            match sends {
+        for other in self.other_ids(number) {
+            match can_send {
                 true => self.network.black_hole(other, id),
                 false => self.network.black_hole(id, other),
             }
@@ -299,14 +298,14 @@ impl World {
     }
 
     fn flap(&self) {
-        let Some((one, other)) = self.pair() else {
+        let Some((one, other)) = self.pick_pair() else {
             return;
         };
-        let times: Vec<_> = (0..12).map(|_| self.random_below(700)).collect();
+        let delays_ms: Vec<_> = (0..12).map(|_| self.random_below(700)).collect();
         let world = self.clone();
         tokio::spawn(async move {
-            for (turn, time) in times.into_iter().enumerate() {
-                sleep(Duration::from_millis(time)).await;
+            for (turn, delay_ms) in delays_ms.into_iter().enumerate() {
+                sleep(Duration::from_millis(delay_ms)).await;
                 match turn % 2 {
                     0 => world.network.cut(one, other),
                     _ => world.network.heal(one, other),
@@ -321,20 +320,23 @@ impl World {
             member.disk_faulty = true;
             member.disk.clone()
         };
-        let soon = || disk.operations() + self.random_below(20);
+        let upcoming_operation = || disk.operations() + self.random_below(20);
         match kind {
             Fault::SlowDisk => {
-                let most = if self.chance(1, 2) { 150 } else { 400 };
-                disk.set_sync_time(Duration::from_millis(most / 2), Duration::from_millis(most));
+                let max_ms = if self.chance(1, 2) { 150 } else { 400 };
+                disk.set_sync_time(
+                    Duration::from_millis(max_ms / 2),
+                    Duration::from_millis(max_ms),
+                );
             }
             Fault::FullDisk => disk.set_capacity_bytes(0),
-            Fault::ShortWrite => disk.fail_at(soon(), DiskFault::ShortWrite),
-            Fault::BadDisk => disk.fail_at(soon(), DiskFault::Refused),
-            _ => disk.fail_at(soon(), DiskFault::FailedSync),
+            Fault::ShortWrite => disk.fail_at(upcoming_operation(), DiskFault::ShortWrite),
+            Fault::BadDisk => disk.fail_at(upcoming_operation(), DiskFault::Refused),
+            _ => disk.fail_at(upcoming_operation(), DiskFault::FailedSync),
         }
     }
 
-    async fn cut_off(&self) {
+    async fn cut_off_follower(&self) {
         let Some(leader) = self.leader() else {
             return;
         };
@@ -344,7 +346,7 @@ impl World {
         match self.random_below(3) {
             0 => self.cut_off_one_way(number, true),
             1 => self.cut_off_one_way(number, false),
-            _ => self.network.cut_groups(&[id], &self.others(number)),
+            _ => self.network.cut_groups(&[id], &self.other_ids(number)),
         }
         sleep(Duration::from_millis(500 + self.random_below(8000))).await;
         self.heal_links_of(number);
@@ -353,7 +355,7 @@ impl World {
     /// Damages at most one member, and only if a majority remains.
     async fn flip_bit(&self, number: MemberIndex) {
         let damaged = self.members.lock().iter().any(|member| member.damaged);
-        if damaged || self.count() < 3 || self.up(number).is_none() {
+        if damaged || self.count() < 3 || self.active_process(number).is_none() {
             return;
         }
         self.kill(number, false).await;
@@ -403,11 +405,11 @@ impl World {
         let Some(leader) = self.leader() else {
             return;
         };
-        let Some(up) = self.up(leader) else {
+        let Some(process) = self.active_process(leader) else {
             return;
         };
-        let (trace, store) = (self.trace.clone(), up.store.clone());
-        Tasks::gated(up.gate).spawn(async move {
+        let (trace, store) = (self.trace.clone(), process.store.clone());
+        Tasks::gated(process.gate).spawn(async move {
             let deadline = Instant::now() + Duration::from_secs(1);
             let handed = store.hand_over(None, deadline).await;
             trace.note(format_args!("{leader} hands over: {handed:?}"));

@@ -2,7 +2,6 @@
 //! a majority of the voters is connected. The check keeps sending writes to such a majority.
 //!
 //! A *gap* is a time without a commit. `World` is the simulated cluster, and `trace.violated` fails the test.
-//! `World::up` returns a member's process if it is running and not paused.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -38,9 +37,11 @@ fn members(group: Group) -> impl Iterator<Item = MemberIndex> {
 #[derive(Default)]
 struct Gaps {
     /// For each connected majority, when it became connected and its fault count at that time.
-    since: BTreeMap<Group, (Instant, FaultCount)>,
-    /// The cached majorities, with the member IDs and membership counts for which they are valid.
-    majorities: (Vec<u64>, (usize, usize), Vec<Group>),
+    connected_since: BTreeMap<Group, (Instant, FaultCount)>,
+    /// Cached until the member IDs or the counts of committed and proposed memberships change.
+    majorities: Vec<Group>,
+    cached_ids: Vec<u64>,
+    cached_membership_counts: (usize, usize),
     longest: Duration,
 }
 
@@ -48,20 +49,20 @@ impl World {
     /// Reports a violation if a connected majority commits nothing for too long.
     pub async fn watch_commit_gaps(self) {
         let mut gaps = Gaps::default();
-        let mut turn = 0u64;
+        let mut polls = 0u64;
         while self.trace.violation().is_none() {
             sleep(POLL_INTERVAL).await;
             gaps.check(&self);
-            turn += 1;
-            if u128::from(turn) % (WRITE_INTERVAL.as_millis() / POLL_INTERVAL.as_millis()) == 0 {
-                gaps.write(&self, turn);
+            polls += 1;
+            if u128::from(polls) % (WRITE_INTERVAL.as_millis() / POLL_INTERVAL.as_millis()) == 0 {
+                gaps.write(&self, polls);
             }
         }
     }
 
     /// The member's fault count, if its process and disk are healthy.
     fn member_faults_if_healthy(&self, number: MemberIndex) -> Option<FaultCount> {
-        if self.up(number).is_none() || self.should_exit(number) {
+        if self.active_process(number).is_none() || self.should_exit(number) {
             return None;
         }
         let members = self.members.lock();
@@ -106,11 +107,12 @@ impl Gaps {
             .collect();
         let model = world.model.lock();
         let membership_counts = model.memberships_seen();
-        if self.majorities.0 != ids || self.majorities.1 != membership_counts {
-            let all = majorities(&model, &ids);
-            self.majorities = (ids, membership_counts, all);
+        if self.cached_ids != ids || self.cached_membership_counts != membership_counts {
+            self.majorities = majorities(&model, &ids);
+            self.cached_ids = ids;
+            self.cached_membership_counts = membership_counts;
         }
-        self.majorities.2.clone()
+        self.majorities.clone()
     }
 
     fn check(&mut self, world: &World) {
@@ -118,15 +120,17 @@ impl Gaps {
         let healthy = self.majorities(world).into_iter();
         let healthy =
             healthy.filter_map(|group| Some((group, world.group_faults_if_healthy(group)?)));
-        let since = healthy.map(|(group, fault_count)| match self.since.get(&group) {
-            Some((since, before)) if *before == fault_count => (group, (*since, fault_count)),
-            _ => (group, (now, fault_count)),
-        });
-        self.since = since.collect();
+        let since = healthy.map(
+            |(group, fault_count)| match self.connected_since.get(&group) {
+                Some((since, before)) if *before == fault_count => (group, (*since, fault_count)),
+                _ => (group, (now, fault_count)),
+            },
+        );
+        self.connected_since = since.collect();
         let committed = world.model.lock().committed_at;
         let gap = |since: &Instant| now - committed.max(*since);
         let Some((group, gap)) = self
-            .since
+            .connected_since
             .iter()
             .map(|(group, (since, _))| (*group, gap(since)))
             .max_by_key(|(_, gap)| *gap)
@@ -146,19 +150,22 @@ impl Gaps {
     }
 
     /// Sends a write to a member of a connected majority.
-    fn write(&self, world: &World, turn: u64) {
-        let groups: Vec<_> = self.since.keys().copied().collect();
-        let Some(group) = groups.get(turn as usize % groups.len().max(1)) else {
+    fn write(&self, world: &World, polls: u64) {
+        let groups: Vec<_> = self.connected_since.keys().copied().collect();
+        let Some(group) = groups.get(polls as usize % groups.len().max(1)) else {
             return;
         };
         let connected: Vec<_> = members(*group).collect();
-        let Some(up) = world.up(connected[turn as usize / 5 % connected.len()]) else {
+        let Some(process) = world.active_process(connected[polls as usize / 5 % connected.len()])
+        else {
             return;
         };
-        let value: Bytes = format!("gap.{turn}").into();
-        Tasks::gated(up.gate.clone()).spawn(async move {
+        let value: Bytes = format!("gap.{polls}").into();
+        Tasks::gated(process.gate.clone()).spawn(async move {
             let deadline = Instant::now() + DEADLINE;
-            let put = up.store.put_if(b"gap", value, Expect::Any, None, deadline);
+            let put = process
+                .store
+                .put_if(b"gap", value, Expect::Any, None, deadline);
             // The result is irrelevant, as long as something is committed.
             let _ = put.await;
         });

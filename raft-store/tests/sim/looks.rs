@@ -1,10 +1,9 @@
 //! Checks the leases of dead runs and the queue lengths after every step, and the dial rate
 //! periodically.
 //!
-//! A *step* is any event that a member reports, and a *dial* is a connection attempt. A *run* is one process of a
-//! member, from start to exit. It is *dead* once the cluster has committed its end, for example after its lease
-//! expired. `World` is the simulated cluster, and `trace.violated` fails the test. `World::up` returns a member's
-//! process if it is running and not paused.
+//! A *step* is any event that a member reports, and a *dial* is a connection attempt. A *run* is one process of a member,
+//! from start to exit. It is *dead* once the cluster has committed its end, for example after its lease expired. `World` is
+//! the simulated cluster, and `trace.violated` fails the test.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -48,11 +47,13 @@ impl World {
 
     /// Checks that no queue exceeds its limit or the number of calls that clients can make.
     fn check_queues(&self) {
-        let calls = self.most_calls.load(Ordering::Relaxed);
+        let calls = self.max_calls.load(Ordering::Relaxed);
         let cluster_calls = calls * self.count();
         for number in 0..self.count() {
-            let Some(up) = self.up(number) else { continue };
-            let queues = up.store.inspect();
+            let Some(process) = self.active_process(number) else {
+                continue;
+            };
+            let queues = process.store.inspect();
             let over_limit = queues.forwards > PROPOSALS_IN_FLIGHT.min(cluster_calls)
                 || queues.calls > PROPOSALS_IN_FLIGHT.min(calls)
                 || queues.commands > COMMANDS_WAITING

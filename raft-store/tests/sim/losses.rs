@@ -1,10 +1,9 @@
 //! Checks that no member loses its lease while all running members are connected. This includes
 //! killing or pausing the leader, at most once per lease time.
 //!
-//! A *run* is one process of a member, from start to exit. It is identified here by (member, start number). A *fault
-//! count* rises with each fault, so an unchanged count means that there was no new one. `World` is the simulated
-//! cluster, and `trace.violated` fails the test. `World::up` returns a member's process if it is running and not
-//! paused.
+//! A *run* is one process of a member, from start to exit. It is identified here by (member, start number). A *fault count*
+//! rises with each fault, so an unchanged count means that there was no new one. `World` is the simulated cluster, and
+//! `trace.violated` fails the test.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -53,20 +52,22 @@ impl World {
 
     /// The runs that have lost their lease.
     fn runs_with_lost_lease(&self) -> BTreeSet<(MemberIndex, u64)> {
-        let all = (0..self.count()).filter_map(|number| Some((number, self.up(number)?)));
-        let lost = all.filter(|(_, up)| up.store.lease().state() == Lease::Lost);
-        lost.map(|(number, up)| (number, up.start_number)).collect()
+        let all =
+            (0..self.count()).filter_map(|number| Some((number, self.active_process(number)?)));
+        let lost = all.filter(|(_, process)| process.store.lease().state() == Lease::Lost);
+        lost.map(|(number, process)| (number, process.start_number))
+            .collect()
     }
 
     /// Whether the member is still in the membership.
-    fn is_member(&self, number: MemberIndex) -> bool {
+    fn is_in_membership(&self, number: MemberIndex) -> bool {
         let (voters, others) = self.model.lock().voters_and_learners();
         others.contains(&number) || voters.iter().any(|voters| voters.contains(&number))
     }
 
     /// The member's fault count, if its store and disk are healthy.
     fn fault_count_if_healthy(&self, number: MemberIndex) -> Option<FaultCount> {
-        if self.up(number)?.fatal.lock().is_some() {
+        if self.active_process(number)?.fatal.lock().is_some() {
             return None;
         }
         let member = &self.members.lock()[number];
@@ -78,7 +79,7 @@ impl World {
     fn fault_counts_if_all_healthy(
         &self,
     ) -> Option<(BTreeMap<MemberIndex, FaultCount>, LinkFaults)> {
-        let all = (0..self.count()).filter(|number| self.up(*number).is_some());
+        let all = (0..self.count()).filter(|number| self.active_process(*number).is_some());
         let members = all.map(|number| Some((number, self.fault_count_if_healthy(number)?)));
         let members: BTreeMap<MemberIndex, FaultCount> = members.collect::<Option<_>>()?;
         let ids: BTreeSet<u64> = members.keys().map(|number| self.id(*number).0).collect();
@@ -109,7 +110,7 @@ impl LeaseCheck {
         let undisturbed = self.undisturbed_members(world);
         for (number, start_number) in &lost {
             let before = self.already_lost.contains(&(*number, *start_number));
-            if !before && undisturbed.contains(number) && world.is_member(*number) {
+            if !before && undisturbed.contains(number) && world.is_in_membership(*number) {
                 world.trace.violated(format!(
                     "{number} has lost its lease although all running members are connected"
                 ));

@@ -1,9 +1,8 @@
 //! End-to-end membership tests. Each script changes a cluster under client load, with timing drawn
 //! from the seed.
 //!
-//! `World` is the simulated cluster, and `trace.violated` fails the test. `World::up` returns a member's process if it
-//! is running and not paused. A *learner* is a member that does not vote. A process has an *incarnation* once it has
-//! registered with the cluster.
+//! `World` is the simulated cluster, and `trace.violated` fails the test. A *learner* is a member that does not vote. A
+//! process has an *incarnation* once it has registered with the cluster.
 
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -64,7 +63,7 @@ fn shape(members: usize, seed: u64) -> Shape {
         watch_bytes: choose(2, &[2000, 1 << 20]) as usize,
         sync_ms: (0, choose(2, &[1, 5, 20])),
         latency_ms: (1, choose(5, &[2, 10, 40])),
-        talk: false,
+        uses_channels: false,
     }
 }
 
@@ -103,8 +102,8 @@ impl World {
         for number in 0..count {
             self.ensure_started(number).await;
             let founder_is_ready = || {
-                self.up(0)
-                    .is_some_and(|up| up.store.incarnation().is_some())
+                self.active_process(0)
+                    .is_some_and(|process| process.store.incarnation().is_some())
             };
             self.wait_until("the founder is ready", TIMEOUT, founder_is_ready)
                 .await;
@@ -173,7 +172,7 @@ impl World {
 
     pub fn leader_and_store(&self) -> Option<(MemberIndex, Store)> {
         let number = self.leader()?;
-        Some((number, self.up(number)?.store))
+        Some((number, self.active_process(number)?.store))
     }
 
     /// Whether the leader's next step starts with the text `step`.
@@ -187,14 +186,14 @@ impl World {
 
     /// Removes a member, asking `by`.
     pub async fn remove_member(&self, by: MemberIndex, member: MemberIndex) {
-        let (Some(up), id) = (self.up(by), self.id(member)) else {
+        let (Some(process), id) = (self.active_process(by), self.id(member)) else {
             self.trace.violated(format!("{by} is not up"));
             return;
         };
         let deadline = Instant::now() + TIMEOUT;
-        let store = up.store.clone();
+        let store = process.store.clone();
         let removing = async move { store.remove(id, deadline).await };
-        let result = Tasks::gated(up.gate).spawn(removing).await;
+        let result = Tasks::gated(process.gate).spawn(removing).await;
         match result {
             Ok(Ok(())) => self.trace.note(format_args!("{member} is removed")),
             result => self
@@ -205,20 +204,22 @@ impl World {
 
     /// Makes a member leave, without waiting: it may exit before the call returns.
     pub fn start_leaving(&self, member: MemberIndex) {
-        let Some(up) = self.up(member) else {
+        let Some(process) = self.active_process(member) else {
             return;
         };
-        let store = up.store.clone();
-        Tasks::gated(up.gate).spawn(async move { store.leave(Instant::now() + TIMEOUT).await });
+        let store = process.store.clone();
+        Tasks::gated(process.gate)
+            .spawn(async move { store.leave(Instant::now() + TIMEOUT).await });
     }
 
     /// Waits until the member's store fails with a reason that contains `why`.
     pub async fn wait_for_failure(&self, number: MemberIndex, why: &str) {
-        let Some(up) = self.up(number) else {
+        let Some(process) = self.active_process(number) else {
             return;
         };
         let has_failed = || {
-            up.fatal
+            process
+                .fatal
                 .lock()
                 .as_ref()
                 .is_some_and(|reason| reason.contains(why))

@@ -1,9 +1,8 @@
 //! The scenarios: how the cluster starts, which faults occur, and what must hold at the end.
 //!
 //! `World` is the simulated cluster, and `trace.violated` fails the test. Its `model` is the reference history of all
-//! commits. `World::up` returns a member's process if it is running and not paused. A *run* is one process of a member,
-//! identified by its *incarnation*. *Channels* are the streams between members that the store offers to its
-//! application.
+//! commits. A *run* is one process of a member, identified by its *incarnation*. *Channels* are the streams between members
+//! that the store offers to its application.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -24,7 +23,7 @@ const PROGRESS_LIMIT: Duration = Duration::from_secs(4);
 /// The time limit for all members to catch up.
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(30);
 /// The time limit for all channels to work again.
-const TALK_LIMIT: Duration = Duration::from_secs(10);
+const CHANNELS_LIMIT: Duration = Duration::from_secs(10);
 /// The time limit for all members to form a cluster.
 const FORMING_LIMIT: Duration = Duration::from_secs(120);
 
@@ -37,8 +36,7 @@ pub struct Scenario {
     pub faults: &'static [Fault],
     /// Whether the term must stay the same once the cluster has formed.
     pub stable_term: bool,
-    /// Members talk to each other on channels.
-    pub talk: bool,
+    pub uses_channels: bool,
     /// How long faults are injected, in seconds.
     pub fault_seconds: u64,
     pub clients: u64,
@@ -76,15 +74,15 @@ impl Scenario {
             watch_bytes: [1 << 20, 2000, 600][random.below(3) as usize],
             sync_ms: (0, max_sync_ms),
             latency_ms: (1, max_latency_ms),
-            talk: self.talk,
+            uses_channels: self.uses_channels,
         }
     }
 
     /// Runs it with one seed.
     pub async fn run(&self, seed: u64) -> Result<Report, Failure> {
         let world = World::new(seed, self.shape(seed));
-        let ran = timeout(Duration::from_secs(3600), self.phases(&world)).await;
-        if ran.is_err() {
+        let finished = timeout(Duration::from_secs(3600), self.run_phases(&world)).await;
+        if finished.is_err() {
             world.trace.violated("the scenario timed out".into());
         }
         world.stop_clients();
@@ -115,9 +113,9 @@ impl Scenario {
         }
     }
 
-    async fn phases(&self, world: &World) {
+    async fn run_phases(&self, world: &World) {
         world.start_checks();
-        if !world.form().await {
+        if !world.form_cluster().await {
             world
                 .trace
                 .violated("the members did not form a cluster".into());
@@ -138,15 +136,15 @@ impl Scenario {
         world.heal().await;
         world.check_progress().await;
         sleep(Duration::from_secs(2)).await;
-        if self.talk {
-            world.wait_for_all_channels(TALK_LIMIT).await;
+        if self.uses_channels {
+            world.wait_for_all_channels(CHANNELS_LIMIT).await;
         }
         world.stop_clients();
         world.wait_until_caught_up().await;
         world.check_final_state().await;
-        let now = world.model.lock().term;
-        if self.stable_term && now != term {
-            let what = format!("term {term} became {now}, for no reason");
+        let final_term = world.model.lock().term;
+        if self.stable_term && final_term != term {
+            let what = format!("term {term} became {final_term}, for no reason");
             world.trace.violated(what);
         }
     }
@@ -154,11 +152,11 @@ impl Scenario {
 
 impl World {
     /// Starts the founder and then the others, and waits until the cluster has formed.
-    async fn form(&self) -> bool {
+    async fn form_cluster(&self) -> bool {
         self.ensure_started(0).await;
         let founder_ready = self.wait(FORMING_LIMIT, || {
-            self.up(0)
-                .is_some_and(|up| up.store.incarnation().is_some())
+            self.active_process(0)
+                .is_some_and(|process| process.store.incarnation().is_some())
         });
         if !founder_ready.await {
             return false;
@@ -176,12 +174,12 @@ impl World {
             return false;
         };
         let is_not_joint = membership.voters.len() == 1;
-        let ready = || {
-            let up = |number| {
-                self.up(number)
-                    .is_some_and(|up| up.store.incarnation().is_some())
+        let all_registered = || {
+            let is_registered = |number| {
+                self.active_process(number)
+                    .is_some_and(|process| process.store.incarnation().is_some())
             };
-            (0..self.count()).all(up)
+            (0..self.count()).all(is_registered)
         };
         // A stable membership has an odd number of voters.
         let voters = membership.voters.first().map_or(0, BTreeSet::len);
@@ -190,28 +188,28 @@ impl World {
             3..=7 => 3,
             _ => 5,
         };
-        is_not_joint && voters >= wanted && membership.all == ids && ready()
+        is_not_joint && voters >= wanted && membership.all == ids && all_registered()
     }
 
     /// Checks that a write is committed within four seconds.
     async fn check_progress(&self) {
         let began = Instant::now();
-        let mut turn = 0u64;
+        let mut attempt = 0u64;
         while began.elapsed() < PROGRESS_LIMIT {
-            turn += 1;
-            let number = self.leader().unwrap_or(turn as usize % self.count());
-            let Some(up) = self.up(number) else {
+            attempt += 1;
+            let number = self.leader().unwrap_or(attempt as usize % self.count());
+            let Some(process) = self.active_process(number) else {
                 sleep(Duration::from_millis(50)).await;
                 continue;
             };
-            let store = up.store.clone();
-            let value: Bytes = format!("progress.{turn}").into();
+            let store = process.store.clone();
+            let value: Bytes = format!("progress.{attempt}").into();
             let deadline = Instant::now() + Duration::from_millis(500);
             let put = async move {
                 let put = store.put_if(b"progress", value, Expect::Any, None, deadline);
                 put.await.is_ok()
             };
-            let put = Tasks::gated(up.gate.clone()).spawn(put);
+            let put = Tasks::gated(process.gate.clone()).spawn(put);
             if timeout(Duration::from_secs(2), put)
                 .await
                 .is_ok_and(|ok| ok.unwrap_or(false))
@@ -287,7 +285,7 @@ const BASE: Scenario = Scenario {
     sizes: &[3, 3, 3, 5],
     faults: &[],
     stable_term: false,
-    talk: false,
+    uses_channels: false,
     fault_seconds: 20,
     clients: 4,
 };
@@ -386,7 +384,7 @@ pub const CHANNELS: Scenario = Scenario {
         Fault::Reset,
         Fault::MovedAddress,
     ],
-    talk: true,
+    uses_channels: true,
     ..BASE
 };
 

@@ -19,16 +19,15 @@ use super::model::MemberIndex;
 use super::world::{Running, World};
 
 const NAME: &str = "talk";
-/// The interval between checks of the peer. `PAUSE_MS` is the longest pause between frames.
+/// The interval between checks of the peer.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-const PAUSE_MS: u64 = 300;
+const MAX_PAUSE_MS: u64 = 300;
 /// The number of polls for which a channel may stay open although it is silent or its peer's run is
 /// dead. A peer times out after 2 s, and its traffic may be delayed by another 2 s.
 const STALE_POLLS_MAX: u32 = 16;
 /// No frame may arrive once the peer's run has been known to be dead for this many polls.
 const DEAD_POLLS_MAX: u32 = 2;
-/// The most padding after a frame's [`FrameId`].
-const FRAME_BYTES: u64 = 3000;
+const MAX_PADDING_BYTES: u64 = 3000;
 
 /// Identifies a frame. Frames must arrive in the order of their IDs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,7 +44,7 @@ impl FrameId {
             .iter()
             .flat_map(|field| field.to_le_bytes())
             .collect();
-        frame.resize(frame.len() + random.below(FRAME_BYTES) as usize, 0);
+        frame.resize(frame.len() + random.below(MAX_PADDING_BYTES) as usize, 0);
         frame
     }
 
@@ -80,19 +79,19 @@ struct Talker {
 }
 
 /// Starts the talkers of a process. They end with it.
-pub fn spawn(world: &World, number: MemberIndex, up: &Running) {
+pub fn spawn(world: &World, number: MemberIndex, process: &Running) {
     for peer in (0..world.count()).filter(|peer| *peer != number) {
-        let stream = format!("talker/{number}/{peer}/{}", up.start_number);
+        let stream = format!("talker/{number}/{peer}/{}", process.start_number);
         let talker = Talker {
             world: world.clone(),
             number,
             peer,
-            store: up.store.clone(),
+            store: process.store.clone(),
             random: Seeded::new(world.seed, &stream),
             openings: 0,
             last: None,
         };
-        Tasks::gated(up.gate.clone()).spawn(talker.run());
+        Tasks::gated(process.gate.clone()).spawn(talker.run());
     }
 }
 
@@ -106,7 +105,7 @@ impl Talker {
                 Err(ChannelError::Unreachable | ChannelError::NotRegistered) => {}
                 Err(other) => self.violated(format!("no channel: {other}")),
             }
-            sleep(Duration::from_millis(self.random.below(PAUSE_MS))).await;
+            sleep(Duration::from_millis(self.random.below(MAX_PAUSE_MS))).await;
         }
     }
 
@@ -156,7 +155,8 @@ impl Talker {
                 state.poll_peer(&self.store, peer);
                 next_poll = Instant::now() + POLL_INTERVAL;
             }
-            let overdue = state.silent > STALE_POLLS_MAX || state.dead_polls > STALE_POLLS_MAX;
+            let overdue =
+                state.silent_polls > STALE_POLLS_MAX || state.dead_polls > STALE_POLLS_MAX;
             // A dead run gets no notifications, and may not have been restarted yet.
             if overdue && !self.world.should_exit(self.number) {
                 return self.violated(format!(
@@ -171,24 +171,24 @@ impl Talker {
         let Some(frame_id) = frame_id else {
             return self.violated("received a malformed frame".into());
         };
-        let last = self.last.replace(frame_id);
+        let last_of_any_opening = self.last.replace(frame_id);
         let previous = state.last.replace(frame_id);
         let follows = match previous {
             Some(previous) => {
                 let number = previous.number + 1;
                 frame_id == FrameId { number, ..previous }
             }
-            None => frame_id.number == 0 && last < Some(frame_id),
+            None => frame_id.number == 0 && last_of_any_opening < Some(frame_id),
         };
         if !follows {
             self.violated(format!(
-                "{frame_id:?} is out of order after {previous:?} (of any opening: {last:?})"
+                "{frame_id:?} is out of order after {previous:?} (of any opening: {last_of_any_opening:?})"
             ));
         }
         if state.dead_polls >= DEAD_POLLS_MAX {
             self.violated(format!("{frame_id:?} came from a dead run"));
         }
-        state.silent = 0;
+        state.silent_polls = 0;
         self.world.history.lock().counts.frames += 1;
         let pair = (self.peer, self.number);
         self.world.last_frames.lock().insert(pair, Instant::now());
@@ -204,7 +204,7 @@ async fn send(sender: ChannelSender, mut frame_id: FrameId, random: Seeded) {
             }
             frame_id.number += 1;
         }
-        sleep(Duration::from_millis(random.below(PAUSE_MS))).await;
+        sleep(Duration::from_millis(random.below(MAX_PAUSE_MS))).await;
     }
 }
 
@@ -212,8 +212,7 @@ async fn send(sender: ChannelSender, mut frame_id: FrameId, random: Seeded) {
 #[derive(Default)]
 struct Opening {
     last: Option<FrameId>,
-    /// Polls since the last frame.
-    silent: u32,
+    silent_polls: u32,
     /// Polls since the peer's run was known to be dead.
     dead_polls: u32,
 }
@@ -224,7 +223,7 @@ impl Opening {
         let Some(FrameId { run, .. }) = self.last else {
             return;
         };
-        self.silent += 1;
+        self.silent_polls += 1;
         let status = store.status();
         let members = status.into_iter().flat_map(|status| status.members);
         let known = members
@@ -241,15 +240,15 @@ impl World {
         let since = Instant::now();
         let count = self.count();
         let pairs = || (0..count).flat_map(|from| (0..count).map(move |to| (from, to)));
-        let silent = || {
+        let silent_pair = || {
             let last_frames = self.last_frames.lock();
             let is_heard = |pair: &(MemberIndex, MemberIndex)| last_frames.get(pair) > Some(&since);
             pairs().find(|pair| pair.0 != pair.1 && !is_heard(pair))
         };
-        if !self.wait(limit, || silent().is_none()).await {
+        if !self.wait(limit, || silent_pair().is_none()).await {
             let what = format!(
                 "no frame for {limit:?} between (sender, receiver) {:?}",
-                silent()
+                silent_pair()
             );
             self.trace.violated(what);
         }

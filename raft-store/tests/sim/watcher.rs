@@ -26,46 +26,54 @@ const PREFIX: &[u8] = b"key/";
 /// A scan limit above the number of keys.
 const SCAN_LIMIT: usize = 10_000;
 
-/// A key's revision, value and owner, and whether it is orphaned.
-type KeyState = (Revision, Bytes, Option<Incarnation>, bool);
+#[derive(Debug, PartialEq)]
+struct KeyState {
+    revision: Revision,
+    value: Bytes,
+    owner: Option<Incarnation>,
+    orphaned: bool,
+}
+
 type Keys = BTreeMap<Bytes, KeyState>;
 
 fn scan(store: &Store) -> Result<(Keys, Revision), Error> {
     let (items, at) = store.scan(PREFIX, None, SCAN_LIMIT)?;
-    let known = |item: Item| {
+    let to_entry = |item: Item| {
         let versioned = item.versioned;
-        let (owner, orphaned) = (versioned.owner, versioned.orphaned);
-        (
-            item.key,
-            (versioned.revision, versioned.value, owner, orphaned),
-        )
+        let state = KeyState {
+            revision: versioned.revision,
+            value: versioned.value,
+            owner: versioned.owner,
+            orphaned: versioned.orphaned,
+        };
+        (item.key, state)
     };
-    Ok((items.into_iter().map(known).collect(), at))
+    Ok((items.into_iter().map(to_entry).collect(), at))
 }
 
 struct Watcher {
     world: World,
     number: MemberIndex,
     store: Store,
-    seen: Keys,
+    keys: Keys,
     at: Revision,
     /// The source of a slow watcher's delays.
     slow: Option<Seeded>,
 }
 
 /// Starts both watchers of a process. They end with it.
-pub fn spawn(world: &World, number: MemberIndex, up: &Running) {
+pub fn spawn(world: &World, number: MemberIndex, process: &Running) {
     for slow in [false, true] {
-        let stream = format!("watcher/{number}/{}", up.start_number);
+        let stream = format!("watcher/{number}/{}", process.start_number);
         let watcher = Watcher {
             world: world.clone(),
             number,
-            store: up.store.clone(),
-            seen: Keys::default(),
+            store: process.store.clone(),
+            keys: Keys::default(),
             at: Revision(0),
             slow: slow.then(|| Seeded::new(world.seed, &stream)),
         };
-        Tasks::gated(up.gate.clone()).spawn(watcher.run());
+        Tasks::gated(process.gate.clone()).spawn(watcher.run());
     }
 }
 
@@ -85,7 +93,7 @@ impl Watcher {
 
     /// Watches for a while. Returns `None` if the store is closed, or after a violation.
     async fn watch(&mut self) -> Option<()> {
-        (self.seen, self.at) = loop {
+        (self.keys, self.at) = loop {
             match scan(&self.store) {
                 Ok(found) => break found,
                 Err(Error::Closed) => return None,
@@ -102,7 +110,7 @@ impl Watcher {
                 next = watch.try_next();
             }
             // The queue is empty, and without an await no new event can have arrived.
-            self.compare()?;
+            self.compare_with_scan()?;
             if self
                 .slow
                 .as_ref()
@@ -127,26 +135,28 @@ impl Watcher {
             self.violated(&what);
             return None;
         }
-        let Some(least) = resync else {
+        let Some(min_revision) = resync else {
             return Some(());
         };
-        let (seen, at) = scan(&self.store).ok()?;
-        if at < least {
+        let (keys, at) = scan(&self.store).ok()?;
+        if at < min_revision {
             self.violated(&format!(
-                "a resync requires {least}, but the scan is at {at}"
+                "a resync requires {min_revision}, but the scan is at {at}"
             ));
         }
-        (self.seen, self.at) = (seen, at);
+        (self.keys, self.at) = (keys, at);
         watch.resume(at);
         Some(())
     }
 
-    fn compare(&self) -> Option<()> {
-        if let Ok((now, at)) = scan(&self.store)
-            && now != self.seen
+    fn compare_with_scan(&self) -> Option<()> {
+        if let Ok((scanned, at)) = scan(&self.store)
+            && scanned != self.keys
         {
-            let seen = &self.seen;
-            self.violated(&format!("{seen:?} at revision {at}, a scan has {now:?}"));
+            let keys = &self.keys;
+            self.violated(&format!(
+                "{keys:?} at revision {at}, a scan has {scanned:?}"
+            ));
             return None;
         }
         Some(())
@@ -167,7 +177,7 @@ impl Watcher {
         };
         let model = self.world.model.lock();
         self.check_not_older(at)?;
-        model.check_no_event_skipped(self.number, PREFIX, (self.at, at))?;
+        model.check_no_event_skipped(self.number, PREFIX, self.at, at)?;
         if !model.came_in_snapshot(self.number, at) && !matches_model(&event, model.event_at(at)) {
             let expected = model.event_at(at);
             return Err(format!("{event:?}, but the model has {expected:?}"));
@@ -187,17 +197,23 @@ impl Watcher {
                         "{key:?} put at {revision}: {value:?}, not {expected:?}"
                     ));
                 }
-                self.seen.insert(key, (revision, value, owner, false));
+                let state = KeyState {
+                    revision,
+                    value,
+                    owner,
+                    orphaned: false,
+                };
+                self.keys.insert(key, state);
             }
             Event::Removed { key, revision } => {
-                self.seen
+                self.keys
                     .remove(&key)
                     .ok_or_else(|| format!("{key:?}, which is not there, removed at {revision}"))?;
             }
             Event::Orphaned { owner, .. } => {
-                let all = self.seen.values_mut();
-                all.filter(|known| known.2 == Some(owner))
-                    .for_each(|known| known.3 = true);
+                let all = self.keys.values_mut();
+                all.filter(|known| known.owner == Some(owner))
+                    .for_each(|known| known.orphaned = true);
             }
             Event::Resync { .. } => {}
         }

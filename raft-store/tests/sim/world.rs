@@ -34,7 +34,7 @@ pub const DIR: &str = "member";
 const START_LIMIT: Duration = Duration::from_secs(10);
 
 /// An upper bound on the concurrent client calls at one member, far above the number of clients.
-const MOST_CALLS: usize = 40;
+const MAX_CALLS: usize = 40;
 
 /// How members are set up; drawn by seed.
 #[derive(Debug, Clone, Copy)]
@@ -49,8 +49,7 @@ pub struct Shape {
     pub watch_bytes: usize,
     pub sync_ms: (u64, u64),
     pub latency_ms: (u64, u64),
-    /// Members talk to each other on channels.
-    pub talk: bool,
+    pub uses_channels: bool,
 }
 
 impl Shape {
@@ -76,7 +75,7 @@ pub struct Member {
     /// Its disk is slow, full or about to fail.
     pub disk_faulty: bool,
     /// The highest revision that a local read has returned, across restarts.
-    pub read: Arc<Mutex<raft_store::ids::Revision>>,
+    pub highest_local_read: Arc<Mutex<raft_store::ids::Revision>>,
     /// How often its process was paused, resumed or killed.
     pub fault_count: u64,
 }
@@ -112,13 +111,13 @@ pub struct Inner {
     /// When each channel last delivered a frame.
     pub last_frames: Mutex<LastFrameTimes>,
     /// An upper bound on the concurrent client calls at one member.
-    pub most_calls: AtomicUsize,
+    pub max_calls: AtomicUsize,
     /// A scenario's overrides of the settings, applied at each start.
-    tune: Mutex<Option<Tune>>,
+    settings_override: Mutex<Option<SettingsOverride>>,
 }
 
 /// Changes the settings of a member.
-type Tune = Arc<dyn Fn(MemberIndex, &mut Settings) + Send + Sync>;
+type SettingsOverride = Arc<dyn Fn(MemberIndex, &mut Settings) + Send + Sync>;
 
 impl std::ops::Deref for World {
     type Target = Inner;
@@ -174,20 +173,13 @@ impl Observe for MemberObserver {
 }
 
 /// Records the network's events in the trace.
-fn trace_network(network: &Network, trace: &Trace, numbers: Vec<MemberId>) {
+fn trace_network(network: &Network, trace: &Trace, ids: Vec<MemberId>) {
     let trace = trace.clone();
-    let number = move |id: &MemberId| numbers.iter().position(|known| known == id);
+    let number = move |id: &MemberId| ids.iter().position(|known| known == id);
     network.observe(Box::new(move |seen| match seen {
-        sim::Seen::Delivered {
-            from,
-            to,
-            stream,
-            bytes,
-        } => {
-            let (from, to) = (number(from), number(to));
+        sim::Seen::Delivered { stream, bytes, .. } => {
             trace.bytes(&stream.to_le_bytes());
             trace.bytes(bytes);
-            let _ = (from, to);
         }
         sim::Seen::Dialled { from, to } => {
             let (from, to) = (number(from), number(to));
@@ -237,8 +229,8 @@ impl World {
             record: Record::new(seed),
             stepped: Notify::new(),
             last_frames: Mutex::default(),
-            most_calls: AtomicUsize::new(MOST_CALLS),
-            tune: Mutex::new(None),
+            max_calls: AtomicUsize::new(MAX_CALLS),
+            settings_override: Mutex::new(None),
         }))
     }
 
@@ -260,7 +252,7 @@ impl World {
     }
 
     /// The member's process, if it is running and not paused.
-    pub fn up(&self, number: MemberIndex) -> Option<Running> {
+    pub fn active_process(&self, number: MemberIndex) -> Option<Running> {
         let members = self.members.lock();
         let running = members[number].running.as_ref();
         running.filter(|running| !running.paused).cloned()
@@ -276,11 +268,11 @@ impl World {
 
     /// The running member that claims leadership in the highest term.
     pub fn leader(&self) -> Option<MemberIndex> {
-        let up = self.running().into_iter().filter_map(|number| {
-            let seen = self.up(number)?.store.inspect();
-            seen.leading.then_some((seen.term, number))
+        let claimants = self.running().into_iter().filter_map(|number| {
+            let state = self.active_process(number)?.store.inspect();
+            state.leading.then_some((state.term, number))
         });
-        up.max().map(|(_, number)| number)
+        claimants.max().map(|(_, number)| number)
     }
 
     fn settings(&self, number: MemberIndex) -> Settings {
@@ -308,8 +300,8 @@ impl World {
             trace: self.trace.clone(),
             model: self.model.clone(),
         }));
-        if let Some(tune) = &*self.tune.lock() {
-            tune(number, &mut settings);
+        if let Some(settings_override) = &*self.settings_override.lock() {
+            settings_override(number, &mut settings);
         }
         self.model.lock().set_rules(&settings.rules);
         settings
@@ -324,14 +316,14 @@ impl World {
             0 => format!("member/{number}"),
             start_number => format!("member/{number}/{start_number}"),
         };
-        let others = members.iter().map(|member| member.address.clone());
+        let addresses = members.iter().map(|member| member.address.clone());
         Parts {
             disk: Arc::new(member.disk.clone()),
             random: Arc::new(Seeded::new(self.seed, &stream)),
             clock: Arc::new(RuntimeClock::new(member.rate_ppm)),
             transport: self.network.transport(member.id, &member.address),
             founding: Arc::new(self.record.clone()),
-            discovery: Arc::new([Box::new(Fixed(others.collect()))]),
+            discovery: Arc::new([Box::new(Fixed(addresses.collect()))]),
             spawner: Arc::new(tasks.clone()),
             tasks,
         }
@@ -388,16 +380,16 @@ impl World {
             Err(error) => {
                 gate.kill();
                 self.network.crash(self.id(number));
-                self.not_started(number, &error);
+                self.check_failed_start(number, &error);
                 false
             }
         }
     }
 
-    fn not_started(&self, number: MemberIndex, error: &Error) {
+    fn check_failed_start(&self, number: MemberIndex, error: &Error) {
         self.trace
             .note(format_args!("{number} does not start: {error}"));
-        let io = matches!(
+        let is_io_error = matches!(
             error,
             Error::Open(
                 OpenError::Io { .. }
@@ -409,7 +401,7 @@ impl World {
             let member = &self.members.lock()[number];
             (member.disk_faulty, member.damaged)
         };
-        let expected = damaged || (io && disk_faulty);
+        let expected = damaged || (is_io_error && disk_faulty);
         if !expected {
             self.trace
                 .violated(format!("member {number} does not start: {error}"));
@@ -445,15 +437,15 @@ impl World {
             true => disk.power_cut(),
             false => disk.kill(),
         }
-        disk.forgive();
+        disk.cancel_faults();
     }
 
     /// Overrides the settings for all later starts.
     pub fn override_settings(
         &self,
-        tune: impl Fn(MemberIndex, &mut Settings) + Send + Sync + 'static,
+        settings_override: impl Fn(MemberIndex, &mut Settings) + Send + Sync + 'static,
     ) {
-        *self.tune.lock() = Some(Arc::new(tune));
+        *self.settings_override.lock() = Some(Arc::new(settings_override));
     }
 
     /// Replaces a member with a new one that has an empty disk and the same address.
@@ -466,7 +458,7 @@ impl World {
         let disk = format!("disk/{number}/{}", member.starts);
         member.disk = SimDisk::new(Arc::new(Seeded::new(self.seed, &disk)));
         self.shape.configure_disk(&member.disk);
-        member.read = Arc::default();
+        member.highest_local_read = Arc::default();
         self.model.lock().replace(number, member.id.0);
         self.trace
             .note(format_args!("{number} is replaced by a new member"));
@@ -485,7 +477,7 @@ impl World {
         let member = &mut members[number];
         member.disk = backup.copy();
         self.shape.configure_disk(&member.disk);
-        member.read = Arc::default();
+        member.highest_local_read = Arc::default();
         self.model.lock().restore_backup(number);
         self.trace
             .note(format_args!("{number} is restored from a backup"));
@@ -513,8 +505,10 @@ impl World {
 
     /// Whether a process should end: its store has failed, or its run is dead.
     pub fn should_exit(&self, number: MemberIndex) -> bool {
-        let up = self.up(number);
-        up.is_some_and(|up| up.fatal.lock().is_some() || up.store.lease().state() == Lease::Lost)
+        let process = self.active_process(number);
+        process.is_some_and(|process| {
+            process.fatal.lock().is_some() || process.store.lease().state() == Lease::Lost
+        })
     }
 
     /// Restarts the processes that should exit, as a supervisor would.
@@ -557,7 +551,7 @@ impl Member {
             damaged: false,
             disk_faulty: false,
             fault_count: 0,
-            read: Arc::default(),
+            highest_local_read: Arc::default(),
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Runs a member repeatedly until a seeded power cut, while writers update their own keys and
 //! record the acknowledgements.
 //!
-//! A *revision* numbers each change of the store. A process's tasks run behind its *gate*, through which the test
-//! pauses or kills them. `disk.forgive()` cancels pending disk faults.
+//! A *revision* numbers each change of the store. A process's tasks run behind its *gate*, through which the test pauses or
+//! kills them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +26,7 @@ pub struct WriteHistory {
     attempted: [u64; WRITERS],
     acknowledged: [u64; WRITERS],
     /// The highest revision that was acknowledged or read locally.
-    seen: Revision,
+    highest_revision: Revision,
     /// A hash of all events, in order.
     pub trace: blake3::Hasher,
     pub writes: u64,
@@ -62,7 +62,7 @@ fn check_caused_by_power_cut(error: &OpenError) -> Result<(), String> {
     }
 }
 
-fn number(store: &Store, key: &[u8]) -> u64 {
+fn read_number(store: &Store, key: &[u8]) -> u64 {
     let (found, _) = store.get(key).expect("open");
     found.map_or(0, |found| {
         let text = std::str::from_utf8(&found.value).expect("a number was put");
@@ -98,7 +98,7 @@ async fn write(store: Store, history: Arc<Mutex<WriteHistory>>, writer: usize) {
                 ],
             ) => {
                 history.acknowledged[writer] = number;
-                history.seen = history.seen.max(*revision);
+                history.highest_revision = history.highest_revision.max(*revision);
                 history.writes += 1;
             }
             Ok(other) => panic!("{other:?}"),
@@ -106,7 +106,7 @@ async fn write(store: Store, history: Arc<Mutex<WriteHistory>>, writer: usize) {
             Err(error) => panic!("{error}"),
         }
         if let Ok((_, revision)) = store.get(b"") {
-            history.seen = history.seen.max(revision);
+            history.highest_revision = history.highest_revision.max(revision);
         }
     }
 }
@@ -128,7 +128,7 @@ impl World {
             let at = self.disk.operations() + self.random.below(600);
             self.disk.fail_at(at, Fault::PowerCut);
             self.run_once(seed * 1000 + round).await?;
-            self.disk.forgive();
+            self.disk.cancel_faults();
             self.disk.power_cut();
             self.disk.kill();
         }
@@ -142,12 +142,12 @@ impl World {
             Err(Error::Open(error)) => return check_caused_by_power_cut(&error),
             Err(error) => return Err(error.to_string()),
         };
-        self.early_read(&member.store).await?;
+        self.check_first_read(&member.store).await?;
         if member.store.ready(deadline()).await.is_err() {
             member.gate.kill();
             return Ok(());
         }
-        self.check(&member.store)?;
+        self.check_data(&member.store)?;
         for writer in 0..WRITERS {
             tokio::spawn(write(member.store.clone(), self.history.clone(), writer));
         }
@@ -167,12 +167,14 @@ impl World {
 
     /// Checks that the first local read after a start, before the process is registered, does not go
     /// back in time.
-    async fn early_read(&self, store: &Store) -> Result<(), String> {
-        let seen = self.history.lock().seen;
+    async fn check_first_read(&self, store: &Store) -> Result<(), String> {
+        let highest_revision = self.history.lock().highest_revision;
         loop {
             match store.get(b"") {
-                Ok((_, revision)) if revision < seen => {
-                    return Err(format!("the first read gave {revision} after {seen}"));
+                Ok((_, revision)) if revision < highest_revision => {
+                    return Err(format!(
+                        "the first read gave {revision} after {highest_revision}"
+                    ));
                 }
                 Err(Error::NotReady) => tokio::time::sleep(Duration::from_micros(200)).await,
                 Ok(_) | Err(_) => return Ok(()),
@@ -180,19 +182,19 @@ impl World {
         }
     }
 
-    fn check(&self, store: &Store) -> Result<(), String> {
+    fn check_data(&self, store: &Store) -> Result<(), String> {
         let mut history = self.history.lock();
         let (_, revision) = store.get(b"").expect("open");
-        if revision < history.seen {
+        if revision < history.highest_revision {
             return Err(format!(
                 "reads went back to {revision} from {}",
-                history.seen
+                history.highest_revision
             ));
         }
         for writer in 0..WRITERS {
             let (a, b) = (
-                number(store, &key(writer, "a")),
-                number(store, &key(writer, "b")),
+                read_number(store, &key(writer, "a")),
+                read_number(store, &key(writer, "b")),
             );
             if a != b {
                 return Err(format!("half a batch of writer {writer}: {a} and {b}"));

@@ -73,19 +73,19 @@ async fn relay(to: String) -> (String, tokio::task::JoinHandle<Vec<u8>>) {
     let address = listener.local_addr().expect("bound").to_string();
     let run = async move {
         let (mut from, _) = listener.accept().await.expect("accepted");
-        let mut onwards = TcpStream::connect(to).await.expect("open");
-        let (mut kept, mut buffer, mut answer) = (Vec::new(), [0; 4096], [0; 4096]);
+        let mut upstream = TcpStream::connect(to).await.expect("open");
+        let (mut recorded, mut buffer, mut answer) = (Vec::new(), [0; 4096], [0; 4096]);
         loop {
             tokio::select! {
                 biased;
                 read = from.read(&mut buffer) => match read {
                     Ok(count @ 1..) => {
-                        kept.extend(&buffer[..count]);
-                        if onwards.write_all(&buffer[..count]).await.is_err() { break; }
+                        recorded.extend(&buffer[..count]);
+                        if upstream.write_all(&buffer[..count]).await.is_err() { break; }
                     }
                     _ => break,
                 },
-                read = onwards.read(&mut answer) => match read {
+                read = upstream.read(&mut answer) => match read {
                     Ok(count @ 1..) => {
                         if from.write_all(&answer[..count]).await.is_err() { break; }
                     }
@@ -93,7 +93,7 @@ async fn relay(to: String) -> (String, tokio::task::JoinHandle<Vec<u8>>) {
                 },
             }
         }
-        kept
+        recorded
     };
     (address, tokio::spawn(run))
 }
@@ -103,19 +103,20 @@ async fn a_recorded_join_or_greeting_is_worth_nothing() {
     use raft_store::transport::Transport;
     let cluster = Cluster::found("founder").await;
     let joiner = cluster.unjoined_member("joiner").await;
-    let (join, joined) = relay(cluster.founder.address()).await;
+    let (join, join_relay) = relay(cluster.founder.address()).await;
     // The relay accepts only the join's connection, so the greeting after it fails.
     let _ = joiner.port.connect(&join).await;
     assert!(joiner.port.has_certificate());
-    let join = joined.await.expect("recorded");
-    let (talk, talked) = relay(cluster.founder.address()).await;
-    let (connected, accepted) = tokio::join!(joiner.port.connect(&talk), cluster.founder.accept());
+    let join = join_relay.await.expect("recorded");
+    let (greeting, greeting_relay) = relay(cluster.founder.address()).await;
+    let (connected, accepted) =
+        tokio::join!(joiner.port.connect(&greeting), cluster.founder.accept());
     let mut pair = (connected.expect("connected"), accepted);
     exchange(&mut pair).await;
     drop(pair);
-    let talk = talked.await.expect("recorded");
+    let greeting = greeting_relay.await.expect("recorded");
     let keys = cluster.registry.key_count();
-    for recorded in [join, talk] {
+    for recorded in [join, greeting] {
         assert!(recorded.len() > 500);
         let before = cluster.founder.port.counters().failed;
         send_until_closed(&cluster.founder, &recorded).await;

@@ -119,7 +119,7 @@ async fn a_power_cut_leaves_the_row_or_none() {
         let created = alone().create(founding(1)).await;
         let done = disk.operations() <= operation;
         // Cancels the fault if it has not happened.
-        disk.forgive();
+        disk.cancel_faults();
         disk.power_cut();
         let row = alone().read().await.expect("valid data");
         match created {

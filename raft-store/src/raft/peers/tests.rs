@@ -27,27 +27,27 @@ async fn sleep_ms(millis: u64) {
 #[tokio::test(start_paused = true)]
 async fn the_quorum_clock_is_a_majority_of_each_configuration() {
     let peers = peers(&[&[1, 2, 3], &[3, 4, 5]]);
-    peers.electing();
+    peers.record_election_start();
     let at = |millis| Duration::from_millis(millis);
     sleep_ms(500).await;
     for (peer, millis) in [(2, 100), (4, 200)] {
-        peers.answered(MemberId(peer), OURS, at(millis), None);
+        peers.record_append_reply(MemberId(peer), OURS, at(millis), None);
     }
     assert_eq!(
         peers.quorum_clock(OURS),
         at(0),
         "the second set has no majority yet"
     );
-    peers.answered(MemberId(3), OURS, at(300), None);
+    peers.record_append_reply(MemberId(3), OURS, at(300), None);
     assert_eq!(peers.quorum_clock(OURS), at(200));
-    peers.answered(MemberId(4), OURS, at(150), None);
+    peers.record_append_reply(MemberId(4), OURS, at(150), None);
     assert_eq!(peers.quorum_clock(OURS), at(200), "a late answer");
     let next = Vote { term: 4, ..OURS };
     assert_eq!(peers.quorum_clock(next), at(0), "under another vote");
-    peers.answered(MemberId(5), next, at(400), None);
-    peers.answered(MemberId(2), OURS, at(450), None);
+    peers.record_append_reply(MemberId(5), next, at(400), None);
+    peers.record_append_reply(MemberId(2), OURS, at(450), None);
     assert_eq!(peers.quorum_clock(next), at(0));
-    peers.answered(MemberId(3), next, at(400), None);
+    peers.record_append_reply(MemberId(3), next, at(400), None);
     assert_eq!(peers.quorum_clock(next), at(400));
 }
 
@@ -60,16 +60,16 @@ async fn without_a_quorum_a_leader_is_mute_until_one_answers_pings() {
     sleep_ms(1).await;
     assert!(peers.is_mute(OURS));
     let now = peers.now();
-    peers.ponged(MemberId(9), OURS, now);
+    peers.record_pong(MemberId(9), OURS, now);
     assert!(peers.is_mute(OURS), "member 9 is not a voter");
-    peers.ponged(MemberId(2), OURS, now);
+    peers.record_pong(MemberId(2), OURS, now);
     assert!(!peers.is_mute(OURS));
     assert_eq!(
         peers.quorum_clock(OURS),
         Duration::ZERO,
         "pings must not advance the quorum clock"
     );
-    peers.answered(MemberId(3), OURS, now, Some(7));
+    peers.record_append_reply(MemberId(3), OURS, now, Some(7));
     assert_eq!(peers.quorum_clock(OURS), now);
     assert_eq!(peers.matched(MemberId(3), OURS), Some(7));
     let before = Vote { term: 2, ..OURS };
@@ -80,27 +80,30 @@ async fn without_a_quorum_a_leader_is_mute_until_one_answers_pings() {
 async fn an_unresponsive_peer_is_retried_ten_times_a_second() {
     let peers = peers(&[&[1, 2]]);
     let to = MemberId(2);
-    assert!(peers.pause(to).is_zero());
-    peers.failed(to);
+    assert!(peers.retry_delay(to).is_zero());
+    peers.start_retry_delay(to);
     let mut tries = 0;
     for _ in 0..1_000 {
-        if peers.pause(to).is_zero() {
+        if peers.retry_delay(to).is_zero() {
             tries += 1;
         }
         sleep_ms(1).await;
     }
     assert_eq!(tries, 9);
-    peers.replied(to);
-    assert!(peers.pause(to).is_zero() && peers.pause(to).is_zero());
+    peers.clear_retry_delay(to);
+    assert!(peers.retry_delay(to).is_zero() && peers.retry_delay(to).is_zero());
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_stream_that_asks_for_nothing_is_stuck() {
     let peers = peers(&[&[1, 2]]);
     let members = [1, 2, 3].map(MemberId);
-    for _ in 0..STUCK_BEATS {
+    for _ in 0..STUCK_HEARTBEATS {
         peers.mark_active(MemberId(2), OURS);
-        assert_eq!(peers.beat(members.into_iter(), OURS), None);
+        assert_eq!(peers.count_heartbeat(members.into_iter(), OURS), None);
     }
-    assert_eq!(peers.beat(members.into_iter(), OURS), Some(MemberId(3)));
+    assert_eq!(
+        peers.count_heartbeat(members.into_iter(), OURS),
+        Some(MemberId(3))
+    );
 }

@@ -49,7 +49,7 @@ struct Net {
     cut: BTreeSet<(MemberId, MemberId)>,
     delay: Duration,
     /// The number of undelivered requests to each member.
-    lost: BTreeMap<MemberId, u64>,
+    undelivered: BTreeMap<MemberId, u64>,
     /// Number of delivered snapshot chunks.
     chunks: u64,
     /// Sending to this member panics.
@@ -63,12 +63,12 @@ impl Net {
 }
 
 #[derive(Clone)]
-struct Wire {
+struct TestLink {
     me: MemberId,
     net: Arc<Mutex<Net>>,
 }
 
-impl Wire {
+impl TestLink {
     async fn exchange(&self, to: MemberId, request: Request) -> Result<Reply, LinkError> {
         let (inbox, cut, delay) = {
             let mut net = self.net.lock();
@@ -76,7 +76,7 @@ impl Wire {
             let inbox = net.inboxes.get(&to).cloned();
             let cut = net.is_cut(self.me, to);
             if inbox.is_none() || cut {
-                *net.lost.entry(to).or_default() += 1;
+                *net.undelivered.entry(to).or_default() += 1;
             }
             (inbox, cut, net.delay)
         };
@@ -97,7 +97,7 @@ impl Wire {
     }
 }
 
-impl Link for Wire {
+impl Link for TestLink {
     fn call(
         &self,
         to: MemberId,
@@ -221,19 +221,19 @@ impl World {
             .disks
             .entry(member)
             .or_insert_with(|| SimDisk::new(Arc::new(Seeded::new(seed, &format!("disk/{id}")))));
-        let begun = has_log(disk);
+        let log_exists = has_log(disk);
         let gate = Gate::new(Box::new(Seeded::new(self.seed, &name("gate"))));
         let tasks = Tasks::gated(gate.clone());
         let random = Arc::new(Seeded::new(self.seed, &name("member")));
         let parts = parts(disk, 0, random.clone(), tasks.clone());
-        let link = Arc::new(Wire {
+        let link = Arc::new(TestLink {
             me: member,
             net: self.net.clone(),
         });
         let waiters = Waiters::new(BootNonce(random.u64()), &Limits::format_1());
         let settings = self.settings.clone();
         let starting = tasks.spawn(async move {
-            let recovered = core::recover(&settings, &parts, member, begun);
+            let recovered = core::recover(&settings, &parts, member, log_exists);
             let recovered = recovered.expect("it is whole");
             let started = core::start(&settings, &parts, recovered, member, link, waiters);
             let (core, fatal) = started.await.expect("it starts");
@@ -256,15 +256,15 @@ impl World {
 
     /// Ends a member as SIGKILL does.
     pub(super) fn kill(&mut self, id: u64) {
-        self.end(id).kill();
+        self.stop_process(id).kill();
     }
 
     /// Stops a member and loses some or all of its unsynced data.
     pub(super) fn power_cut(&mut self, id: u64) {
-        self.end(id).power_cut();
+        self.stop_process(id).power_cut();
     }
 
-    fn end(&mut self, id: u64) -> &SimDisk {
+    fn stop_process(&mut self, id: u64) -> &SimDisk {
         let id = MemberId(id);
         let member = self.members.remove(&id).expect("it runs");
         self.net.lock().inboxes.remove(&id);
@@ -318,7 +318,10 @@ impl World {
     /// The number of undelivered requests to a member.
     pub(super) fn undelivered(&self, to: u64) -> u64 {
         let net = self.net.lock();
-        net.lost.get(&MemberId(to)).copied().unwrap_or_default()
+        net.undelivered
+            .get(&MemberId(to))
+            .copied()
+            .unwrap_or_default()
     }
 
     /// The member that leads with a quorum behind it.

@@ -128,7 +128,7 @@ fn chunks_out_of_place_change_nothing() {
     assert_eq!(write(0, &prefix).expect("written"), 1_000);
     assert_eq!(write(0, &prefix).expect("a repeat is ignored"), 1_000);
     assert_eq!(write(5_000, &prefix).expect("a gap is ignored"), 1_000);
-    assert_eq!(incoming.have(), 1_000);
+    assert_eq!(incoming.written_bytes(), 1_000);
     side.send((&sender, &outgoing), &incoming, 1_000);
     side.run(incoming.finish()).expect("valid data");
 }

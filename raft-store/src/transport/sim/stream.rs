@@ -84,7 +84,7 @@ impl SimTransport {
         let remote = world.addresses.get(address)?.clone();
         let from = world.hosts.get(&self.host)?.member;
         let to = world.hosts.get(&remote)?.member;
-        if world.route(from, to).hole {
+        if world.route(from, to).is_black_hole {
             return None;
         }
         let at = world.arrival(from, to);
@@ -101,7 +101,7 @@ impl SimTransport {
             Condition::Off => Answer::Silence,
         };
         let (from, to) = (host.member, world.hosts[&self.host].member);
-        if world.route(from, to).hole {
+        if world.route(from, to).is_black_hole {
             return (answer, None);
         }
         let at = world.arrival(from, to);
@@ -193,7 +193,7 @@ impl SimStream {
             .connections
             .get(&self.id)
             .map(|connection| &connection.ends[self.side]);
-        let Some(end) = end.filter(|end| end.held) else {
+        let Some(end) = end.filter(|end| end.is_open) else {
             return Err(io::ErrorKind::ConnectionReset.into());
         };
         let (at, member) = (end.reset_at, end.member);

@@ -16,7 +16,7 @@ pub(super) const BUFFER_BYTES: usize = 256 * 1024;
 /// The size of a host's accept queue. As in TCP, a dial is retried if the queue is full.
 const BACKLOG: usize = 256;
 /// After a partition heals, one in this many affected streams stays silently dead.
-const STAYS_DEAD: u64 = 4;
+const STAYS_DEAD_ONE_IN: u64 = 4;
 /// Maximum retransmission delay.
 const RETRANSMIT_MS: u64 = 1000;
 
@@ -56,8 +56,8 @@ pub(super) enum Condition {
 #[derive(Default)]
 pub(super) struct Route {
     pub(super) latency: Option<(Duration, Duration)>,
-    pub(super) loss: u32,
-    pub(super) hole: bool,
+    pub(super) loss_per_million: u32,
+    pub(super) is_black_hole: bool,
     held_until: Option<Instant>,
     /// Number of injected faults.
     pub(super) faults: u64,
@@ -66,11 +66,11 @@ pub(super) struct Route {
 impl Route {
     pub(super) fn is_fault_free(&self) -> bool {
         let held = self.held_until.is_some_and(|until| until > Instant::now());
-        !self.hole && self.loss == 0 && !held
+        !self.is_black_hole && self.loss_per_million == 0 && !held
     }
 }
 
-/// A stream: two ends, and a pipe from each.
+/// A stream: two ends, and a pipe from each. A `side` is an index into `ends`, and side 0 has dialled.
 pub(super) struct Connection {
     pub(super) ends: [End; 2],
 }
@@ -79,7 +79,7 @@ pub(super) struct End {
     pub(super) member: MemberId,
     pub(super) host: Arc<str>,
     /// Whether a process still has this end open.
-    pub(super) held: bool,
+    pub(super) is_open: bool,
     /// When this end receives a reset.
     pub(super) reset_at: Option<Instant>,
     /// The data that this end has sent.
@@ -93,7 +93,7 @@ pub(super) struct Pipe {
     pub(super) queue: VecDeque<Chunk>,
     pub(super) bytes: usize,
     /// The arrival time of the newest chunk. Later chunks must not arrive earlier.
-    last: Option<Instant>,
+    last_arrival: Option<Instant>,
     /// Whether all further data is lost.
     dead: bool,
 }
@@ -110,7 +110,7 @@ impl End {
         Self {
             member,
             host,
-            held: true,
+            is_open: true,
             reset_at: None,
             sent: Pipe::default(),
             reader: None,
@@ -155,9 +155,9 @@ impl World {
 
     /// Draws the arrival time of data that is sent now.
     pub(super) fn arrival(&mut self, from: MemberId, to: MemberId) -> Instant {
-        let everywhere = self.latency;
+        let default_latency = self.latency;
         let route = self.route(from, to);
-        let (least, most) = route.latency.unwrap_or(everywhere);
+        let (least, most) = route.latency.unwrap_or(default_latency);
         let held_until = route.held_until;
         let spread = most.saturating_sub(least).as_micros() as u64;
         let drawn = Duration::from_micros(self.random.below(spread + 1));
@@ -179,7 +179,7 @@ impl World {
         self.hosts.insert(key.clone(), host);
         self.addresses.insert(address.to_owned(), key.clone());
         // The new host resets the previous host's streams when it receives data on them.
-        self.answer_strays();
+        self.reset_stray_senders();
         (key, boot)
     }
 
@@ -209,10 +209,10 @@ impl World {
                     .get_mut(&id)
                     .expect("nothing removes wires here");
                 let end = &mut connection.ends[side];
-                if end.host != *key || !end.held {
+                if end.host != *key || !end.is_open {
                     continue;
                 }
-                end.held = false;
+                end.is_open = false;
                 end.wake();
                 if condition == Condition::Crashed {
                     self.reset_end(id, 1 - side);
@@ -220,7 +220,7 @@ impl World {
             }
         }
         self.connections
-            .retain(|_, connection| connection.ends.iter().any(|end| end.held));
+            .retain(|_, connection| connection.ends.iter().any(|end| end.is_open));
     }
 
     /// Sends a reset to one end, unless traffic from the other end is being dropped.
@@ -233,7 +233,7 @@ impl World {
             connection.ends[side].member,
         );
         let dead = connection.ends[1 - side].sent.dead;
-        if dead || self.route(from, to).hole {
+        if dead || self.route(from, to).is_black_hole {
             return;
         }
         let at = self.arrival(from, to);
@@ -260,11 +260,11 @@ impl World {
     pub(super) fn streams_between(&self, one: MemberId, other: MemberId) -> usize {
         let is_between = |connection: &&Connection| {
             let members = connection.ends.each_ref().map(|end| end.member);
-            let whole = connection
+            let is_intact = connection
                 .ends
                 .iter()
-                .all(|end| end.held && end.reset_at.is_none());
-            whole && (members == [one, other] || members == [other, one])
+                .all(|end| end.is_open && end.reset_at.is_none());
+            is_intact && (members == [one, other] || members == [other, one])
         };
         self.connections.values().filter(is_between).count()
     }
@@ -275,7 +275,7 @@ impl World {
         route.held_until = Some(until);
         route.faults += 1;
         for end in self.ends_on(from, to) {
-            end.sent.last = end.sent.last.map(|last| last.max(until));
+            end.sent.last_arrival = end.sent.last_arrival.map(|last| last.max(until));
             for chunk in &mut end.sent.queue {
                 chunk.at = chunk.at.map(|at| at.max(until));
             }
@@ -296,8 +296,8 @@ impl World {
 
     pub(super) fn heal(&mut self, from: MemberId, to: MemberId) {
         let route = self.route(from, to);
-        let was_hole = std::mem::take(&mut route.hole);
-        (route.loss, route.held_until) = (0, None);
+        let was_hole = std::mem::take(&mut route.is_black_hole);
+        (route.loss_per_million, route.held_until) = (0, None);
         if !was_hole {
             return;
         }
@@ -306,17 +306,17 @@ impl World {
                 self.retransmit(id, side, from, to);
             }
         }
-        self.answer_strays();
+        self.reset_stray_senders();
     }
 
     /// Retransmits the data that one end lost in a black hole.
     fn retransmit(&mut self, id: u64, side: usize, from: MemberId, to: MemberId) {
         let ends = &self.connections[&id].ends;
-        let here = (ends[side].member, ends[1 - side].member) == (from, to);
-        if !here || ends[side].sent.queue.iter().all(|chunk| chunk.at.is_some()) {
+        let is_on_route = (ends[side].member, ends[1 - side].member) == (from, to);
+        if !is_on_route || ends[side].sent.queue.iter().all(|chunk| chunk.at.is_some()) {
             return;
         }
-        let dead = self.random.below(STAYS_DEAD) == 0;
+        let dead = self.random.below(STAYS_DEAD_ONE_IN) == 0;
         let pause = Duration::from_millis(self.random.below(RETRANSMIT_MS));
         let at = self.arrival(from, to) + pause;
         let connection = self.connections.get_mut(&id).expect("seen above");
@@ -325,8 +325,8 @@ impl World {
             pipe.dead = true;
             return;
         }
-        let at = pipe.last.map_or(at, |last| last.max(at));
-        pipe.last = Some(at);
+        let at = pipe.last_arrival.map_or(at, |last| last.max(at));
+        pipe.last_arrival = Some(at);
         for chunk in &mut pipe.queue {
             chunk.at = chunk.at.or(Some(at));
         }
@@ -334,20 +334,20 @@ impl World {
     }
 
     /// Resets ends that have sent data to a closed end whose machine is still on.
-    fn answer_strays(&mut self) {
+    fn reset_stray_senders(&mut self) {
         for id in self.connections.keys().copied().collect::<Vec<_>>() {
-            (0..2).for_each(|side| self.answer_stray(id, side));
+            (0..2).for_each(|side| self.reset_if_stray(id, side));
         }
     }
 
-    fn answer_stray(&mut self, id: u64, side: usize) {
+    fn reset_if_stray(&mut self, id: u64, side: usize) {
         let ends = &self.connections[&id].ends;
-        let (here, there) = (&ends[side], &ends[1 - side]);
-        let answers = self.hosts.get(&there.host);
-        let answers = answers.is_some_and(|host| host.condition != Condition::Off);
-        let stray = !there.held && !here.sent.queue.is_empty() && answers;
-        let (from, to, dead) = (here.member, there.member, here.sent.dead);
-        if stray && !dead && !self.route(from, to).hole {
+        let (sender, receiver) = (&ends[side], &ends[1 - side]);
+        let host = self.hosts.get(&receiver.host);
+        let receiver_is_on = host.is_some_and(|host| host.condition != Condition::Off);
+        let stray = !receiver.is_open && !sender.sent.queue.is_empty() && receiver_is_on;
+        let (from, to, dead) = (sender.member, receiver.member, sender.sent.dead);
+        if stray && !dead && !self.route(from, to).is_black_hole {
             self.reset_end(id, side);
         }
     }
@@ -358,21 +358,21 @@ impl World {
         let (from, to) = (ends[side].member, ends[1 - side].member);
         let at = self.arrival(from, to);
         let route = self.route(from, to);
-        let (lost, loss) = (route.hole, u64::from(route.loss));
+        let (lost, loss_per_million) = (route.is_black_hole, u64::from(route.loss_per_million));
         let connection = self.connections.get_mut(&id).expect("seen above");
         let pipe = &mut connection.ends[side].sent;
-        let at = pipe.last.map_or(at, |last| last.max(at));
+        let at = pipe.last_arrival.map_or(at, |last| last.max(at));
         // Data that follows a lost chunk cannot be delivered either.
         let lost = lost || pipe.dead || pipe.queue.iter().any(|chunk| chunk.at.is_none());
         pipe.bytes += bytes.len();
         if !lost {
-            pipe.last = Some(at);
+            pipe.last_arrival = Some(at);
         }
         let at = (!lost).then_some(at);
         pipe.queue.push_back(Chunk { at, bytes });
         connection.ends[1 - side].wake();
-        self.answer_stray(id, side);
-        if loss > 0 && self.random.below(1_000_000) < loss {
+        self.reset_if_stray(id, side);
+        if loss_per_million > 0 && self.random.below(1_000_000) < loss_per_million {
             self.connections.get_mut(&id).expect("seen above").ends[side].reset_at =
                 Some(Instant::now());
             self.reset_end(id, 1 - side);
@@ -384,11 +384,11 @@ impl World {
         let Some(connection) = self.connections.get_mut(&id) else {
             return;
         };
-        if !connection.ends[side].held {
+        if !connection.ends[side].is_open {
             return;
         }
-        connection.ends[side].held = false;
-        if !connection.ends[1 - side].held {
+        connection.ends[side].is_open = false;
+        if !connection.ends[1 - side].is_open {
             self.connections.remove(&id);
             return;
         }

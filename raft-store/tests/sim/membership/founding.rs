@@ -48,8 +48,8 @@ impl World {
 
     /// Whether the member has a registered run.
     fn is_registered(&self, number: MemberIndex) -> bool {
-        let up = self.up(number);
-        up.is_some_and(|up| up.store.incarnation().is_some())
+        let process = self.active_process(number);
+        process.is_some_and(|process| process.store.incarnation().is_some())
     }
 
     /// Whether all members belong to the record's cluster, and none reports a problem with the
@@ -59,7 +59,9 @@ impl World {
             return false;
         };
         (0..self.count()).all(|number| {
-            let status = self.up(number).map(|up| up.store.belonging());
+            let status = self
+                .active_process(number)
+                .map(|process| process.store.belonging());
             status.is_some_and(|status| {
                 status.cluster == Some(row.uuid)
                     && status.other.is_none()

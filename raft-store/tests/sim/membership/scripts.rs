@@ -88,8 +88,8 @@ mod run {
             .iter()
             .nth(world.random_below(3) as usize)
             .expect("three voters");
-        let power = world.chance(1, 2);
-        world.kill(lost, power).await;
+        let power_cut = world.chance(1, 2);
+        world.kill(lost, power_cut).await;
         let others = (0..4).filter(|number| *number != lost);
         world
             .wait_for_voters("the voter is replaced", others.clone())
@@ -134,10 +134,10 @@ mod run {
             }
         }
         let leader = world.leader();
-        let joint = world.voters_now().len();
-        world
-            .trace
-            .note(format_args!("killing the leader, with {joint} voter sets"));
+        let set_count = world.voters_now().len();
+        world.trace.note(format_args!(
+            "killing the leader, with {set_count} voter sets"
+        ));
         if let Some(leader) = leader {
             world.kill(leader, world.chance(1, 2)).await;
             world.sleep_up_to_ms(20_000).await;
@@ -199,17 +199,17 @@ mod run {
     pub async fn a_wiped_disk_is_another_member(world: &World) {
         world.start_cluster(3).await;
         let wiped = world.random_below(3) as usize;
-        let before = world.id(wiped);
+        let old_id = world.id(wiped);
         world.wipe(wiped).await;
         world.sleep_up_to_ms(20_000).await;
         world.ensure_started(wiped).await;
         world.wait_for_voters("the new one votes", 0..3).await;
         if let Some((leader, _)) = world.leader_and_store() {
-            let store = world.up(leader).expect("it leads").store;
+            let store = world.active_process(leader).expect("it leads").store;
             let deadline = Instant::now() + TIMEOUT;
-            let up = world.up(leader).expect("it leads");
-            let removing = async move { store.remove(before, deadline).await };
-            let result = raft_store::tasks::Tasks::gated(up.gate)
+            let process = world.active_process(leader).expect("it leads");
+            let removing = async move { store.remove(old_id, deadline).await };
+            let result = raft_store::tasks::Tasks::gated(process.gate)
                 .spawn(removing)
                 .await;
             if !matches!(result, Ok(Ok(()))) {
@@ -324,13 +324,15 @@ mod run {
             world.ensure_started(number).await;
             let ready = || {
                 world
-                    .up(number)
-                    .is_some_and(|up| up.store.incarnation().is_some())
+                    .active_process(number)
+                    .is_some_and(|process| process.store.incarnation().is_some())
             };
             world.wait_until("it is back", TIMEOUT, ready).await;
             sleep(Duration::from_secs(5)).await;
             // An upgraded member reports the members that are not upgraded yet.
-            let status = world.up(number).and_then(|up| up.store.status().ok());
+            let status = world
+                .active_process(number)
+                .and_then(|process| process.store.status().ok());
             let held_back_by = status.map(|status| status.format_held_back_by);
             let mut others: Vec<_> = (number + 1..3).map(|other| world.id(other)).collect();
             others.sort();

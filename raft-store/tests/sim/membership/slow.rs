@@ -1,8 +1,7 @@
 //! Scripts on a network with 300 ms of delay each way.
 //!
-//! `script!(name, members, seeds)` declares a test that runs `run::name` on a simulated cluster (`World`) of up to
-//! `members` members, once per seed. `trace.violated` fails the test. `World::up` returns a member's process if it is
-//! running and not paused. The flag of `kill` adds a power cut.
+//! `script!(name, members, seeds)` declares a test that runs `run::name` on a simulated cluster (`World`) of up to `members`
+//! members, once per seed. `trace.violated` fails the test. The flag of `kill` adds a power cut.
 
 use std::time::Duration;
 
@@ -23,7 +22,8 @@ mod run {
         let delay = Duration::from_millis(300);
         world.network.set_latency(delay, delay);
         world.start_cluster(4).await;
-        let stores = (0..4).filter_map(|number| Some((number, world.up(number)?.store)));
+        let stores =
+            (0..4).filter_map(|number| Some((number, world.active_process(number)?.store)));
         let stores: Vec<_> = stores.collect();
         sleep(Duration::from_secs(10)).await;
         world.sleep_up_to_ms(1_500).await;
@@ -38,8 +38,8 @@ mod run {
         world.ensure_started(leader).await;
         let is_back = || {
             world
-                .up(leader)
-                .is_some_and(|up| up.store.lease().is_held())
+                .active_process(leader)
+                .is_some_and(|process| process.store.lease().is_held())
         };
         world
             .wait_until("the leader is back", TIMEOUT, is_back)

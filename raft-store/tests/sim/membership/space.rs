@@ -1,8 +1,7 @@
 //! Scripts with full disks. The leader must have free space as long as any voter has.
 //!
-//! `script!(name, members, seeds)` declares a test that runs `run::name` on a simulated cluster (`World`) of up to
-//! `members` members, once per seed. `trace.violated` fails the test. `World::up` returns a member's process if it is
-//! running and not paused. The flag of `kill` adds a power cut.
+//! `script!(name, members, seeds)` declares a test that runs `run::name` on a simulated cluster (`World`) of up to `members`
+//! members, once per seed. `trace.violated` fails the test. The flag of `kill` adds a power cut.
 
 use std::time::Duration;
 
@@ -32,10 +31,10 @@ impl World {
 
     /// Checks that the member serves a linearizable read.
     async fn check_read(&self, number: MemberIndex) {
-        let up = self.up(number).expect("it runs");
+        let process = self.active_process(number).expect("it runs");
         let until = Instant::now() + TIMEOUT;
-        let reading = async move { up.store.read_barrier(until).await };
-        let gate = self.up(number).expect("it runs").gate;
+        let reading = async move { process.store.read_barrier(until).await };
+        let gate = self.active_process(number).expect("it runs").gate;
         let read = Tasks::gated(gate).spawn(reading).await;
         if !matches!(read, Ok(Ok(_))) {
             self.trace.violated(format!("{number} reads: {read:?}"));

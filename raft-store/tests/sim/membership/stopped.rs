@@ -126,13 +126,13 @@ mod run {
         let number = (leader + 1 + world.random_below(2) as usize) % 3;
         let others: Vec<_> = (0..3).filter(|other| *other != number).collect();
         let ids: Vec<_> = others.iter().map(|other| world.id(*other)).collect();
-        let up = world.up(number).expect("the member is up");
-        let run = up.store.incarnation();
+        let process = world.active_process(number).expect("the member is up");
+        let run = process.store.incarnation();
         world.network.cut_groups(&[world.id(number)], &ids);
         for call in 0..3 {
-            let (store, key) = (up.store.clone(), format!("key/{call}"));
+            let (store, key) = (process.store.clone(), format!("key/{call}"));
             let deadline = Instant::now() + Duration::from_secs(30);
-            Tasks::gated(up.gate.clone()).spawn(async move {
+            Tasks::gated(process.gate.clone()).spawn(async move {
                 let value = format!("late.{call}").into();
                 store
                     .put_if(key.as_bytes(), value, Expect::Any, None, deadline)
@@ -155,10 +155,13 @@ mod run {
         world.start_cluster(3).await;
         let by = world.random_below(3) as usize;
         let id = world.id((by + 1) % 3);
-        let up = world.up(by).expect("the member is up");
-        let (store, deadline) = (up.store.clone(), Instant::now() + Duration::from_secs(3));
+        let process = world.active_process(by).expect("the member is up");
+        let (store, deadline) = (
+            process.store.clone(),
+            Instant::now() + Duration::from_secs(3),
+        );
         let removing = async move { store.remove(id, deadline).await };
-        let result = Tasks::gated(up.gate).spawn(removing).await;
+        let result = Tasks::gated(process.gate).spawn(removing).await;
         if !matches!(result, Ok(Err(Error::NotRemoved(_)))) {
             world
                 .trace
@@ -187,7 +190,11 @@ mod run {
         let slow = Duration::from_millis(400);
         world.members.lock()[number].disk.set_sync_time(slow, slow);
         world.ensure_started(number).await;
-        let run = || world.up(number).and_then(|up| up.store.incarnation());
+        let run = || {
+            world
+                .active_process(number)
+                .and_then(|process| process.store.incarnation())
+        };
         world
             .wait_until("it is registered", TIMEOUT, || run().is_some())
             .await;
@@ -211,14 +218,14 @@ mod run {
         world.override_settings(|_, settings| settings.segment_bytes = 1 << 20);
         world.start_cluster(3).await;
         // Lift the simulation's own limit on queue lengths, leaving room for it to be multiplied.
-        world.most_calls.store(usize::MAX >> 8, Ordering::Relaxed);
+        world.max_calls.store(usize::MAX >> 8, Ordering::Relaxed);
         let busy_count = Arc::new(AtomicU64::new(0));
         for number in 0..3 {
-            let up = world.up(number).expect("the member is up");
+            let process = world.active_process(number).expect("the member is up");
             for call in 0..PROPOSALS_IN_FLIGHT + 500 {
-                let (store, busy_count) = (up.store.clone(), busy_count.clone());
+                let (store, busy_count) = (process.store.clone(), busy_count.clone());
                 let deadline = Instant::now() + Duration::from_secs(5);
-                Tasks::gated(up.gate.clone()).spawn(async move {
+                Tasks::gated(process.gate.clone()).spawn(async move {
                     let value = format!("flood.{number}.{call}").into();
                     let put = store.put_if(b"flood", value, Expect::Any, None, deadline);
                     if matches!(put.await, Err(Error::Busy)) {

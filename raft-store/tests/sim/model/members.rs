@@ -37,18 +37,18 @@ impl Membership {
     }
 }
 
-fn ids(from: &mut Reader<'_>) -> Option<BTreeSet<u64>> {
-    let count = from.varint("count").ok()?;
-    (0..count).map(|_| from.u64("id").ok()).collect()
+fn ids(reader: &mut Reader<'_>) -> Option<BTreeSet<u64>> {
+    let count = reader.varint("count").ok()?;
+    (0..count).map(|_| reader.u64("id").ok()).collect()
 }
 
 /// Decodes the body of a membership entry, without its tag.
 pub(super) fn decode(body: &[u8]) -> Option<Membership> {
-    let mut from = Reader::new(body);
-    let count = from.varint("configurations").ok()?;
-    let voters = (0..count).map(|_| ids(&mut from));
+    let mut reader = Reader::new(body);
+    let count = reader.varint("configurations").ok()?;
+    let voters = (0..count).map(|_| ids(&mut reader));
     let voters = voters.collect::<Option<_>>()?;
-    let all = ids(&mut from)?;
+    let all = ids(&mut reader)?;
     Some(Membership { voters, all })
 }
 
@@ -92,7 +92,7 @@ impl Model {
     }
 
     /// The newest membership in the log of a member, committed or not.
-    fn effective(&self, reporter: MemberIndex) -> Option<&Membership> {
+    fn effective_membership(&self, reporter: MemberIndex) -> Option<&Membership> {
         let has = |id: &LogId| match self.members[reporter].log.get(&id.index) {
             Some(known) => known == id,
             None => self.has(reporter, *id) && self.committed.get(&id.index) == Some(id),
@@ -104,7 +104,7 @@ impl Model {
 
     /// All members, including those that were replaced.
     fn all_members_ever(&self) -> impl Iterator<Item = &Member> {
-        self.members.iter().chain(&self.gone)
+        self.members.iter().chain(&self.replaced_members)
     }
 
     /// Checks that a new leader has the durable votes of a majority of each configuration.
@@ -118,7 +118,7 @@ impl Model {
             .filter(|member| member.vote >= Some(requested))
             .map(|member| member.id)
             .collect();
-        let membership = self.effective(reporter);
+        let membership = self.effective_membership(reporter);
         let quorum =
             membership.is_some_and(|config| config.is_quorum(|voter| granted.contains(&voter)));
         ensure(quorum, || {
@@ -165,10 +165,14 @@ impl Model {
         }
         let new = decode(&body[1..]).ok_or("a membership entry cannot be decoded")?;
         let now = Instant::now();
-        let old = self.effective(reporter).cloned().unwrap_or_default();
-        self.learners.retain(|learner, _| new.all.contains(learner));
+        let old = self
+            .effective_membership(reporter)
+            .cloned()
+            .unwrap_or_default();
+        self.learner_since
+            .retain(|learner, _| new.all.contains(learner));
         for joined in new.all.difference(&old.all) {
-            self.learners.insert(*joined, now);
+            self.learner_since.insert(*joined, now);
         }
         let voters = |config: &Membership| config.voters.iter().flatten().copied().collect();
         let (old_voters, new_voters): (BTreeSet<u64>, BTreeSet<u64>) = (voters(&old), voters(&new));
@@ -178,7 +182,7 @@ impl Model {
             .filter(|_| !old_voters.is_empty());
         let checked = promoted.map(|voter| self.check_promotion(reporter, *voter, now));
         let checked: Checked = checked.collect();
-        self.learners
+        self.learner_since
             .retain(|learner, _| !new_voters.contains(learner));
         self.proposed.push((id, new));
         checked
@@ -191,14 +195,14 @@ impl Model {
         };
         let is_up = |member: &&Member| {
             member
-                .down
+                .down_since
                 .is_none_or(|since| now - since <= DOWNTIME_NOTICED)
         };
-        let of_them = self
+        let voter_members = self
             .members
             .iter()
             .filter(|member| voters.contains(&member.id));
-        let up = of_them.filter(is_up).count();
+        let up = voter_members.filter(is_up).count();
         ensure(up > voters.len() / 2, || {
             format!("{voters:?} are proposed as voters, but only {up} are up")
         })
@@ -206,11 +210,11 @@ impl Model {
 
     /// Checks that a promoted learner has been one for long enough, and has nearly caught up.
     fn check_promotion(&self, reporter: MemberIndex, learner: u64, now: Instant) -> Checked {
-        if let Some(since) = self.learners.get(&learner) {
+        if let Some(since) = self.learner_since.get(&learner) {
             // The leader's clock may be one percent fast.
-            let least = self.rules.steady.mul_f64(0.98);
+            let min_time = self.rules.steady.mul_f64(0.98);
             let learner_time = now - *since;
-            ensure(learner_time >= least, || {
+            ensure(learner_time >= min_time, || {
                 format!("{learner} is promoted, but was a learner for {learner_time:?} only")
             })?;
         }
@@ -218,14 +222,14 @@ impl Model {
         let candidate = self.members.iter().find(|member| member.id == learner);
         let last_durable = candidate.and_then(|member| member.durable);
         let next = last_durable.map_or(0, |last_durable| last_durable.index + 1);
-        let lacks = last.saturating_sub(next);
+        let missing_entries = last.saturating_sub(next);
         let log = self.members[reporter].log.range(next..);
         let bytes = log.map(|(_, id)| self.entries[id].body.len() as u64);
         let bytes: u64 = bytes.sum();
-        let close = lacks <= self.rules.close_entries + SLACK_ENTRIES
+        let is_close = missing_entries <= self.rules.close_entries + SLACK_ENTRIES
             || bytes <= self.rules.close_bytes + SLACK_BYTES;
-        ensure(close, || {
-            format!("{learner} is promoted, but lacks {lacks} entries of {bytes} bytes")
+        ensure(is_close, || {
+            format!("{learner} is promoted, but lacks {missing_entries} entries of {bytes} bytes")
         })
     }
 
@@ -238,12 +242,12 @@ impl Model {
                 let (quorum, other_quorum) = (one.len() / 2 + 1, other.len() / 2 + 1);
                 quorum + other_quorum > union
             };
-            let common = new.voters.iter().any(|one| old.voters.contains(one));
-            let pairs = new.voters.iter();
-            let intersects = pairs
+            let shares_configuration = new.voters.iter().any(|one| old.voters.contains(one));
+            let new_configurations = new.voters.iter();
+            let intersects = new_configurations
                 .clone()
                 .any(|one| old.voters.iter().any(|o| intersects(one, o)));
-            ensure(common || intersects, || {
+            ensure(shares_configuration || intersects, || {
                 format!("quorums of {old:?} and {new:?} may be disjoint")
             })?;
         }
@@ -252,8 +256,8 @@ impl Model {
             ensure(matches!(size, 1 | 3 | 5), || {
                 format!("{size} voters outside a change, expected 1, 3 or 5: {new:?}")
             })?;
-            let least = self.stable_voter_count / 2 + 1;
-            ensure(self.stable_voter_count == 0 || size >= least, || {
+            let min_size = self.stable_voter_count / 2 + 1;
+            ensure(self.stable_voter_count == 0 || size >= min_size, || {
                 format!(
                     "{size} voters are less than a majority of the previous {}: {new:?}",
                     self.stable_voter_count

@@ -31,10 +31,10 @@ const BLANK: u8 = 0;
 const NORMAL: u8 = 1;
 const MEMBERSHIP: u8 = 2;
 /// The most uncommitted proposal entries that a leader may have.
-const IN_FLIGHT: usize = 2;
+const MAX_UNCOMMITTED_ENTRIES: usize = 2;
 
 /// An entry as it was first appended. Every other log must have the same body and predecessor for its ID.
-struct KnownEntry {
+struct FirstAppended {
     body: Bytes,
     previous: Option<LogId>,
 }
@@ -55,8 +55,7 @@ struct Member {
     truncated_commit: Option<LogId>,
     /// The term that it leads, or last led in this run.
     led_term: Option<u64>,
-    /// Since when its process has been down.
-    down: Option<Instant>,
+    down_since: Option<Instant>,
     /// The revisions before and after each snapshot installed in this run.
     installs: Vec<(Revision, Revision)>,
 }
@@ -77,17 +76,17 @@ impl Member {
 pub struct Model {
     members: Vec<Member>,
     /// Members whose disks are lost. Their votes and acknowledgements still count.
-    gone: Vec<Member>,
-    entries: BTreeMap<LogId, KnownEntry>,
+    replaced_members: Vec<Member>,
+    entries: BTreeMap<LogId, FirstAppended>,
     pub committed: BTreeMap<u64, LogId>,
     /// By index: the term in which it was committed, or a later one.
-    committed_in: Vec<u64>,
+    commit_terms: Vec<u64>,
     /// The outcome of each applied proposal.
     outcomes: BTreeMap<ProposalId, Outcome>,
     /// The elections won, as (term, member).
     elections_won: BTreeSet<(u64, u64)>,
     state: State,
-    /// State hashes by index, and revisions.
+    /// The state's hash and revision after each entry, by index.
     hashes: Vec<u128>,
     revisions: Vec<Revision>,
     /// Every membership that was ever in a log. `memberships` has the committed ones.
@@ -95,8 +94,7 @@ pub struct Model {
     pub memberships: Vec<(u64, Membership)>,
     /// The number of voters in the last non-joint membership.
     stable_voter_count: usize,
-    /// When each learner joined.
-    learners: BTreeMap<u64, Instant>,
+    learner_since: BTreeMap<u64, Instant>,
     rules: MembershipRules,
     /// When something was committed last.
     pub committed_at: Instant,
@@ -136,10 +134,10 @@ impl Model {
     pub fn new(limits: Limits) -> Self {
         Self {
             members: Vec::new(),
-            gone: Vec::new(),
+            replaced_members: Vec::new(),
             entries: BTreeMap::new(),
             committed: BTreeMap::new(),
-            committed_in: Vec::new(),
+            commit_terms: Vec::new(),
             outcomes: BTreeMap::new(),
             elections_won: BTreeSet::new(),
             state: State::new(limits),
@@ -148,7 +146,7 @@ impl Model {
             proposed: Vec::new(),
             memberships: Vec::new(),
             stable_voter_count: 0,
-            learners: BTreeMap::new(),
+            learner_since: BTreeMap::new(),
             rules: MembershipRules::default(),
             committed_at: Instant::now(),
             longest_gap: Duration::ZERO,
@@ -174,12 +172,12 @@ impl Model {
             ..Member::default()
         };
         let old = std::mem::replace(&mut self.members[number], new);
-        self.gone.push(old);
+        self.replaced_members.push(old);
     }
 
     /// Records that a process has exited or started.
     pub fn set_down(&mut self, number: MemberIndex, down: bool) {
-        self.members[number].down = down.then(Instant::now);
+        self.members[number].down_since = down.then(Instant::now);
     }
 
     /// Records that a member's disk was restored from a backup, so its earlier log is gone.
@@ -212,7 +210,7 @@ impl Model {
                 applied,
                 hash,
             } => {
-                self.opened(reporter, *vote, *purged, entries)?;
+                self.record_open(reporter, *vote, *purged, entries)?;
                 self.members[reporter].applied = applied.map(|id| id.index);
                 match applied {
                     Some(id) => self.check_hash(reporter, *id, *hash),
@@ -230,9 +228,9 @@ impl Model {
                 }
                 Ok(())
             }
-            Seen::Truncated { since } => self.truncated(reporter, *since),
-            Seen::Purged(upto) => self.purged(reporter, *upto),
-            Seen::Voted(vote) => self.voted(reporter, *vote),
+            Seen::Truncated { since } => self.record_truncation(reporter, *since),
+            Seen::Purged(upto) => self.record_purge(reporter, *upto),
+            Seen::Voted(vote) => self.record_vote(reporter, *vote),
             Seen::Committed(id) => self.commit(reporter, *id),
             Seen::Applied { id, hash } => {
                 let next = self.members[reporter].applied.map_or(0, |index| index + 1);
@@ -263,22 +261,24 @@ impl Model {
     /// snapshot has been on disk since it was received.
     fn check_purge_follows(&mut self, reporter: MemberIndex, what: &Seen<'_>) -> Checked {
         let member = &mut self.members[reporter];
-        let Some(gone) = member.truncated_commit else {
+        let Some(truncated) = member.truncated_commit else {
             return Ok(());
         };
         match what {
-            Seen::Purged(upto) if upto.index >= gone.index => member.truncated_commit = None,
-            Seen::Opened { purged, .. } if purged.is_some_and(|upto| upto.index >= gone.index) => {
+            Seen::Purged(upto) if upto.index >= truncated.index => member.truncated_commit = None,
+            Seen::Opened { purged, .. }
+                if purged.is_some_and(|upto| upto.index >= truncated.index) =>
+            {
                 member.truncated_commit = None;
             }
             Seen::Applied { .. } | Seen::Committed(_) | Seen::Durable(_) => {}
-            _ => return Err(format!("{gone:?} was committed and is truncated")),
+            _ => return Err(format!("{truncated:?} was committed and is truncated")),
         }
         Ok(())
     }
 
     /// Records the log that a member found at startup, and checks that no durable vote or entry was lost.
-    fn opened(
+    fn record_open(
         &mut self,
         reporter: MemberIndex,
         vote: Option<Vote>,
@@ -335,7 +335,7 @@ impl Model {
             });
         }
         let body = entry.body.clone();
-        self.entries.insert(id, KnownEntry { body, previous });
+        self.entries.insert(id, FirstAppended { body, previous });
         self.check_in_flight(reporter, id)?;
         self.record_proposed_membership(reporter, id, &entry.body)
     }
@@ -344,32 +344,33 @@ impl Model {
     fn check_in_flight(&self, reporter: MemberIndex, id: LogId) -> Checked {
         let member = &self.members[reporter];
         let from = member.committed.map_or(0, |index| index + 1);
-        let open = member.log.range(from..).map(|(_, open)| open);
-        let open = open.filter(|open| open.term == id.term && open.node == id.node);
-        let kind = |open: &&LogId| self.entries[open].body.first() == Some(&NORMAL);
-        let count = open.filter(kind).count();
-        ensure(count <= IN_FLIGHT, || {
+        let uncommitted = member.log.range(from..).map(|(_, other)| other);
+        let uncommitted =
+            uncommitted.filter(|other| other.term == id.term && other.node == id.node);
+        let is_proposal = |other: &&LogId| self.entries[other].body.first() == Some(&NORMAL);
+        let count = uncommitted.filter(is_proposal).count();
+        ensure(count <= MAX_UNCOMMITTED_ENTRIES, || {
             format!("{count} proposal entries are uncommitted at {id:?}")
         })
     }
 
-    fn truncated(&mut self, reporter: MemberIndex, since: u64) -> Checked {
+    fn record_truncation(&mut self, reporter: MemberIndex, since: u64) -> Checked {
         self.truncations += 1;
         let member = &mut self.members[reporter];
-        let gone = member.log.split_off(&since);
+        let removed = member.log.split_off(&since);
         let committed = &self.committed;
-        let lost = gone.values().rev();
-        let lost = lost
+        let lost_commit = removed.values().rev();
+        let lost_commit = lost_commit
             .copied()
             .find(|id| committed.get(&id.index) == Some(id));
-        member.truncated_commit = lost;
+        member.truncated_commit = lost_commit;
         if member.durable.is_some_and(|last| last.index >= since) {
-            member.durable = lost.or(member.last());
+            member.durable = lost_commit.or(member.last());
         }
         Ok(())
     }
 
-    fn purged(&mut self, reporter: MemberIndex, upto: LogId) -> Checked {
+    fn record_purge(&mut self, reporter: MemberIndex, upto: LogId) -> Checked {
         self.purges += 1;
         let known = self.committed.get(&upto.index);
         ensure(known == Some(&upto), || {
@@ -392,7 +393,7 @@ impl Model {
     }
 
     /// Records a stored vote. A committed vote for the member itself means that it has won an election.
-    fn voted(&mut self, reporter: MemberIndex, vote: Vote) -> Checked {
+    fn record_vote(&mut self, reporter: MemberIndex, vote: Vote) -> Checked {
         let member = &mut self.members[reporter];
         ensure(Some(vote) >= member.vote, || {
             format!("voted {vote:?} after {:?}", member.vote)
@@ -413,8 +414,8 @@ impl Model {
         })?;
         self.check_election(reporter, vote)?;
         // A candidate that was paused may lack entries that a later leader has committed since.
-        let mut before = self.committed.values().zip(&self.committed_in);
-        let missing = before.find(|(id, term)| **term < vote.term && !self.has(reporter, **id));
+        let mut commits = self.committed.values().zip(&self.commit_terms);
+        let missing = commits.find(|(id, term)| **term < vote.term && !self.has(reporter, **id));
         ensure(missing.is_none(), || {
             format!("it leads term {} without {missing:?}", vote.term)
         })
@@ -463,7 +464,7 @@ impl Model {
             format!("{} is committed before {next}", id.index)
         })?;
         self.committed.insert(id.index, id);
-        self.committed_in.push(commit_term);
+        self.commit_terms.push(commit_term);
         for (number, member) in self.members.iter().enumerate() {
             let lacks =
                 member.led_term.is_some_and(|term| term > commit_term) && !self.has(number, id);
@@ -478,13 +479,13 @@ impl Model {
     }
 
     fn apply(&mut self, index: u64, body: &Bytes) -> Checked {
-        let text = |error: &dyn std::fmt::Display| format!("entry {index}: {error}");
+        let describe = |error: &dyn std::fmt::Display| format!("entry {index}: {error}");
         match body.first().copied() {
-            Some(BLANK) => self.state.pass(index).map_err(|error| text(&error))?,
+            Some(BLANK) => self.state.pass(index).map_err(|error| describe(&error))?,
             Some(NORMAL) => {
-                let body = EntryBody::decode(&body.slice(1..)).map_err(|error| text(&error))?;
+                let body = EntryBody::decode(&body.slice(1..)).map_err(|error| describe(&error))?;
                 let applied = self.state.apply(index, &body);
-                let applied = applied.map_err(|error| text(&error))?;
+                let applied = applied.map_err(|error| describe(&error))?;
                 applied
                     .answers
                     .into_iter()
@@ -495,7 +496,7 @@ impl Model {
                     .try_for_each(|event| self.record_event(event))?;
             }
             Some(MEMBERSHIP) => {
-                self.state.pass(index).map_err(|error| text(&error))?;
+                self.state.pass(index).map_err(|error| describe(&error))?;
                 let membership =
                     members::decode(&body[1..]).ok_or("a membership entry cannot be decoded")?;
                 self.commit_membership(index, membership)?;

@@ -108,7 +108,8 @@ impl Model {
         &self,
         member: MemberIndex,
         prefix: &[u8],
-        (from, upto): (Revision, Revision),
+        from: Revision,
+        upto: Revision,
     ) -> Checked {
         let between = (from.0 + 1..upto.0).map(Revision);
         let is_watched = |revision: &Revision| match self.event_at(*revision) {
