@@ -41,11 +41,9 @@ struct List {
     missed: Arc<Notify>,
 }
 
-/// All lists.
 #[derive(Default)]
 pub struct BanLists(RwLock<HashMap<Source, List, RandomState>>);
 
-/// An update to a ban list.
 #[derive(Debug, Default)]
 pub struct BanListUpdate {
     pub added: Hashes,

@@ -366,7 +366,6 @@ impl Peers {
         shared.is_none_or(|shared| shared.local_slots.of(slot).is_at_least(state))
     }
 
-    /// Whether a slot is served here.
     pub fn serves(&self, slot: Slot) -> bool {
         self.is_at_least(slot, State::Leaving)
     }
@@ -498,7 +497,6 @@ impl Peers {
         }
     }
 
-    /// The processes of the other members that are running.
     pub fn other_runs(&self) -> Vec<Run> {
         let Some(shared) = &self.0 else {
             return Vec::new();

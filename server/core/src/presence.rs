@@ -179,7 +179,6 @@ impl Presence {
         self.rooms.get().filter(|_| self.is_room(to))
     }
 
-    /// Whether an address belongs to a local room.
     pub fn is_room(&self, jid: &Jid) -> bool {
         let config = self.config.borrow();
         let destination = Destination::of(&config, jid);

@@ -87,11 +87,9 @@ pub struct Push {
     queue: Mutex<Queue>,
     /// Keeps the writes of markers in order.
     flush_lock: tokio::sync::Mutex<()>,
-    /// Limits background loads of accounts to `LOADING_MAX`.
     load_permits: Arc<Semaphore>,
     /// Limits background writes for declined invitations and read chats to `RECORDING_MAX`.
     record_permits: Arc<Semaphore>,
-    /// Limits concurrent reads of conversation lists to `LISTS_MAX`.
     list_permits: Semaphore,
     /// Stores the state of a user's conversations, for example muted or left.
     states: StateWriter,

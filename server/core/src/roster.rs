@@ -76,7 +76,6 @@ impl Error {
     }
 }
 
-/// The limits of one roster.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
     pub items: u32,

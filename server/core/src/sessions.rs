@@ -59,7 +59,6 @@ impl Entry {
             .any(|handle| handle.priority().is_some() && handle.shows_to(viewer))
     }
 
-    /// The session bound to `resource`.
     pub fn find(&self, resource: &str) -> Option<&Arc<SessionHandle>> {
         self.sessions
             .iter()
@@ -98,7 +97,6 @@ impl Entry {
         self.ledger.claim(position, reader, is_holder_connected)
     }
 
-    /// The session that has been disconnected for the longest time.
     fn longest_disconnected(&self) -> Option<Arc<SessionHandle>> {
         let disconnected = self.sessions.iter().filter(|other| !other.has_stream());
         disconnected
@@ -107,7 +105,6 @@ impl Entry {
     }
 }
 
-/// Whether the session with this key is connected.
 fn is_connected(sessions: &[Arc<SessionHandle>], key: u64) -> bool {
     let mut sessions = sessions.iter();
     sessions.any(|session| session.key == key && session.has_stream())
@@ -288,7 +285,6 @@ impl Sessions {
         }
     }
 
-    /// The session of a full JID.
     pub fn find(&self, full: &FullJid) -> Option<Arc<SessionHandle>> {
         self.with(full.bare_str(), |entry| {
             entry.and_then(|entry| entry.find(full.resource()).cloned())

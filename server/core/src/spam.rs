@@ -154,7 +154,6 @@ impl Correspondents {
             })
     }
 
-    /// Whether `jid` is known to have written to the account.
     fn has_written(&self, account: AccountId, jid: &str) -> bool {
         self.pairs
             .get(&self.hasher.hash_one((account, jid)))

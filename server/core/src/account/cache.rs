@@ -56,9 +56,7 @@ struct BacklogSize {
 pub struct OfflineLimit {
     /// Whether the limit is the one for archived messages.
     pub archived: bool,
-    /// The maximum number of messages.
     pub rows_max: u64,
-    /// Their maximum total size.
     pub bytes_max: u64,
 }
 
@@ -150,7 +148,6 @@ impl Drop for Counted {
     }
 }
 
-/// The cached data of one account.
 #[derive(Debug)]
 pub struct CachedAccount {
     pub id: AccountId,

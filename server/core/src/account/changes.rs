@@ -49,7 +49,6 @@ pub struct Account {
 }
 
 impl Account {
-    /// The parts of an account's address.
     pub fn of(jid: &BareJid) -> Account {
         Account {
             localpart: jid.localpart().unwrap_or_default().to_owned(),
@@ -57,7 +56,6 @@ impl Account {
         }
     }
 
-    /// The maximum number of accounts on its host.
     fn host_limit(&self, config: &Config) -> Option<u32> {
         config.host(&self.host)?.max_accounts
     }
@@ -450,7 +448,6 @@ impl AccountChanges {
         })
     }
 
-    /// Notifies the contacts of an account that is about to be removed.
     async fn notify_contacts_of_removal(&self, account: &str) {
         let Ok(bare) = account.parse::<BareJid>() else {
             return;

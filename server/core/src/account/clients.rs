@@ -35,7 +35,6 @@ pub fn is_session_of(session: &SessionHandle, resource: &str) -> bool {
 pub struct Clients(AccountChanges);
 
 impl Clients {
-    /// Uses the sessions and the database of `changes`.
     pub fn new(changes: &AccountChanges) -> Clients {
         Clients(changes.clone())
     }

@@ -57,7 +57,6 @@ pub struct Invitation {
     pub terms: InvitationTerms,
 }
 
-/// The description of an invitation to create.
 pub struct NewInvitation<'a> {
     pub kind: Kind,
     /// The host of the account that it creates or resets.

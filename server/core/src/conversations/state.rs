@@ -23,7 +23,6 @@ const FLAGS: &str = "conversations";
 /// The most bookmarks whose settings are read.
 const BOOKMARKS_MAX: u32 = 2_000;
 
-/// Whether a conversation is muted.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Mute {
     #[default]

@@ -47,7 +47,6 @@ struct Answer {
     error: Option<String>,
 }
 
-/// The handle of a running program.
 pub(super) struct Program {
     requests: mpsc::Sender<(HookEvent, Reply)>,
     problem: Arc<Mutex<Option<String>>>,

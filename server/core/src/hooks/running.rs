@@ -155,7 +155,6 @@ impl Running {
         running
     }
 
-    /// Describes why it is paused, if it is.
     fn pause_reason(&self) -> Option<String> {
         let lapse = self.definition.paused?;
         Some(format!("the hook is paused, because {lapse}"))

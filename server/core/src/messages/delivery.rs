@@ -41,7 +41,6 @@ pub enum Recipients {
 /// What RFC 6121 §8.5 requires for a message. It is decided before anything is stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// Deliver it to these resources.
     Deliver(Recipients),
     /// Answer with `service-unavailable`.
     Refuse,
@@ -112,7 +111,6 @@ impl LocalDelivery {
         &self.ids
     }
 
-    /// Delivers to `sessions` and `remote_domains`, with stanza-ids from `ids`.
     pub fn new(
         sessions: Arc<Sessions>,
         ids: Arc<StanzaIds>,
@@ -126,7 +124,6 @@ impl LocalDelivery {
         }
     }
 
-    /// Enables push notifications for delivered messages.
     pub fn with_push(mut self, push: &Arc<Push>) -> LocalDelivery {
         self.push = Some(push.clone());
         self

@@ -31,7 +31,6 @@ use crate::sessions::federation::{Outbound, OutboundRoute};
 use crate::sessions::mailbox::Refused;
 use crate::spam::remote_strangers::Strangers;
 
-/// The most remote contacts that are remembered as available.
 const AVAILABLE_CONTACTS_MAX: usize = 100_000;
 /// The most clients that are remembered for one remote contact.
 const CLIENTS_MAX: usize = 20;

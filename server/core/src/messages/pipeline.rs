@@ -77,7 +77,6 @@ pub struct Pipeline {
 }
 
 impl Pipeline {
-    /// Creates a pipeline that reads these in-memory sources.
     pub fn new(
         sessions: Arc<Sessions>,
         cache: Arc<AccountCache>,

@@ -40,7 +40,6 @@ struct Outgoing {
     /// Written, but not confirmed yet.
     written: VecDeque<Bytes>,
     written_bytes: usize,
-    /// The total number of confirmed bytes.
     confirmed_bytes: u64,
     /// The last `Frame::Push`. Holding its bytes keeps their address from being reused, so a repeat can be detected by pointer.
     last_push: Option<(u8, i64, Bytes)>,
@@ -160,7 +159,6 @@ impl Channel {
         self.is_connected.load(Ordering::Relaxed) && !self.is_slow.load(Ordering::Relaxed)
     }
 
-    /// Whether the backlog exceeds its limit.
     pub fn is_full(&self) -> bool {
         self.out.lock().bytes() > BACKLOG_BYTES
     }

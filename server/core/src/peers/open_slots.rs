@@ -32,7 +32,6 @@ pub struct LocalSlot {
 }
 
 impl LocalSlot {
-    /// Whether the slot is at least in this state.
     pub fn is_at_least(&self, state: State) -> bool {
         self.state.load(SeqCst) >= state as u8
     }
@@ -57,7 +56,6 @@ impl LocalSlot {
     }
 }
 
-/// The local state of all slots, by index.
 pub struct LocalSlots(Box<[Arc<LocalSlot>]>);
 
 impl Default for LocalSlots {

@@ -64,7 +64,6 @@ pub struct Arrival {
     pub receipt: RawReceipt,
 }
 
-/// Where a message comes from.
 #[derive(Clone, Copy)]
 pub struct Source {
     /// The run that sent it.

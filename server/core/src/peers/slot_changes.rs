@@ -21,7 +21,6 @@ use super::{PENDING_BYTES, Peer, Peers, Shared, messages};
 
 /// How often waiting messages are checked for timeouts.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
-/// The delay between attempts to connect to a run.
 const RECONNECT_DELAY: Duration = Duration::from_millis(50);
 /// A repeated message was first sent at most this long before its slot moved here, including a margin for clock skew.
 const REPEATED_SECONDS: u64 = 180;

@@ -66,7 +66,6 @@ impl Backlog {
         self.added.notify_one();
     }
 
-    /// Whether a broadcast for this full JID is waiting.
     pub(super) fn is_deferred(&self, jid: &Jid) -> bool {
         self.outgoing.lock().contains_key(jid)
     }

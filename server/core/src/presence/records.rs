@@ -29,7 +29,6 @@ const COMMIT_INTERVAL: Duration = Duration::from_millis(250);
 const COMMIT_INTERVAL_MIN: Duration = Duration::from_millis(10);
 /// How long initial presence waits for a database that neither answers nor fails.
 const WAIT_MAX: Duration = Duration::from_secs(15);
-/// The delay before a failed query is retried.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// Slots that are handed over to this member within this time have their records read together.
 const READ_DELAY: Duration = Duration::from_secs(10);

@@ -25,7 +25,6 @@ use super::broadcast::probe;
 use super::{Presence, send_as_copy, unavailable_of};
 use crate::sessions::SessionHandle;
 
-/// The pause between two scans of all sessions.
 const SCAN_INTERVAL: Duration = Duration::from_secs(2);
 /// The number of sessions after which a scan yields.
 const SESSIONS_AT_ONCE: usize = 256;

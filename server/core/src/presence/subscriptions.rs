@@ -102,7 +102,6 @@ pub(super) fn subscription_stanza(from: &BareJid, to: &BareJid, request: Request
     Stanza::from_element(&stanza)
 }
 
-/// The configured roster limits.
 pub fn roster_limits(config: &Config) -> Limits {
     Limits {
         items: config.limits.roster_items,

@@ -24,7 +24,6 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 /// The result of sending a notification.
 #[derive(Debug)]
 pub enum Outcome {
-    /// The app server accepted it.
     Accepted,
     /// The app server does not know the device, or does not allow notifications for it.
     Refused(StanzaError),

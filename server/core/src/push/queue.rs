@@ -172,7 +172,6 @@ fn keep_newest<K: Eq + Hash>(times: &mut HashMap<K, Timestamp>, key: K, at: Time
     *known = at.max(*known);
 }
 
-/// The result of [`Queue::add`].
 pub(super) enum Added {
     /// The device was not waiting, so the caller must start a task for it.
     First(watch::Receiver<Events>),
@@ -187,14 +186,12 @@ pub(super) enum Added {
 pub(super) struct Queue {
     waiting: HashMap<Key, WaitingDevice>,
     event_count: usize,
-    /// The markers of waiting devices that must be written.
     markers_to_write: HashSet<(Key, i64)>,
     /// The markers of accounts that must be removed, with their times.
     markers_to_delete: HashMap<(AccountId, i64), Timestamp>,
 }
 
 impl Queue {
-    /// The number of waiting devices.
     pub fn count(&self) -> usize {
         self.waiting.len()
     }
@@ -345,7 +342,6 @@ impl Queue {
         to_write.into_iter().filter_map(build).collect()
     }
 
-    /// Takes the markers that must be removed.
     pub fn take_to_delete(&mut self) -> Vec<(AccountId, i64, Timestamp)> {
         let to_delete = std::mem::take(&mut self.markers_to_delete).into_iter();
         to_delete.map(|(key, at)| (key.0, key.1, at)).collect()

@@ -44,7 +44,6 @@ pub struct SessionDetails {
     /// When the session was disconnected, in Unix seconds.
     pub waits_since: AtomicU64,
     pub stream_management: AtomicBool,
-    /// Whether its client may resume it.
     pub resumable: AtomicBool,
     /// Whether the client has reported that it is inactive (XEP-0352).
     pub inactive: AtomicBool,
@@ -63,18 +62,15 @@ pub struct SessionHandle {
     pub account: Option<AccountId>,
     /// Identifies the session uniquely, also across members.
     pub key: u64,
-    /// The queue of stanzas and commands for the session.
     pub mailbox: Mailbox,
     /// When the resource was bound.
     pub since: SystemTime,
     /// The serialised `to` attribute, created for the first stanza that is shared by many recipients.
     to: OnceLock<Box<str>>,
     ended: OnceLock<CancellationToken>,
-    /// Details for administrators.
     pub about: SessionDetails,
     /// What push notifications need to know about the session.
     pub push: PushState,
-    /// Its privacy list and invisibility.
     pub privacy: PrivacyCell,
     peer: Mutex<Option<IpAddr>>,
     weight: AtomicU32,
@@ -337,7 +333,6 @@ impl SessionHandle {
         self.wants_roster_pushes.load(Ordering::Acquire)
     }
 
-    /// Records that the resource has requested the roster.
     pub fn set_interested(&self) {
         self.wants_roster_pushes.store(true, Ordering::Release);
         self.changed();
@@ -348,7 +343,6 @@ impl SessionHandle {
         self.wants_block_list_pushes.load(Ordering::Acquire)
     }
 
-    /// Records that the resource has requested the block list.
     pub fn set_blocking_interest(&self) {
         self.wants_block_list_pushes.store(true, Ordering::Release);
         self.changed();
@@ -359,7 +353,6 @@ impl SessionHandle {
         self.hides_avatar.load(Ordering::Acquire)
     }
 
-    /// Records whether the client's presence has an empty `<photo/>`.
     pub fn set_hides_avatar(&self, hides: bool) {
         self.hides_avatar.store(hides, Ordering::Release);
     }
@@ -390,7 +383,6 @@ impl SessionHandle {
         self.may_block.load(Ordering::Acquire)
     }
 
-    /// Records whether the account's block list may have entries.
     pub fn set_may_block(&self, may_block: bool) {
         self.may_block.store(may_block, Ordering::Release);
     }
@@ -400,7 +392,6 @@ impl SessionHandle {
         self.may_be_restricted.load(Ordering::Acquire)
     }
 
-    /// Records whether the account may lack trust or have a contact policy.
     pub fn set_may_be_restricted(&self, may_be: bool) {
         self.may_be_restricted.store(may_be, Ordering::Release);
     }
@@ -410,7 +401,6 @@ impl SessionHandle {
         self.is_recorded.load(Ordering::Acquire)
     }
 
-    /// Notes that storage may have a session record for this session.
     pub fn set_recorded(&self) {
         self.is_recorded.store(true, Ordering::Release);
     }
@@ -457,7 +447,6 @@ impl SessionHandle {
         self.changed();
     }
 
-    /// Whether the session has any recipients of directed presence.
     pub fn has_any_directed(&self) -> bool {
         !self.directed.lock().is_empty()
     }

@@ -39,7 +39,6 @@ pub(crate) const DEPARTED_MAX: usize = 256;
 /// Why a stanza was not queued.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Refused {
-    /// The mailbox is full.
     Full,
     /// The mailbox has no room now, but the message is owed. The session will read it from storage, in order.
     Owed,
@@ -47,7 +46,6 @@ pub enum Refused {
     Closed,
 }
 
-/// An entry in the queue.
 #[derive(Debug)]
 pub enum Queued {
     Stanza(Delivery),
@@ -83,7 +81,6 @@ pub struct Missed {
 }
 
 impl Missed {
-    /// Whether anything was dropped.
     pub fn any(self) -> bool {
         self.presence || self.events
     }
@@ -357,7 +354,6 @@ impl Mailbox {
         pushed.and(if is_full { Err(Refused::Full) } else { Ok(()) })
     }
 
-    /// The outlet to which this mailbox forwards, if any.
     pub(super) fn outlet(&self) -> Option<&dyn Outlet> {
         self.outlet.as_deref()
     }

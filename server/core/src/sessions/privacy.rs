@@ -27,7 +27,6 @@ pub struct Relation {
 /// A roster, by bare JID.
 pub type Relations = BTreeMap<String, Relation>;
 
-/// Whether any of these items refers to the roster.
 pub(crate) fn needs_roster(items: &[Item]) -> bool {
     let refers = |item: &Item| matches!(item.subject, Subject::Group(_) | Subject::Subscription(_));
     items.iter().any(refers)
@@ -129,7 +128,6 @@ impl PrivacyCell {
         self.is_loaded.store(true, Ordering::Release);
     }
 
-    /// See [`Privacy::shows`].
     pub fn shows(&self, owner: &Jid, other: &Jid) -> bool {
         self.get().is_none_or(|state| state.shows(owner, other))
     }
@@ -165,7 +163,6 @@ impl SessionHandle {
         state.is_some_and(|state| state.denies(&self.full, other, kind))
     }
 
-    /// Whether the session's list denies this message.
     pub fn denies_message(&self, message: &Stanza) -> bool {
         let from = message.from();
         from.is_some_and(|from| self.denies(from, Traffic::Message))
@@ -176,7 +173,6 @@ impl SessionHandle {
         self.privacy.shows(&self.full, other)
     }
 
-    /// See [`Privacy::is_hiding`].
     pub(crate) fn is_hiding(&self) -> bool {
         self.privacy.get().is_some_and(|state| state.is_hiding())
     }

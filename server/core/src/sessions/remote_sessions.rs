@@ -40,7 +40,6 @@ const ORIGINS: [Origin; 5] = [
     Origin::Answer,
 ];
 
-/// Decodes the origin of a pushed stanza.
 pub fn origin(push: &Push) -> Option<Origin> {
     ORIGINS.get(usize::from(push.origin)).copied()
 }
@@ -52,7 +51,6 @@ struct HomeForwarder {
     epoch: u64,
     mailboxes: Option<Mailboxes>,
     is_full: watch::Sender<bool>,
-    /// When the real session was found to be gone.
     lost_at: OnceLock<Instant>,
 }
 

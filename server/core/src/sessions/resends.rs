@@ -145,7 +145,6 @@ impl Suspicion {
         now > self.until
     }
 
-    /// Extends the comparison period to cover one more database attempt.
     fn extend_for_attempt(&mut self, now: Instant) {
         self.until = self.until.max(now + ATTEMPT_TIME);
     }
@@ -266,7 +265,6 @@ impl Suspects {
     }
 }
 
-/// Detects resent messages.
 pub struct Resends {
     storage: Arc<dyn Storage>,
     suspects: Mutex<Suspects>,

@@ -120,7 +120,6 @@ impl State {
 }
 
 impl Queue {
-    /// Creates a queue with these limits on the number of messages and their total size.
     pub fn new(stanzas_max: usize, bytes_max: u64) -> Arc<Queue> {
         Arc::new(Queue {
             state: Mutex::default(),

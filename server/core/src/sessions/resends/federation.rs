@@ -262,10 +262,8 @@ pub fn doubt_of(
     })
 }
 
-/// The result of a duplicate check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DuplicateCheck {
-    /// The message is new.
     New,
     /// The message is a duplicate.
     Again,

@@ -190,7 +190,6 @@ pub fn parse_arrival_key(stored: &ResendKey) -> Option<Key> {
     Key::new(u64::from_be_bytes(key.try_into().ok()?))
 }
 
-/// The message's origin-id, unless it is empty.
 fn origin_id(stanza: &Stanza) -> Option<String> {
     stanza_id::origin_id(stanza).filter(|id| !id.is_empty())
 }
