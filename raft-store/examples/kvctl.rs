@@ -1,8 +1,7 @@
-//! Asks a `kvd`: `kvctl [--json] ADDRESS[,ADDRESS…] REQUEST…`, with the requests of `kvd.rs`, and what needs no
-//! daemon: `secret`, `recover`, `restore`, `refound`. Prints the answer; exits with 1 if it is an error, with 3 if nobody
-//! knows what became of a write.
+//! The client of `kvd`: `kvctl [--json] ADDRESS[,ADDRESS…] REQUEST…` sends one of the requests listed in `kvd.rs` to the
+//! first reachable address, and prints the answer. It exits with 1 after an error, and with 3 if a write's outcome is unknown.
 //!
-//! Of several addresses the first that answers is asked.
+//! The commands `secret`, `recover`, `restore` and `refound` need no daemon.
 
 #[path = "support/control.rs"]
 mod control;

@@ -1,8 +1,8 @@
-//! A small replicated key-value daemon, with a protocol of lines.
+//! A small replicated key-value daemon, with a line protocol.
 //!
-//! `kvd DIRECTORY` prints `listening ADDRESS` and serves until SIGTERM; it exits with 1 when the store fails, with 4
-//! when its lease is lost: whoever starts it starts it again; with 5 when it was removed from the cluster: nobody does.
-//! Several that are to be one cluster, on one machine:
+//! `kvd DIRECTORY` prints `listening ADDRESS` and serves until SIGTERM. It exits with 1 if the store fails, with 4
+//! if its lease is lost (restart it), and with 5 if it was removed from the cluster (do not restart it).
+//! To run a cluster on one machine:
 //!
 //! ```text
 //! kvctl secret > secret
@@ -14,9 +14,9 @@
 //! kvctl 127.0.0.3:7001 get key
 //! ```
 //!
-//! What it meets goes to standard error, at the level `KVD_LOG` (`info`).
+//! It logs to standard error, at the level in `KVD_LOG` (default `info`).
 //!
-//! A line is a request and is answered by one line (`watch`: by one for each event, until the client goes):
+//! Each request is one line, and so is its answer. `watch` sends one line per event until the client disconnects.
 //!
 //! | Request | Answer |
 //! |---|---|
@@ -26,13 +26,13 @@
 //! | `delete KEY [REVISION]` | `written REVISION`, `conflict REVISION` |
 //! | `watch PREFIX` | `put REVISION KEY VALUE`, `removed REVISION KEY`, `orphaned REVISION OWNER`, `resync REVISION` |
 //! | `status` | `status FIELD=VALUE …` |
-//! | `hand-over [MEMBER]` | `handed-over MEMBER`: who leads now |
-//! | `remove MEMBER`, `leave` | `removed`: that member, or this one, is none any more, for ever |
+//! | `hand-over [MEMBER]` | `handed-over MEMBER`: the new leader |
+//! | `remove MEMBER`, `leave` | `removed`: that member, or this one, is permanently removed |
 //! | `save FILE` | `saved INDEX FILE`: a snapshot, in the daemon's directory |
 //! | `drain` | `drained`: leadership is handed over, nothing more is accepted |
 //!
-//! Anything that goes wrong is `error KIND REASON`; after `error unknown` a write may or may not have been done, after
-//! every other error it was not. Keys and values are words.
+//! Errors are `error KIND REASON`. After `error unknown` a write may or may not have been applied. After any other error
+//! it was not. Keys and values cannot contain whitespace.
 
 #[path = "support/daemon/mod.rs"]
 mod daemon;

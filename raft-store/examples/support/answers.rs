@@ -1,12 +1,12 @@
-//! A daemon's answer for people and for programs, and what to type next where it is an error.
+//! Formats a daemon's answer as text or JSON, and suggests what to do after an error.
 
-/// One line of a daemon.
+/// One line received from a daemon.
 pub struct Answer<'a> {
     line: &'a str,
     words: Vec<&'a str>,
 }
 
-/// The names of what stands behind an answer's first word; the last takes the rest of the line.
+/// The field names of each kind of answer, by its first word. The last field takes the rest of the line.
 const FIELDS: [(&str, &[&str]); 8] = [
     ("value", &["revision", "value"]),
     ("written", &["revision"]),
@@ -34,7 +34,7 @@ impl<'a> Answer<'a> {
         self.words.get(1).copied().unwrap_or_default()
     }
 
-    /// 0; 1 for an error; 3 where nobody knows what became of a write.
+    /// The exit code: 0 for success, 1 for an error, and 3 if a write's outcome is unknown.
     pub fn code(&self) -> u8 {
         match (self.first(), self.second()) {
             ("error", "unknown") => 3,
@@ -43,7 +43,7 @@ impl<'a> Answer<'a> {
         }
     }
 
-    /// Name and content of all that it says.
+    /// The name and value of each field.
     fn fields(&self) -> Vec<(&'a str, String)> {
         if self.first() == "status" {
             let fields = self.words[1..]
@@ -70,7 +70,7 @@ impl<'a> Answer<'a> {
         names.iter().enumerate().map(field).collect()
     }
 
-    /// One line for people; a status has one a field.
+    /// The human-readable form: one line, or one line per field for a status.
     pub fn text(&self) -> String {
         match (self.first(), self.second()) {
             ("value", _) => {
@@ -93,17 +93,18 @@ impl<'a> Answer<'a> {
         }
     }
 
-    /// One object. Numbers are numbers where JSON keeps them exact.
+    /// One JSON object. A number that JSON cannot represent exactly becomes a string.
     pub fn json(&self) -> String {
         let mut members = vec![format!("\"answer\":{}", quoted(self.first()))];
         for (name, content) in self.fields() {
-            // These are words whatever they look like.
-            let word = ["key", "value", "reason", "member", "hash", "zone"].contains(&name);
-            let exact =
-                !word && content.len() < 16 && (content == "0" || !content.starts_with('0'));
-            let number =
-                exact && !content.is_empty() && content.bytes().all(|byte| byte.is_ascii_digit());
-            let content = match (number, content.as_str()) {
+            // These are strings even if they look like numbers.
+            let is_string = ["key", "value", "reason", "member", "hash", "zone"].contains(&name);
+            let is_exact =
+                !is_string && content.len() < 16 && (content == "0" || !content.starts_with('0'));
+            let is_number = is_exact
+                && !content.is_empty()
+                && content.bytes().all(|byte| byte.is_ascii_digit());
+            let content = match (is_number, content.as_str()) {
                 (true, _) | (_, "true" | "false") => content,
                 (_, "-") => "null".into(),
                 _ => quoted(&content),

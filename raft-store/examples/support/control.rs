@@ -1,4 +1,4 @@
-//! `kvctl`: what it is asked on its command line, by words of a daemon's protocol or to a daemon's directory.
+//! The `kvctl` command line. It sends a request to a daemon, or runs an offline command on a daemon's directory.
 
 #[path = "answers.rs"]
 mod answers;
@@ -24,7 +24,7 @@ Without a daemon:
   kvctl restore DIRECTORY FILE [FOUNDING [CLUSTER]]   a cluster of a saved snapshot, in the place of CLUSTER
   kvctl refound DIRECTORY FOUNDING CLUSTER            an empty one, where all disks of CLUSTER are lost";
 
-/// The exit code: 1 for an error, 2 for words that are none, 3 if nobody knows what became of a write.
+/// Returns the exit code: 1 for an error, 2 for invalid arguments, and 3 if a write's outcome is unknown.
 pub fn main(words: &[String]) -> u8 {
     let mut arguments = words.to_vec();
     arguments.retain(|argument| argument != "--json");
@@ -47,7 +47,7 @@ pub fn main(words: &[String]) -> u8 {
     }
     match &arguments[..] {
         [addresses, request @ ..] if !request.is_empty() && addresses.contains(':') => {
-            reach(addresses, request, json)
+            connect_and_ask(addresses, request, json)
         }
         _ => {
             eprintln!("{USAGE}");
@@ -56,8 +56,8 @@ pub fn main(words: &[String]) -> u8 {
     }
 }
 
-/// Asks the first of the addresses that answers.
-fn reach(addresses: &str, request: &[String], json: bool) -> u8 {
+/// Sends the request to the first address that accepts a connection.
+fn connect_and_ask(addresses: &str, request: &[String], json: bool) -> u8 {
     let mut reasons = Vec::new();
     for address in addresses.split(',') {
         match TcpStream::connect(address) {
@@ -72,7 +72,7 @@ fn reach(addresses: &str, request: &[String], json: bool) -> u8 {
     1
 }
 
-/// The exit code. The daemon's end is an error, and in the middle of a write one that tells nothing.
+/// Prints the answers and returns the exit code. If the daemon disconnects before answering, the outcome is unknown.
 fn ask(mut stream: TcpStream, request: &[String], json: bool) -> u8 {
     let sent = writeln!(stream, "{}", request.join(" "));
     let watching = request.first().is_some_and(|verb| verb == "watch");

@@ -1,5 +1,5 @@
-//! What is done to a daemon's directory while the daemon does not run: a cluster made of its one survivor, of a saved
-//! snapshot, or begun again where all disks are lost.
+//! The `kvctl` commands that work on a stopped daemon's directory. Each creates a new cluster: `recover` from one
+//! surviving member, `restore` from a saved snapshot, and `refound` from nothing.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -17,28 +17,28 @@ use raft_store::transport::Nowhere;
 use raft_store::{Parts, Settings};
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 
-/// As the daemon has it.
+/// The store's subdirectory, as in the daemon.
 const MEMBER: &str = "member";
 const RECOVERED: &str = "member-recovered";
-/// Of the snapshot, while it is read.
+/// A temporary copy of the snapshot that is restored.
 const COPY: &str = "restoring.snapshot";
-const BEFORE: &str = "member-before-recovery";
+const BACKUP: &str = "member-before-recovery";
 
 type Failed = Box<dyn std::error::Error>;
 
-/// The words of one such command, run to its end. `None`: they are none.
+/// Runs a command and returns its output, or `None` if `words` are not an offline command.
 pub fn run(words: &[&str]) -> Option<Result<String, Failed>> {
-    let (verb, dir, more) = match *words {
+    let (verb, dir, rest) = match *words {
         [
             verb @ ("recover" | "restore" | "refound"),
             dir,
-            ref more @ ..,
-        ] => (verb, dir, more),
+            ref rest @ ..,
+        ] => (verb, dir, rest),
         _ => return None,
     };
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    let word = |place: usize| more.get(place).copied();
-    let done = match (verb, more) {
+    let word = |place: usize| rest.get(place).copied();
+    let done = match (verb, rest) {
         ("recover", [] | [_] | [_, _]) => runtime.block_on(recover(dir, word(0), word(1))),
         ("restore", [file] | [file, _] | [file, _, _]) => {
             runtime.block_on(restore(dir, file, word(1), word(2)))
@@ -49,7 +49,7 @@ pub fn run(words: &[&str]) -> Option<Result<String, Failed>> {
     Some(done)
 }
 
-/// A daemon that runs in `dir` holds it, and this fails.
+/// Fails if a running daemon has locked `dir`.
 fn parts(dir: &str, founding: Option<&str>) -> Result<(Settings, Parts), Failed> {
     let disk = FileDisk::open(Path::new(dir)).map_err(|error| match error.kind() {
         ErrorKind::WouldBlock => format!("a daemon runs in {dir}: end it first"),
@@ -73,14 +73,18 @@ fn parts(dir: &str, founding: Option<&str>) -> Result<(Settings, Parts), Failed>
     Ok((Settings::new(MEMBER), parts))
 }
 
-fn told(anew: &RecoveredCluster) -> String {
-    let (cluster, keys, uncertain) = (anew.cluster, anew.keys, anew.uncertain_entries);
+fn summary(recovered: &RecoveredCluster) -> String {
+    let (cluster, keys, uncertain) = (
+        recovered.cluster,
+        recovered.keys,
+        recovered.uncertain_entries,
+    );
     format!(
         "cluster {cluster} with {keys} keys; {uncertain} entries may never have been acknowledged"
     )
 }
 
-fn cluster(text: &str) -> Result<ClusterId, Failed> {
+fn parse_cluster(text: &str) -> Result<ClusterId, Failed> {
     let digits: String = text.chars().filter(|letter| *letter != '-').collect();
     let number = u128::from_str_radix(&digits, 16)
         .ok()
@@ -90,38 +94,38 @@ fn cluster(text: &str) -> Result<ClusterId, Failed> {
     Ok(ClusterId(number.to_be_bytes()))
 }
 
-/// Below `dir`, the first of `name`, `name-2`, `name-3` … that is not there.
-fn free(dir: &str, name: &str) -> PathBuf {
+/// The first of `name`, `name-2`, `name-3` … that does not exist in `dir`.
+fn unused_name(dir: &str, name: &str) -> PathBuf {
     let names = (2..).map(|number| format!("{name}-{number}"));
     let mut names = std::iter::once(name.to_owned()).chain(names);
-    let free = names.find(|name| !Path::new(dir).join(name).exists());
-    PathBuf::from(free.expect("numbers do not end"))
+    let unused_name = names.find(|name| !Path::new(dir).join(name).exists());
+    PathBuf::from(unused_name.expect("numbers do not end"))
 }
 
 async fn recover(dir: &str, founding: Option<&str>, old: Option<&str>) -> Result<String, Failed> {
-    let replaces = old.map(cluster).transpose()?;
+    let replaces = old.map(parse_cluster).transpose()?;
     if !Path::new(dir).join(MEMBER).is_dir() {
         return Err(format!("{dir} is no daemon's directory").into());
     }
     let (settings, parts) = parts(dir, founding)?;
-    let into = free(dir, RECOVERED);
-    let anew = offline::recover(&settings, (&parts, &SystemClock), &into, replaces).await?;
-    // In one step: a start that finds no member here would begin as an empty one.
-    let (new, here) = (Path::new(dir).join(&into), Path::new(dir).join(MEMBER));
-    renameat_with(CWD, &new, CWD, &here, RenameFlags::EXCHANGE).map_err(|error| {
-        let (new, here) = (new.display(), here.display());
+    let into = unused_name(dir, RECOVERED);
+    let recovered = offline::recover(&settings, (&parts, &SystemClock), &into, replaces).await?;
+    // Swap atomically: a daemon that found no directory would start as a new, empty member.
+    let (new, current) = (Path::new(dir).join(&into), Path::new(dir).join(MEMBER));
+    renameat_with(CWD, &new, CWD, &current, RenameFlags::EXCHANGE).map_err(|error| {
+        let (new, current) = (new.display(), current.display());
         format!(
-            "{}; it is in {new}, which must become {here}: {error}",
-            told(&anew)
+            "{}; it is in {new}, which must become {current}: {error}",
+            summary(&recovered)
         )
     })?;
-    let before = free(dir, BEFORE);
-    parts.disk.rename(&into, &before)?;
+    let backup = unused_name(dir, BACKUP);
+    parts.disk.rename(&into, &backup)?;
     parts.disk.sync_dir(Path::new(""))?;
     Ok(format!(
         "{}\nStart the daemon in {dir} now, and the others with empty directories. What was there is in {dir}/{}.",
-        told(&anew),
-        before.display()
+        summary(&recovered),
+        backup.display()
     ))
 }
 
@@ -131,20 +135,23 @@ async fn restore(
     founding: Option<&str>,
     old: Option<&str>,
 ) -> Result<String, Failed> {
-    let replaces = old.map(cluster).transpose()?;
+    let replaces = old.map(parse_cluster).transpose()?;
     let (settings, parts) = parts(dir, founding)?;
     // The store reads nothing outside its directory.
     std::fs::copy(file, Path::new(dir).join(COPY)).map_err(|error| format!("{file}: {error}"))?;
     let restored =
         offline::restore(&settings, (&parts, &SystemClock), Path::new(COPY), replaces).await;
     parts.disk.remove(Path::new(COPY))?;
-    let anew = restored?;
-    Ok(format!("{}\nStart the daemon in {dir} now.", told(&anew)))
+    let recovered = restored?;
+    Ok(format!(
+        "{}\nStart the daemon in {dir} now.",
+        summary(&recovered)
+    ))
 }
 
 async fn refound(dir: &str, founding: &str, old: &str) -> Result<String, Failed> {
     let (settings, parts) = parts(dir, Some(founding))?;
-    let founded = offline::refound(&settings, &parts, cluster(old)?).await?;
+    let founded = offline::refound(&settings, &parts, parse_cluster(old)?).await?;
     Ok(format!(
         "cluster {} is founded when the daemon is started in {dir}",
         founded.uuid

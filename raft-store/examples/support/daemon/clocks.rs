@@ -1,11 +1,11 @@
-//! Clocks that are wrong, for tests: too fast or too slow by a rate, and a date that steps while the daemon runs.
+//! Faulty clocks for tests: one that drifts, and a wall clock that jumps while the daemon runs.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use raft_store::clock::{Clock, SystemClock, WallClock};
 
-/// The machine's clock, faster by so many millionths, or slower.
+/// The system clock with a drift in parts per million.
 pub struct Skewed(pub i32);
 
 impl Skewed {
@@ -24,7 +24,7 @@ impl Clock for Skewed {
     }
 }
 
-/// The machine's date and as many seconds as a file says at that moment; none without a file.
+/// The system's wall clock plus an offset in seconds, which is read from this file at each call. The default is 0.
 pub struct Stepped(pub Option<PathBuf>);
 
 impl WallClock for Stepped {

@@ -1,5 +1,4 @@
-//! The daemon behind `kvd`: a member of the store, and a protocol of lines for whoever asks it. Tests start it from
-//! their own binary.
+//! The daemon behind `kvd`: a member of the store that serves clients with a line protocol. Tests also run it.
 
 mod clocks;
 pub mod requests;
@@ -22,21 +21,21 @@ use tracing_subscriber::util::SubscriberInitExt;
 
 use settings::{Arguments, USAGE};
 
-/// How long the store may take until it serves: a member that joins waits for the others.
-const OPENING: Duration = Duration::from_secs(300);
-/// How long handing leadership over may take when the daemon is to end.
-const DRAIN: Duration = Duration::from_secs(5);
-const LINE_BYTES: u64 = 128 << 10;
+/// This is long, because a joining member waits for the others.
+const READY_TIMEOUT: Duration = Duration::from_secs(300);
+/// The timeout for transferring leadership at shutdown.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
+const MAX_LINE_BYTES: u64 = 128 << 10;
 
-/// The exit code of a run that others have, or will have, declared dead: whoever starts daemons starts it again.
+/// The exit code after losing the lease. The supervisor should restart the daemon.
 pub const LEASE_LOST: u8 = 4;
 
-/// The exit code of a member that was removed: its directory is of no use any more, and nobody starts it again.
+/// The exit code of a removed member. Its directory is no longer usable, so it must not be restarted.
 pub const REMOVED: u8 = 5;
-/// Until a member that was removed ends: whoever asked it to leave is told. And for a failing store to say why.
-const FAREWELL: Duration = Duration::from_millis(200);
-/// Until one that leaves is removed, from the loss of its lease on: the leader waits until all that it granted is over.
-const LEAVING: Duration = Duration::from_secs(10);
+/// The delay before exiting, in which a `leave` request gets its answer, or a failing store reports its reason.
+const EXIT_GRACE: Duration = Duration::from_millis(200);
+/// How long a leaving member waits for its removal after losing its lease. The leader first lets all its grants expire.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, thiserror::Error)]
 #[error("the lease is lost: this member was cut off, stopped, or without a majority for too long")]
@@ -46,10 +45,10 @@ struct LeaseLost;
 #[error("this member was removed from the cluster")]
 struct Removed;
 
-/// The store, when it is open.
-type Opened = tokio::sync::watch::Receiver<Option<Store>>;
+/// Holds `None` until the store is open.
+type StoreWatch = tokio::sync::watch::Receiver<Option<Store>>;
 
-/// The whole daemon, with what stands behind its name on the command line.
+/// Runs the daemon with these command line arguments, and returns its exit code.
 pub fn main(arguments: &[String]) -> u8 {
     let arguments = match Arguments::read(arguments) {
         Ok(arguments) => arguments,
@@ -62,25 +61,25 @@ pub fn main(arguments: &[String]) -> u8 {
         .ok()
         .and_then(|level| level.parse().ok());
     let targets = Targets::new().with_target("raft_store", level.unwrap_or(Level::INFO));
-    let lines = tracing_subscriber::fmt::layer()
+    let stderr_layer = tracing_subscriber::fmt::layer()
         .with_writer(std::io::stderr)
-        // It would panic where nothing can be written any more.
+        // Otherwise it panics when stderr is no longer writable.
         .log_internal_errors(false)
         .with_ansi(false);
     tracing_subscriber::registry()
         .with(targets)
-        .with(lines)
+        .with(stderr_layer)
         .init();
-    // Consensus has a runtime of its own: whatever clients ask for holds up no heartbeat.
+    // The store has its own runtime, so that client requests cannot delay heartbeats.
     let [members, clients] = ["members", "clients"].map(runtime);
-    let ended = members.block_on(serve(&arguments, clients.handle()));
-    // Nobody waits for what still runs: a daemon that has failed is a process that ends.
+    let result = members.block_on(serve(&arguments, clients.handle()));
+    // Do not wait for remaining tasks: a failed daemon must exit.
     clients.shutdown_background();
     members.shutdown_background();
-    match ended {
+    match result {
         Ok(()) => 0,
         Err(error) => {
-            complain(&*error);
+            print_error(&*error);
             match () {
                 () if error.is::<LeaseLost>() => LEASE_LOST,
                 () if error.is::<Removed>() => REMOVED,
@@ -96,43 +95,43 @@ fn runtime(name: &str) -> Runtime {
     runtime.expect("a runtime")
 }
 
-/// Says what went wrong, if there still is somewhere to write it.
-fn complain(error: &dyn std::error::Error) {
+/// Unlike `eprintln!`, this does not panic if stderr is no longer writable.
+fn print_error(error: &dyn std::error::Error) {
     let _ = writeln!(std::io::stderr(), "kvd: {error}");
 }
 
 async fn serve(arguments: &Arguments, clients: &Handle) -> Result<(), Box<dyn std::error::Error>> {
-    // Whoever asks while the store opens is told so, or waits.
-    let (opened, open) = tokio::sync::watch::channel(None);
+    // Listen first. While the store opens, `status` says so, and other requests wait.
+    let (store_sender, store_watch) = tokio::sync::watch::channel(None);
     let client = arguments.client;
     let listener = clients.spawn(TcpListener::bind(client)).await?;
     let listener = listener.map_err(|error| format!("--client {client}: {error}"))?;
     println!("listening {}", listener.local_addr()?);
-    clients.spawn(listen(listener, open, arguments.deadline));
+    clients.spawn(listen(listener, store_watch, arguments.deadline));
     let (settings, parts) = arguments.parts().await?;
     let (store, mut fatal) = raft_store::open(settings, parts).await?;
-    opened.send_replace(Some(store.clone()));
+    store_sender.send_replace(Some(store.clone()));
     let lease = store.lease();
     let mut terminate = signal(SignalKind::terminate())?;
     tokio::select! {
         biased;
-        // Dead inside and alive outside is the worst that a daemon can be.
-        failed = fatal.wait() => ended(&store, failed).await,
-        // What this run owned is others' now. The next one begins with nothing.
-        () = lease.lost() => lost(&store, &mut fatal).await,
-        refused = refused(&store) => match refused {
+        // The process must not keep running with a failed store.
+        failed = fatal.wait() => exit_result(&store, failed).await,
+        // Other members may now take over the keys that this process owns.
+        () = lease.lost() => handle_lost_lease(&store, &mut fatal).await,
+        error = permanent_error(&store) => match error {
             raft_store::Error::Removed => Err(Removed.into()),
-            // It has failed, and says why in a moment: perhaps it was removed, and nobody starts it again.
-            raft_store::Error::Closed => match timeout(DRAIN, fatal.wait()).await {
-                Ok(failed) => ended(&store, failed).await,
+            // The store has failed. Wait for the reason, because a removed member has its own exit code.
+            raft_store::Error::Closed => match timeout(DRAIN_TIMEOUT, fatal.wait()).await {
+                Ok(failed) => exit_result(&store, failed).await,
                 Err(_) => Err(raft_store::Error::Closed.into()),
             },
             other => Err(other.into()),
         },
         _ = terminate.recv() => {
-            // Nobody to hand over to: the others elect, which takes longer.
-            if let Err(error) = store.drain(Instant::now() + DRAIN).await {
-                complain(&error);
+            // If the transfer fails, the others hold an election, which takes longer.
+            if let Err(error) = store.drain(Instant::now() + DRAIN_TIMEOUT).await {
+                print_error(&error);
             }
             store.shutdown().await;
             Ok(())
@@ -140,66 +139,72 @@ async fn serve(arguments: &Arguments, clients: &Handle) -> Result<(), Box<dyn st
     }
 }
 
-/// A store that fails loses its lease as well, and so does one that leaves.
-async fn lost(store: &Store, fatal: &mut FatalWatch) -> Result<(), Box<dyn std::error::Error>> {
-    let patience = match store.is_leaving() {
-        true => LEAVING,
-        false => FAREWELL,
+/// A store that fails or leaves also loses its lease, so this waits briefly for such a reason.
+async fn handle_lost_lease(
+    store: &Store,
+    fatal: &mut FatalWatch,
+) -> Result<(), Box<dyn std::error::Error>> {
+    let grace = match store.is_leaving() {
+        true => LEAVE_TIMEOUT,
+        false => EXIT_GRACE,
     };
-    match timeout(patience, fatal.wait()).await {
-        Ok(failed) => ended(store, failed).await,
+    match timeout(grace, fatal.wait()).await {
+        Ok(failed) => exit_result(store, failed).await,
         Err(_) => Err(LeaseLost.into()),
     }
 }
 
-/// Why the store has ended; `None`: it was shut down.
-async fn ended(store: &Store, failed: Option<Fatal>) -> Result<(), Box<dyn std::error::Error>> {
+/// The daemon's result after the store has stopped. `failed` is `None` after a requested shutdown.
+async fn exit_result(
+    store: &Store,
+    failed: Option<Fatal>,
+) -> Result<(), Box<dyn std::error::Error>> {
     if store.is_removed() {
-        tokio::time::sleep(FAREWELL).await;
+        tokio::time::sleep(EXIT_GRACE).await;
         return Err(Removed.into());
     }
     failed.map_or(Ok(()), |failed| Err(failed.into()))
 }
 
-async fn listen(listener: TcpListener, open: Opened, deadline: Duration) {
+async fn listen(listener: TcpListener, open: StoreWatch, deadline: Duration) {
     loop {
         match listener.accept().await {
-            Ok((stream, _)) => drop(tokio::spawn(client(stream, open.clone(), deadline))),
-            // Too many files: some client will go.
+            Ok((stream, _)) => drop(tokio::spawn(serve_client(stream, open.clone(), deadline))),
+            // Probably out of file descriptors. Wait for a client to disconnect.
             Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
         }
     }
 }
 
-/// Waits for a reason why this member will never be ready: it was removed, or reads no format of the cluster.
-async fn refused(store: &Store) -> raft_store::Error {
+/// Waits for an error that means that this member will never be ready, such as its removal or an unsupported format.
+async fn permanent_error(store: &Store) -> raft_store::Error {
     loop {
-        match store.ready(Instant::now() + OPENING).await {
+        match store.ready(Instant::now() + READY_TIMEOUT).await {
             Ok(_) => return std::future::pending().await,
-            // Not yet. Where the record names another cluster a person decides; this member goes on meanwhile.
+            // Keep waiting. If the founding record names another cluster, an operator must resolve that.
             Err(raft_store::Error::NoQuorum | raft_store::Error::OtherCluster(_)) => {}
             Err(error) => return error,
         }
     }
 }
 
-/// Waits until the client has gone; what it still says is not heard.
-async fn gone(read: &mut (impl AsyncReadExt + Unpin)) {
-    let mut heard = [0; 1024];
-    while matches!(read.read(&mut heard).await, Ok(1..)) {}
+/// Discards anything that the client still sends.
+async fn wait_for_disconnect(read: &mut (impl AsyncReadExt + Unpin)) {
+    let mut discarded = [0; 1024];
+    while matches!(read.read(&mut discarded).await, Ok(1..)) {}
 }
 
 /// The store, once it is ready for requests.
-async fn ready(open: &mut Opened) -> Option<Store> {
+async fn ready(open: &mut StoreWatch) -> Option<Store> {
     let store = open.wait_for(Option::is_some).await.ok()?.clone()?;
-    store.ready(Instant::now() + OPENING).await.ok()?;
+    store.ready(Instant::now() + READY_TIMEOUT).await.ok()?;
     Some(store)
 }
 
-/// Serves a connection until it ends; what goes wrong with it concerns nobody else.
-async fn client(
+/// Serves one connection until it closes. An error affects only this connection.
+async fn serve_client(
     mut stream: TcpStream,
-    mut open: Opened,
+    mut open: StoreWatch,
     deadline: Duration,
 ) -> std::io::Result<()> {
     stream.set_nodelay(true)?;
@@ -207,12 +212,15 @@ async fn client(
     let mut read = BufReader::new(read);
     loop {
         let mut line = String::new();
-        let length = (&mut read).take(LINE_BYTES).read_line(&mut line).await?;
+        let length = (&mut read)
+            .take(MAX_LINE_BYTES)
+            .read_line(&mut line)
+            .await?;
         if length == 0 {
             return Ok(());
         }
         if !line.ends_with('\n') {
-            // Half a request is none: its client has ended in its middle, or it is too long.
+            // Never run a partial request: the client has disconnected, or the line is too long.
             return write
                 .write_all(b"error usage a line that does not end\n")
                 .await;
@@ -231,11 +239,11 @@ async fn client(
             continue;
         };
         if let ["watch", prefix] = words[..] {
-            // Also where nothing happens below the prefix, a watch ends with its client.
+            // The watch must end when the client disconnects, even if no event occurs.
             return tokio::select! {
                 biased;
-                told = requests::watch(&mut write, &store, prefix) => told,
-                () = gone(&mut read) => Ok(()),
+                result = requests::watch(&mut write, &store, prefix) => result,
+                () = wait_for_disconnect(&mut read) => Ok(()),
             };
         }
         let answer = requests::answer(&store, &words, deadline).await;

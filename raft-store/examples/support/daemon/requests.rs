@@ -1,4 +1,4 @@
-//! What clients ask, a line each, and the lines they are answered.
+//! The daemon's client protocol: each request is one line, and so is each answer or watch event.
 
 use raft_store::ids::{ClusterId, MemberId, Revision};
 use raft_store::watch::Event;
@@ -8,12 +8,11 @@ use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 use tokio::time::Instant;
 
-/// A removal may take longer than what a member was granted before, some 7 s, and goes on only as long as it is asked
-/// for.
-const REMOVAL: Duration = Duration::from_secs(20);
+/// A removal waits about 7 s for the member's lease to expire, and is abandoned if the call ends first.
+const MIN_REMOVAL_TIMEOUT: Duration = Duration::from_secs(20);
 
-fn removed_by(deadline: Instant) -> Instant {
-    deadline.max(Instant::now() + REMOVAL)
+fn removal_deadline(deadline: Instant) -> Instant {
+    deadline.max(Instant::now() + MIN_REMOVAL_TIMEOUT)
 }
 
 fn removed((): ()) -> String {
@@ -25,25 +24,28 @@ pub async fn answer(store: &Store, words: &[&str], deadline: Instant) -> String 
     let answer = match *words {
         ["get", key] => get(store, key, deadline).await,
         ["put", key, value] => put(store, key, value, Expect::Any, deadline).await,
-        ["put-if", key, revision, value] => match expect(revision) {
+        ["put-if", key, revision, value] => match parse_expect(revision) {
             Some(expect) => put(store, key, value, expect, deadline).await,
             None => Ok("error usage the revision is no number".into()),
         },
         ["delete", key] => delete(store, key, Expect::Any, deadline).await,
-        ["delete", key, revision] => match expect(revision) {
+        ["delete", key, revision] => match parse_expect(revision) {
             Some(expect) => delete(store, key, expect, deadline).await,
             None => Ok("error usage the revision is no number".into()),
         },
         ["hand-over"] => Ok(hand_over(store, None, deadline).await),
-        ["hand-over", to] => Ok(match member(to) {
+        ["hand-over", to] => Ok(match parse_member(to) {
             Some(to) => hand_over(store, Some(to), deadline).await,
             None => "error usage a member is 16 hexadecimal digits".into(),
         }),
-        ["remove", id] => match member(id) {
-            Some(id) => store.remove(id, removed_by(deadline)).await.map(removed),
+        ["remove", id] => match parse_member(id) {
+            Some(id) => store
+                .remove(id, removal_deadline(deadline))
+                .await
+                .map(removed),
             None => Ok("error usage a member is 16 hexadecimal digits".into()),
         },
-        ["leave"] => store.leave(removed_by(deadline)).await.map(removed),
+        ["leave"] => store.leave(removal_deadline(deadline)).await.map(removed),
         ["save", file] => Ok(save(store, file).await),
         ["drain"] => Ok(match store.drain(deadline).await {
             Ok(()) => "drained".into(),
@@ -51,16 +53,15 @@ pub async fn answer(store: &Store, words: &[&str], deadline: Instant) -> String 
         }),
         _ => Ok("error usage no such request".into()),
     };
-    answer.unwrap_or_else(|error| format!("error {} {error}", kind(&error)))
+    answer.unwrap_or_else(|error| format!("error {} {error}", error_kind(&error)))
 }
 
-/// One word for programs. After `unknown` the write may have been applied or still be; after the others it was not and
-/// will not be.
-fn kind(error: &Error) -> &'static str {
+/// A machine-readable word. After `unknown` the write may still be applied. After any other, it never will be.
+fn error_kind(error: &Error) -> &'static str {
     match error {
         Error::Busy => "busy",
         Error::NoQuorum => "no-quorum",
-        // After the last two nobody knows either, and nobody can be asked.
+        // After `Stale` and `Dead`, the outcome can no longer be determined.
         Error::Unknown(_) | Error::Stale | Error::Dead | Error::Closed => "unknown",
         Error::NotReady => "not-ready",
         Error::DiskFull => "disk-full",
@@ -69,7 +70,7 @@ fn kind(error: &Error) -> &'static str {
     }
 }
 
-fn expect(revision: &str) -> Option<Expect> {
+fn parse_expect(revision: &str) -> Option<Expect> {
     Some(match revision.parse().ok()? {
         0 => Expect::Absent,
         revision => Expect::Revision(Revision(revision)),
@@ -93,7 +94,7 @@ async fn put(
 ) -> Result<String, Error> {
     let value = value.to_owned().into();
     let put = store.put_if(key.as_bytes(), value, expect, None, deadline);
-    put.await.map(told)
+    put.await.map(outcome_line)
 }
 
 async fn delete(
@@ -103,10 +104,10 @@ async fn delete(
     deadline: Instant,
 ) -> Result<String, Error> {
     let delete = store.delete_if(key.as_bytes(), expect, deadline);
-    delete.await.map(told)
+    delete.await.map(outcome_line)
 }
 
-fn member(id: &str) -> Option<MemberId> {
+fn parse_member(id: &str) -> Option<MemberId> {
     u64::from_str_radix(id, 16).ok().map(MemberId)
 }
 
@@ -117,7 +118,7 @@ async fn hand_over(store: &Store, to: Option<MemberId>, deadline: Instant) -> St
     }
 }
 
-/// Clients name a file in the daemon's directory and nothing elsewhere.
+/// Saves a snapshot. `file` must be a plain name, so that clients cannot write outside the daemon's directory.
 async fn save(store: &Store, file: &str) -> String {
     let parts: Vec<_> = Path::new(file).components().collect();
     let [Component::Normal(name)] = parts[..] else {
@@ -129,7 +130,7 @@ async fn save(store: &Store, file: &str) -> String {
     }
 }
 
-fn told(outcome: WriteOutcome) -> String {
+fn outcome_line(outcome: WriteOutcome) -> String {
     match outcome {
         WriteOutcome::Written(revision) => format!("written {revision}"),
         WriteOutcome::Conflict(found) => {
@@ -138,16 +139,17 @@ fn told(outcome: WriteOutcome) -> String {
     }
 }
 
-/// Also while the store opens, or waits for others.
+/// The answer to `status`. It is available even while the store opens or waits for other members.
 pub fn status(store: Option<&Store>) -> String {
     let Some(store) = store else {
         return "status open=false".into();
     };
-    let belongs = store.belonging();
-    let words = |text: String| text.replace(' ', "_");
-    let waiting = or_dash(belongs.waiting.map(|waiting| words(waiting.what)));
-    let cluster = or_dash(belongs.cluster.map(hex));
-    let other = or_dash(belongs.other.map(hex));
+    let belonging = store.belonging();
+    let without_spaces = |text: String| text.replace(' ', "_");
+    let waiting = belonging.waiting.map(|waiting| waiting.what);
+    let waiting = or_dash(waiting.map(without_spaces));
+    let cluster = or_dash(belonging.cluster.map(hex));
+    let other = or_dash(belonging.other.map(hex));
     let Ok(status) = store.status() else {
         return format!("status open=true cluster={cluster} other={other} waiting={waiting}");
     };
@@ -157,7 +159,7 @@ pub fn status(store: Option<&Store>) -> String {
         Lease::Suspended { .. } => "suspended",
         Lease::Lost => "lost",
     };
-    let of = |roles: &[Role]| ids(&status, roles);
+    let with_roles = |roles: &[Role]| ids(&status, roles);
     let fields = [
         ("cluster", cluster),
         ("other", other),
@@ -168,22 +170,22 @@ pub fn status(store: Option<&Store>) -> String {
         ("leading", status.leading.to_string()),
         ("leader", or_dash(status.leader)),
         ("term", status.term.to_string()),
-        ("voters", of(&[Role::Leader, Role::Voter])),
-        ("learners", of(&[Role::Learner])),
-        ("joining", of(&[Role::Joining])),
-        ("dead", of(&[Role::Dead])),
+        ("voters", with_roles(&[Role::Leader, Role::Voter])),
+        ("learners", with_roles(&[Role::Learner])),
+        ("joining", with_roles(&[Role::Joining])),
+        ("dead", with_roles(&[Role::Dead])),
         ("removed", status.removed.to_string()),
-        ("next", or_dash(status.next_step.map(words))),
+        ("next", or_dash(status.next_step.map(without_spaces))),
         ("format", status.cluster_format.to_string()),
         (
             "held-back-by",
-            listed(status.format_held_back_by.iter().map(MemberId::to_string)),
+            comma_list(status.format_held_back_by.iter().map(MemberId::to_string)),
         ),
         ("applied", or_dash(status.applied_next.checked_sub(1))),
         ("revision", status.revision.to_string()),
         ("keys", status.keys.to_string()),
         ("bytes", status.store_bytes.to_string()),
-        ("prefixes", listed(status.prefixes.iter().map(prefix))),
+        ("prefixes", comma_list(status.prefixes.iter().map(prefix))),
         ("hash", format!("{:032x}", status.state_hash)),
         ("snapshot", or_dash(status.snapshot)),
         ("purged", or_dash(status.log_purged)),
@@ -206,17 +208,17 @@ fn hex(id: ClusterId) -> String {
 fn ids(status: &Status, roles: &[Role]) -> String {
     let members = status.members.iter();
     let members = members.filter(|member| roles.contains(&member.role));
-    listed(members.map(|member| member.member.to_string()))
+    comma_list(members.map(|member| member.member.to_string()))
 }
 
 fn prefix(prefix: &Prefix) -> String {
-    // One word, whatever a key is made of.
+    // Escape the separators of the status line.
     let name = prefix.prefix.escape_ascii().to_string();
     let name = name.replace(' ', "\\x20").replace(',', "\\x2c");
     format!("{name}:{}:{}", prefix.keys, prefix.payload_bytes)
 }
 
-fn listed(all: impl Iterator<Item = String>) -> String {
+fn comma_list(all: impl Iterator<Item = String>) -> String {
     let all: Vec<String> = all.collect();
     or_dash((!all.is_empty()).then(|| all.join(",")))
 }
@@ -225,7 +227,7 @@ fn or_dash(what: Option<impl std::fmt::Display>) -> String {
     what.map_or("-".into(), |what| what.to_string())
 }
 
-/// One line for each event, until the client goes.
+/// Writes one line for each event, until the watch or the connection closes.
 pub async fn watch(
     write: &mut (impl AsyncWriteExt + Unpin),
     store: &Store,
@@ -234,7 +236,7 @@ pub async fn watch(
     let mut watch = match store.watch(prefix.as_bytes(), None) {
         Ok(watch) => watch,
         Err(error) => {
-            let line = format!("error {} {error}\n", kind(&error));
+            let line = format!("error {} {error}\n", error_kind(&error));
             return write.write_all(line.as_bytes()).await;
         }
     };
@@ -251,7 +253,7 @@ pub async fn watch(
             Event::Removed { key, revision } => format!("removed {revision} {}\n", text(&key)),
             Event::Orphaned { owner, revision } => format!("orphaned {revision} {owner}\n"),
             Event::Resync { at } => {
-                // A client that needs every event scans now; this one only looks on.
+                // A client that needs the full state would scan now. This one only prints events.
                 watch.resume(at);
                 format!("resync {at}\n")
             }

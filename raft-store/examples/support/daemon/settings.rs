@@ -1,4 +1,4 @@
-//! The daemon's command line, and the store that it asks for.
+//! Parses the daemon's command line, and builds the store's settings and dependencies from it.
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
@@ -27,12 +27,11 @@ where the others reach this one, --founding names a file that all of them share,
 `kvctl secret` prints: one line, or two while a new one takes its place. For tests: --clock-ppm N is a clock that is too
 fast by so many millionths, --wall-file FILE says by how many seconds the date is wrong.";
 
-/// Below the daemon's directory.
+/// The store's subdirectory of the data directory.
 const MEMBER: &str = "member";
 
-/// What the daemon was started with.
 pub struct Arguments {
-    /// Everything it keeps.
+    /// The data directory.
     pub dir: PathBuf,
     /// Where clients connect.
     pub client: SocketAddr,
@@ -43,17 +42,17 @@ pub struct Arguments {
     listen: Option<SocketAddr>,
     secret: Option<PathBuf>,
     founding: Option<PathBuf>,
-    /// By how many millionths its clock is too fast.
+    /// How fast the clock runs, in parts per million.
     clock_ppm: i32,
-    /// Where it reads by how many seconds its date is wrong.
+    /// A file with the wall clock's offset in seconds.
     wall: Option<PathBuf>,
 }
 
 impl Arguments {
-    /// Every option has a value; the directory may stand alone.
+    /// Every option takes a value. The directory may also be given without `--dir`.
     pub fn read(words: &[String]) -> Result<Self, String> {
         let mut dir = None;
-        let mut read = Self {
+        let mut parsed = Self {
             dir: PathBuf::new(),
             client: SocketAddr::from(([127, 0, 0, 1], 0)),
             deadline: Duration::from_secs(5),
@@ -68,39 +67,39 @@ impl Arguments {
         let mut words = words.iter();
         while let Some(word) = words.next() {
             if !word.starts_with("--") {
-                one_directory(&mut dir, word)?;
+                set_directory_once(&mut dir, word)?;
                 continue;
             }
             let value = words.next().ok_or(format!("{word} needs a value"))?;
             match word.as_str() {
-                "--dir" => one_directory(&mut dir, value)?,
-                "--client" => read.client = address(word, value)?,
-                "--deadline" => read.deadline = seconds(word, value)?,
-                "--listen" => read.listen = Some(address(word, value)?),
-                "--join-secret-file" => read.secret = Some(PathBuf::from(value)),
-                "--founding" => read.founding = Some(PathBuf::from(value)),
-                "--peers" => read.peers = value.split(',').map(peer).collect::<Result<_, _>>()?,
-                "--zone" => read.zone.clone_from(value),
+                "--dir" => set_directory_once(&mut dir, value)?,
+                "--client" => parsed.client = address(word, value)?,
+                "--deadline" => parsed.deadline = seconds(word, value)?,
+                "--listen" => parsed.listen = Some(address(word, value)?),
+                "--join-secret-file" => parsed.secret = Some(PathBuf::from(value)),
+                "--founding" => parsed.founding = Some(PathBuf::from(value)),
+                "--peers" => parsed.peers = value.split(',').map(peer).collect::<Result<_, _>>()?,
+                "--zone" => parsed.zone.clone_from(value),
                 "--clock-ppm" => {
                     let ppm = value.parse().ok().filter(|ppm: &i32| ppm.abs() <= 100_000);
-                    read.clock_ppm = ppm.ok_or(format!("{word} {value}: at most 100000"))?;
+                    parsed.clock_ppm = ppm.ok_or(format!("{word} {value}: at most 100000"))?;
                 }
-                "--wall-file" => read.wall = Some(PathBuf::from(value)),
+                "--wall-file" => parsed.wall = Some(PathBuf::from(value)),
                 _ => return Err(format!("there is no option {word}")),
             }
         }
-        read.dir = dir.ok_or("no directory")?;
-        let shared = [read.secret.is_some(), read.founding.is_some()];
-        if shared.contains(&read.listen.is_none()) {
+        parsed.dir = dir.ok_or("no directory")?;
+        let shared = [parsed.secret.is_some(), parsed.founding.is_some()];
+        if shared.contains(&parsed.listen.is_none()) {
             return Err("--listen, --join-secret-file and --founding go together".into());
         }
-        if read.listen.is_none() && !read.peers.is_empty() {
+        if parsed.listen.is_none() && !parsed.peers.is_empty() {
             return Err("--peers needs --listen: others talk to this one, too".into());
         }
-        Ok(read)
+        Ok(parsed)
     }
 
-    /// The store's settings, and all it stands on. Opens the member port.
+    /// The store's settings and dependencies. Binds the port for other members.
     pub async fn parts(&self) -> Result<(Settings, Parts), Box<dyn std::error::Error>> {
         let mut settings = Settings::new(MEMBER);
         settings.info.zone.clone_from(&self.zone);
@@ -152,7 +151,7 @@ impl Arguments {
     }
 }
 
-fn one_directory(known: &mut Option<PathBuf>, word: &str) -> Result<(), String> {
+fn set_directory_once(known: &mut Option<PathBuf>, word: &str) -> Result<(), String> {
     match known.replace(PathBuf::from(word)) {
         None => Ok(()),
         Some(known) => Err(format!(
@@ -175,21 +174,21 @@ fn peer(text: &str) -> Result<String, String> {
     }
 }
 
-/// One a line.
+/// Reads one or two join secrets, one per line.
 fn secrets(file: &Path) -> Result<Vec<JoinSecret>, String> {
-    let said = |error: &dyn std::fmt::Display| {
+    let with_hint = |error: &dyn std::fmt::Display| {
         let file = file.display();
         format!(
             "{file}: {error}; all members have the same one: make it once, with `kvctl secret > {file}`"
         )
     };
-    let text = std::fs::read_to_string(file).map_err(|error| said(&error))?;
+    let text = std::fs::read_to_string(file).map_err(|error| with_hint(&error))?;
     let lines = text.lines().filter(|line| !line.trim().is_empty());
     let secrets = lines.map(JoinSecret::parse).collect::<Result<Vec<_>, _>>();
     match secrets {
         Ok(secrets) if (1..=2).contains(&secrets.len()) => Ok(secrets),
-        Ok(secrets) => Err(said(&format!("it has {} secrets", secrets.len()))),
-        Err(error) => Err(said(&error)),
+        Ok(secrets) => Err(with_hint(&format!("it has {} secrets", secrets.len()))),
+        Err(error) => Err(with_hint(&error)),
     }
 }
 
