@@ -79,7 +79,7 @@ impl SimDisk {
         let mut world = self.world.lock();
         let names = world.unsynced_names.len() as u64 + 1;
         let names_kept = world.random.below(names) as usize;
-        world.cut(names_kept, &mut |world, _number, length| {
+        world.power_cut(names_kept, &mut |world, _number, length| {
             world.random_keep(length)
         });
     }
@@ -102,14 +102,14 @@ impl SimDisk {
         let copy = self.copy();
         copy.world
             .lock()
-            .cut(names_kept, &mut |_world, number, _length| keep(number));
+            .power_cut(names_kept, &mut |_world, number, _length| keep(number));
         copy
     }
 
     /// Copies the disk with its synced and unsynced contents. Faults, limits, the clock and syncs in progress are not copied.
     pub fn copy(&self) -> Self {
         let mut world = self.world.lock();
-        world.settle();
+        world.apply_due_syncs();
         let copy = Self::new(world.random.clone());
         {
             let mut into = copy.world.lock();
@@ -129,7 +129,7 @@ impl SimDisk {
             return false;
         };
         let node = &mut world.nodes[node];
-        for image in [&mut node.seen, &mut node.durable] {
+        for image in [&mut node.visible, &mut node.durable] {
             let Some(byte) = image.get_mut(at) else {
                 return false;
             };
@@ -145,7 +145,7 @@ impl SimDisk {
             return false;
         };
         let node = &mut world.nodes[node];
-        node.seen.resize(length, 0);
+        node.visible.resize(length, 0);
         node.durable.resize(length, 0);
         true
     }
@@ -158,10 +158,10 @@ impl Disk for SimDisk {
         let node = match (how, known) {
             (Open::Create, Some(_)) => return Err(io::ErrorKind::AlreadyExists.into()),
             (Open::Create, None) => {
-                world.operation()?;
+                world.start_operation()?;
                 world.nodes.push(Node::default());
                 let node = world.nodes.len() - 1;
-                world.name(NameChange::Link(path.to_owned(), node));
+                world.change_name(NameChange::Link(path.to_owned(), node));
                 node
             }
             (_, Some(node)) => node,
@@ -177,21 +177,21 @@ impl Disk for SimDisk {
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         let mut world = self.world.lock();
-        world.operation()?;
+        world.start_operation()?;
         if !world.names.contains_key(from) {
             return Err(io::ErrorKind::NotFound.into());
         }
-        world.name(NameChange::Rename(from.to_owned(), to.to_owned()));
+        world.change_name(NameChange::Rename(from.to_owned(), to.to_owned()));
         Ok(())
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
         let mut world = self.world.lock();
-        world.operation()?;
+        world.start_operation()?;
         if !world.names.contains_key(path) {
             return Err(io::ErrorKind::NotFound.into());
         }
-        world.name(NameChange::Remove(path.to_owned()));
+        world.change_name(NameChange::Remove(path.to_owned()));
         Ok(())
     }
 
@@ -209,7 +209,7 @@ impl Disk for SimDisk {
     /// Makes all changes of names durable, also those of other directories.
     fn sync_dir(&self, _dir: &Path) -> io::Result<()> {
         let mut world = self.world.lock();
-        if world.operation()? == Some(Fault::FailedSync) {
+        if world.start_operation()? == Some(Fault::FailedSync) {
             return Err(io::Error::other("simulated failing sync"));
         }
         if !world.sync_off {
@@ -233,36 +233,36 @@ struct SimFile {
 }
 
 impl SimFile {
-    fn alive(&self, world: &World) -> io::Result<()> {
+    fn check_open(&self, world: &World) -> io::Result<()> {
         if self.generation == world.generation {
             return Ok(());
         }
         Err(io::Error::other("a file of an earlier life"))
     }
 
-    fn begin(&self, world: &mut World) -> io::Result<Option<Fault>> {
-        self.alive(world)?;
+    fn start_write(&self, world: &mut World) -> io::Result<Option<Fault>> {
+        self.check_open(world)?;
         if !self.writable {
             return Err(io::ErrorKind::PermissionDenied.into());
         }
-        world.operation()
+        world.start_operation()
     }
 }
 
 impl File for SimFile {
     fn read_at(&self, buf: &mut [u8], at: u64) -> io::Result<usize> {
         let world = self.world.lock();
-        self.alive(&world)?;
-        let seen = &world.nodes[self.node].seen;
-        let from = usize::try_from(at).unwrap_or(usize::MAX).min(seen.len());
-        let count = buf.len().min(seen.len() - from);
-        buf[..count].copy_from_slice(&seen[from..from + count]);
+        self.check_open(&world)?;
+        let visible = &world.nodes[self.node].visible;
+        let from = usize::try_from(at).unwrap_or(usize::MAX).min(visible.len());
+        let count = buf.len().min(visible.len() - from);
+        buf[..count].copy_from_slice(&visible[from..from + count]);
         Ok(count)
     }
 
     fn write_at(&mut self, buf: &[u8], at: u64) -> io::Result<()> {
         let mut world = self.world.lock();
-        let fault = self.begin(&mut world)?;
+        let fault = self.start_write(&mut world)?;
         let short = fault == Some(Fault::ShortWrite);
         let length = if short { buf.len() / 2 } else { buf.len() };
         let change = Change {
@@ -270,7 +270,7 @@ impl File for SimFile {
             bytes: buf[..length].to_vec(),
             length: 0,
         };
-        world.change(self.node, change)?;
+        world.change_file(self.node, change)?;
         if short {
             return Err(io::Error::other("simulated short write"));
         }
@@ -279,18 +279,18 @@ impl File for SimFile {
 
     fn allocate(&mut self, len: u64) -> io::Result<()> {
         let mut world = self.world.lock();
-        self.begin(&mut world)?;
+        self.start_write(&mut world)?;
         let change = Change {
             at: 0,
             bytes: Vec::new(),
             length: len as usize,
         };
-        world.change(self.node, change)
+        world.change_file(self.node, change)
     }
 
     fn sync_data(&mut self) -> io::Result<Duration> {
         let mut world = self.world.lock();
-        if self.begin(&mut world)? == Some(Fault::FailedSync) {
+        if self.start_write(&mut world)? == Some(Fault::FailedSync) {
             world.sync(self.node, true);
             return Err(io::Error::other("simulated failing sync"));
         }
@@ -315,8 +315,8 @@ impl File for SimFile {
 
     fn len(&self) -> io::Result<u64> {
         let world = self.world.lock();
-        self.alive(&world)?;
-        Ok(world.nodes[self.node].seen.len() as u64)
+        self.check_open(&world)?;
+        Ok(world.nodes[self.node].visible.len() as u64)
     }
 }
 

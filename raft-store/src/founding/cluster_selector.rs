@@ -26,7 +26,7 @@ pub(super) const RECORD_TIMEOUT: Duration = Duration::from_secs(5);
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The delay between attempts. It doubles each time, with up to 50% jitter added.
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
-const LAST_PAUSE: Duration = Duration::from_secs(5);
+const MAX_PAUSE: Duration = Duration::from_secs(5);
 const PEER_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The selected cluster, and how this member enters it.
@@ -76,8 +76,9 @@ fn cluster_with_log(hello: &Hello) -> Option<ClusterId> {
 impl ClusterSelector {
     /// Repeats the decision until a cluster is selected, without a timeout. The result is stored durably in the identity file.
     pub(crate) async fn run(mut self) -> Result<Selection, SelectionError> {
-        let begun = self.parts.clock.now();
+        let started_at = self.parts.clock.now();
         let mut pause = FIRST_PAUSE;
+        // The row that the last claim returned, which replaces the next read.
         let mut claimed = None;
         loop {
             let row = match claimed.take() {
@@ -85,7 +86,7 @@ impl ClusterSelector {
                 None if self.log_empty => self.read().await,
                 None => Row::Unknown,
             };
-            let (peer_clusters, tried_all) = self.query_peers(begun).await;
+            let (peer_clusters, tried_all) = self.query_peers(started_at).await;
             match decide(&self.view(row, &peer_clusters, tried_all)) {
                 Decision::Resume(cluster) => {
                     return Ok(self.report_selection(Selection::Resume(cluster)));
@@ -172,12 +173,12 @@ impl ClusterSelector {
     }
 
     /// Returns the clusters for which peers have log entries, and whether every address was tried without a refusal.
-    async fn query_peers(&self, begun: Duration) -> (BTreeSet<ClusterId>, bool) {
+    async fn query_peers(&self, started_at: Duration) -> (BTreeSet<ClusterId>, bool) {
         if !self.log_empty {
             return (BTreeSet::new(), false);
         }
         let mut peer_clusters = self.connected_clusters();
-        let (addresses, answered) = self.search.found();
+        let (addresses, search_done) = self.search.found();
         // Greet concurrently, so that an unresponsive address does not delay the others.
         let greetings: Vec<_> = addresses
             .into_iter()
@@ -209,10 +210,10 @@ impl ClusterSelector {
         }
         self.tracker.auth_failed_at(auth_failed_at);
         peer_clusters.extend(self.connected_clusters());
-        let waited = self.parts.clock.now().saturating_sub(begun);
+        let waited = self.parts.clock.now().saturating_sub(started_at);
         (
             peer_clusters,
-            !any_refused && (answered || waited >= DISCOVERY_TIMEOUT),
+            !any_refused && (search_done || waited >= DISCOVERY_TIMEOUT),
         )
     }
 
@@ -244,12 +245,12 @@ impl ClusterSelector {
         let clock = &self.parts.clock;
         let deadline =
             clock.now() + *pause + pause.mul_f64(self.parts.random.below(500) as f64 / 1e3);
-        *pause = (*pause * 2).min(LAST_PAUSE);
-        let looking = !self.search.found().1;
+        *pause = (*pause * 2).min(MAX_PAUSE);
+        let was_searching = !self.search.found().1;
         while clock.now() < deadline {
             sleep(clock.wait(PEER_POLL_INTERVAL)).await;
-            let answered = looking && self.search.found().1;
-            if answered || !self.connected_clusters().is_subset(peer_clusters) {
+            let search_done = was_searching && self.search.found().1;
+            if search_done || !self.connected_clusters().is_subset(peer_clusters) {
                 return;
             }
         }

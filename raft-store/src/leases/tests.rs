@@ -71,11 +71,12 @@ struct World {
     ledgers: Vec<Ledger>,
     holder: Holder,
     failure_timeout: Option<Duration>,
-    /// Real times between which the holder believes in its lease.
-    held: Vec<(u64, u64)>,
+    /// The real time spans in which the holder considers its lease held.
+    held_spans: Vec<(u64, u64)>,
     /// The entry that ends the run, if one survives: its term, when it was proposed, when it is applied.
-    dead: Option<(usize, u64, u64)>,
+    death: Option<(usize, u64, u64)>,
     leader_pauses: Vec<(u64, u64)>,
+    /// Keyed by real time, and then by order of scheduling.
     events: BTreeMap<(u64, u64), Event>,
     event_count: u64,
 }
@@ -118,8 +119,8 @@ impl World {
             ledgers: (0..MEMBERS).map(|_| Ledger::default()).collect(),
             holder: Holder::new(failure_timeout),
             failure_timeout,
-            held: Vec::new(),
-            dead: None,
+            held_spans: Vec::new(),
+            death: None,
             leader_pauses,
             events: BTreeMap::new(),
             event_count: 0,
@@ -130,14 +131,14 @@ impl World {
     fn schedule(&mut self, at: u64, event: Event) {
         self.event_count += 1;
         // Events at a paused leader are delayed until it resumes.
-        let end = match event {
+        let pause_span = match event {
             Event::Send | Event::Granted { .. } => None,
             _ => self
                 .leader_pauses
                 .iter()
                 .find(|(from, upto)| (*from..*upto).contains(&at)),
         };
-        let at = end.map_or(at, |(_, upto)| *upto);
+        let at = pause_span.map_or(at, |(_, upto)| *upto);
         self.events.insert((at, self.event_count), event);
     }
 
@@ -173,8 +174,8 @@ impl World {
         if self.holder.at(self.holder_clock.at(now)) == Lease::Lost {
             return;
         }
-        let led = self.terms.iter().rfind(|term| term.from <= now);
-        let leader = led.map_or(0, |term| term.leader);
+        let current_term = self.terms.iter().rfind(|term| term.from <= now);
+        let leader = current_term.map_or(0, |term| term.leader);
         let member = match self.random.below(4) {
             0 => self.random.below(MEMBERS),
             _ => leader,
@@ -196,8 +197,8 @@ impl World {
             return;
         };
         let clock = self.clocks[member as usize].at(now);
-        let noted = self.ledgers[member as usize].received(term as u64 + 1, RUN, clock);
-        if noted == Receipt::Received {
+        let receipt = self.ledgers[member as usize].received(term as u64 + 1, RUN, clock);
+        if receipt == Receipt::Received {
             let at = now + self.random.below(SECOND);
             self.schedule(at, Event::Answer { sent, term });
         }
@@ -205,10 +206,10 @@ impl World {
 
     /// Grants the renewal if the term is still current and the run is not known to be dead.
     fn answer(&mut self, now: u64, sent: u64, term: usize) {
-        let seen = self
-            .dead
+        let is_known_dead = self
+            .death
             .is_some_and(|(death_term, _, applied)| death_term < term || applied <= now);
-        if now <= self.terms[term].upto && !seen {
+        if now <= self.terms[term].upto && !is_known_dead {
             let at = now + self.delay();
             self.schedule(at, Event::Granted { sent });
         }
@@ -218,7 +219,7 @@ impl World {
         let clock = self.holder_clock;
         self.holder.granted(clock.at(sent), clock.at(now));
         if let Lease::Held { until } = self.holder.at(clock.at(now)) {
-            self.held.push((now, clock.real(until)));
+            self.held_spans.push((now, clock.real(until)));
         }
     }
 
@@ -232,7 +233,7 @@ impl World {
         if now >= believes_until {
             return;
         }
-        let live = match self.dead {
+        let live = match self.death {
             Some((death_term, _, applied)) if death_term < term || applied <= now => {
                 BTreeSet::new()
             }
@@ -254,9 +255,9 @@ impl World {
             dead.extend(ledger.timed_out(term as u64 + 1, &timed, true, clock).0);
         }
         // A deposed leader's proposal is never committed. A current leader's may be, or may be lost.
-        if !dead.is_empty() && now <= upto && self.dead.is_none() && self.random.below(3) > 0 {
+        if !dead.is_empty() && now <= upto && self.death.is_none() && self.random.below(3) > 0 {
             let applied = (now + self.random.below(SECOND / 2)).max(now);
-            self.dead = Some((term, now, applied));
+            self.death = Some((term, now, applied));
         }
         self.schedule(now + 250_000, Event::CheckExpiry { term });
     }
@@ -268,12 +269,12 @@ fn a_lease_ends_before_its_run_is_declared_dead() {
     for seed in 0..6000 {
         let seconds = [None, None, Some(2), Some(3), Some(5)][seed as usize % 5];
         let world = World::new(seed, seconds.map(Duration::from_secs)).run();
-        grants += world.held.len();
-        let Some((_, proposed, _)) = world.dead else {
+        grants += world.held_spans.len();
+        let Some((_, proposed, _)) = world.death else {
             continue;
         };
-        died += u64::from(!world.held.is_empty());
-        for (from, until) in world.held {
+        died += u64::from(!world.held_spans.is_empty());
+        for (from, until) in world.held_spans {
             assert!(
                 until < proposed,
                 "seed {seed}: held from {from} to {until} µs, called dead at {proposed}"

@@ -72,7 +72,10 @@ impl From<Failed> for LinkError {
 }
 
 /// Reads the first frame of a stream. Any further bytes stay in `buffer`.
-async fn first(stream: &mut Box<dyn Stream>, buffer: &mut BytesMut) -> Result<Control, Failed> {
+async fn read_first_frame(
+    stream: &mut Box<dyn Stream>,
+    buffer: &mut BytesMut,
+) -> Result<Control, Failed> {
     loop {
         if let Some((channel, body)) = frame::next(buffer, HELLO_BYTES)? {
             return match channel {
@@ -102,7 +105,7 @@ impl Shared {
             let hello = Control::Hello(lane, self.serve.hello());
             stream.write_all(&hello.frame()).await?;
             stream.flush().await?;
-            first(&mut stream, &mut buffer).await
+            read_first_frame(&mut stream, &mut buffer).await
         };
         let answer = timeout(self.clock().wait(HELLO_TIMEOUT), exchange).await;
         let hello = match answer.map_err(|_| Failed::TimedOut)?? {
@@ -122,7 +125,7 @@ impl Shared {
             self.send_refusal(peer, stream, reason).await;
             return Err(Failed::from_reason(reason));
         }
-        self.begin(peer, connection, &hello, (stream, buffer));
+        self.spawn_connection_tasks(peer, connection, &hello, stream, buffer);
         Ok(hello)
     }
 
@@ -132,12 +135,12 @@ impl Shared {
             mut stream, member, ..
         } = connected;
         let mut buffer = BytesMut::new();
-        let first = first(&mut stream, &mut buffer);
+        let first = read_first_frame(&mut stream, &mut buffer);
         let first = timeout(self.clock().wait(HELLO_TIMEOUT), first).await;
         let Control::Hello(lane, hello) = first.map_err(|_| Failed::TimedOut)?? else {
             return Err(Failed::NoHello);
         };
-        let (peer, _held) = self.hold(member);
+        let (peer, _guard) = self.hold(member);
         let connection = Connection::new(member, hello.nonce, lane);
         // Queued now, so that it is the first frame sent.
         connection.send_control(&Control::Hello(lane, self.serve.hello()));
@@ -148,7 +151,7 @@ impl Shared {
             self.send_refusal(&peer, stream, reason).await;
             return Err(Failed::from_reason(reason));
         }
-        self.begin(&peer, connection, &hello, (stream, buffer));
+        self.spawn_connection_tasks(&peer, connection, &hello, stream, buffer);
         Ok(())
     }
 
@@ -177,10 +180,10 @@ impl Shared {
                 Runs::Other(others) => others,
             };
             let clock = self.clock();
-            let asked = others
+            let pings = others
                 .iter()
                 .map(|one| one.is_alive(clock, RUN_PING_TIMEOUT));
-            let mut answers: FuturesUnordered<_> = asked.collect();
+            let mut answers: FuturesUnordered<_> = pings.collect();
             let mut any_alive = false;
             while let Some(answer) = answers.next().await {
                 any_alive |= answer;
@@ -215,12 +218,13 @@ impl Shared {
     }
 
     /// Spawns the reader and writer tasks of an admitted connection.
-    fn begin(
+    fn spawn_connection_tasks(
         self: &Arc<Self>,
         peer: &Peer,
         connection: Arc<Connection>,
         hello: &Hello,
-        (stream, buffer): (Box<dyn Stream>, BytesMut),
+        stream: Box<dyn Stream>,
+        buffer: BytesMut,
     ) {
         if self.is_closed() {
             // The link closed before it knew this connection. Closing it here makes its tasks exit at once.

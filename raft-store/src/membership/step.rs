@@ -19,9 +19,9 @@ use crate::ids::MemberId;
 #[cfg(test)]
 mod tests;
 
-/// The cluster grows to five voters at `FIVE_FROM` responding members, and returns to three below `THREE_BELOW`.
-const FIVE_FROM: usize = 8;
-pub(super) const THREE_BELOW: usize = 6;
+/// The numbers of responding members at which the cluster grows to five voters, and below which it returns to three.
+const MIN_MEMBERS_FOR_FIVE: usize = 8;
+pub(super) const MIN_MEMBERS_TO_KEEP_FIVE: usize = 6;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Step {
@@ -163,31 +163,35 @@ fn is_ready(view: &View, rules: &Rules, id: MemberId) -> bool {
 }
 
 fn has_stopping_voter(view: &View) -> bool {
-    let mut voters = view.current().iter().filter_map(|id| view.members.get(id));
+    let mut voters = view
+        .current_voters()
+        .iter()
+        .filter_map(|id| view.members.get(id));
     voters.any(|seen| seen.stopping && seen.answering)
 }
 
 /// The number of voters that the cluster should have, and the reason.
 fn target_voter_count(view: &View, rules: &Rules) -> (usize, &'static str) {
-    let voters = view.current();
+    let voters = view.current_voters();
     let is_fit = |id: &&MemberId| fitness(view, rules, **id) == Some(Fitness::Fit);
-    let fit = view.members.keys().filter(is_fit).count();
+    let fit_count = view.members.keys().filter(is_fit).count();
     let answering = |id: &&MemberId| is_fit(id) && view.is_alive(**id);
     let answering = view.members.keys().filter(answering).count();
     // Learners that will be ready soon, including those that a new leader has not observed for long enough.
-    let is_soon = |id: &&MemberId| may_vote(view, rules, **id) && !is_ready(view, rules, **id);
-    let soon = view.learners.iter().filter(is_soon).count();
+    let is_ready_soon =
+        |id: &&MemberId| may_vote(view, rules, **id) && !is_ready(view, rules, **id);
+    let ready_soon_count = view.learners.iter().filter(is_ready_soon).count();
     let is_leaving = voters.iter().any(|id| view.is_departing(*id, rules))
-        || (fit >= 3 && has_stopping_voter(view));
+        || (fit_count >= 3 && has_stopping_voter(view));
     match voters.len() {
         0..=2 if answering >= 3 => (3, "three members are eligible to vote"),
         2 => (1, "the vote is being transferred"),
         4 if answering < 5 => (3, "the number of voters must be odd"),
-        3..=4 if answering >= 5 && view.present(rules.steady, rules) >= FIVE_FROM => {
+        3..=4 if answering >= 5 && view.present(rules.steady, rules) >= MIN_MEMBERS_FOR_FIVE => {
             (5, "there are eight or more members")
         }
         5.. if view.few >= rules.few => (3, "there are fewer than six members"),
-        5.. if is_leaving && fit + soon < 5 => {
+        5.. if is_leaving && fit_count + ready_soon_count < 5 => {
             (3, "a voter is leaving and no member can replace it")
         }
         current if current <= 5 => (current, "a voter is replaced"),
@@ -230,7 +234,7 @@ fn pick(view: &View, rules: &Rules, size: usize, required: Option<MemberId>) -> 
 
 /// Rule 2: the next change of voters, or the leadership transfer that must precede it.
 fn voter_step(view: &View, rules: &Rules) -> Next {
-    let current = view.current();
+    let current = view.current_voters();
     let (size, mut reason) = target_voter_count(view, rules);
     let mut next = pick(view, rules, size, None);
     let is_unfit = |id: &&MemberId| fitness(view, rules, **id) != Some(Fitness::Fit);
@@ -304,8 +308,8 @@ fn removal_step(view: &View, rules: &Rules) -> Option<(Step, &'static str)> {
 fn join_step(view: &View, rules: &Rules) -> Option<(Step, &'static str)> {
     let joins = |id: &&MemberId| {
         let seen = &view.members[*id];
-        let can = seen.live == Some(true) && seen.answering && seen.reads_format;
-        can && !view.is_in_membership(**id) && !view.is_departing(**id, rules)
+        let can_join = seen.live == Some(true) && seen.answering && seen.reads_format;
+        can_join && !view.is_in_membership(**id) && !view.is_departing(**id, rules)
     };
     let id = view.members.keys().find(joins)?;
     Some((Step::AddLearner(*id), "it has registered"))

@@ -88,7 +88,7 @@ pub(crate) struct View {
 
 impl View {
     /// The voters, or the old voters during a joint configuration.
-    pub(crate) fn current(&self) -> &BTreeSet<MemberId> {
+    pub(crate) fn current_voters(&self) -> &BTreeSet<MemberId> {
         static NOBODY: BTreeSet<MemberId> = BTreeSet::new();
         self.voters.first().unwrap_or(&NOBODY)
     }
@@ -113,12 +113,12 @@ impl View {
 
     /// Counts the members that have been responding and caught up for `steady` and are staying.
     pub(crate) fn present(&self, steady: Duration, rules: &Rules) -> usize {
-        let here = |(id, seen): &(&MemberId, &Seen)| {
+        let is_present = |(id, seen): &(&MemberId, &Seen)| {
             let id = **id;
-            let here = self.is_in_membership(id) && self.is_alive(id) && seen.steady >= steady;
-            here && !self.must_not_vote(id, rules)
+            let is_steady = self.is_in_membership(id) && self.is_alive(id) && seen.steady >= steady;
+            is_steady && !self.must_not_vote(id, rules)
         };
-        self.members.iter().filter(here).count()
+        self.members.iter().filter(is_present).count()
     }
 
     /// Whether the member is removed or due for removal: on request, because it is barred, or because it has expired.
@@ -137,12 +137,12 @@ impl View {
     /// Members being removed that have left the Raft membership but whose run is live. The run must end first, or it
     /// would still rely on its lease while others take over what it owns.
     pub(crate) fn runs_to_end(&self, rules: &Rules) -> impl Iterator<Item = MemberId> {
-        let ends = |(id, seen): &(&MemberId, &Seen)| {
+        let must_end = |(id, seen): &(&MemberId, &Seen)| {
             seen.live == Some(true)
                 && !self.is_in_membership(**id)
                 && self.is_departing(**id, rules)
         };
-        self.members.iter().filter(ends).map(|(id, _)| *id)
+        self.members.iter().filter(must_end).map(|(id, _)| *id)
     }
 
     /// Whether the member has been dead for long enough to be removed. [`Rules`] has the limits.
@@ -154,7 +154,7 @@ impl View {
             && seen.stopping
             && seen.silent >= rules.remove_stopped
             && !self.is_voter(id)
-            && self.alive(self.current()) >= 3
+            && self.alive(self.current_voters()) >= 3
         {
             return true;
         }
@@ -162,11 +162,11 @@ impl View {
             return false;
         }
         // Break ties by id, so that exactly `dead_kept` members are kept.
-        let longer = |(other, theirs): &(&MemberId, &Seen)| {
+        let is_dead_longer = |(other, theirs): &(&MemberId, &Seen)| {
             theirs.is_dead() && (theirs.silent, *other) >= (seen.silent, &id)
         };
         let dead = self.members.values().filter(|seen| seen.is_dead()).count();
-        let rank = self.members.iter().filter(longer).count();
+        let rank = self.members.iter().filter(is_dead_longer).count();
         seen.silent >= rules.remove_dead || rank + rules.dead_kept <= dead
     }
 }

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use super::step::THREE_BELOW;
+use super::step::MIN_MEMBERS_TO_KEEP_FIVE;
 use super::view::{Rules, Seen, View};
 use crate::ids::MemberId;
 use crate::raft::members::Membership;
@@ -94,7 +94,7 @@ impl ViewBuilder {
             few: Duration::ZERO,
             formats: (sample.format, common_format),
         };
-        if view.present(Duration::ZERO, rules) >= THREE_BELOW {
+        if view.present(Duration::ZERO, rules) >= MIN_MEMBERS_TO_KEEP_FIVE {
             self.last_had_six = sample.now;
         }
         view.few = sample.now.saturating_sub(self.last_had_six);

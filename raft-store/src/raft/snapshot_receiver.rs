@@ -28,10 +28,10 @@ pub(super) struct Receiving(Mutex<Option<Arc<Transfer>>>);
 
 struct Transfer {
     incoming: Incoming,
-    begun: OnceLock<()>,
+    install_started: OnceLock<()>,
     /// Whether it was installed.
     outcome: OnceLock<bool>,
-    ended: Notifier,
+    install_ended: Notifier,
 }
 
 impl Receiving {
@@ -42,9 +42,9 @@ impl Receiving {
         else {
             return Reply::Unfit;
         };
-        let mine = core.vote();
-        if vote < mine {
-            return Reply::SnapshotInstalled { vote: mine };
+        let own_vote = core.vote();
+        if vote < own_vote {
+            return Reply::SnapshotInstalled { vote: own_vote };
         }
         core.heard();
         match request {
@@ -87,9 +87,9 @@ impl Receiving {
             Ok(incoming) => {
                 *slot = Some(Arc::new(Transfer {
                     incoming,
-                    begun: OnceLock::new(),
+                    install_started: OnceLock::new(),
                     outcome: OnceLock::new(),
-                    ended: Notifier::default(),
+                    install_ended: Notifier::default(),
                 }));
                 Reply::SnapshotHave { offset: 0 }
             }
@@ -134,16 +134,18 @@ impl Receiving {
         let Some(transfer) = self.transfer(id) else {
             return Reply::SnapshotBad;
         };
-        if transfer.begun.set(()).is_ok() {
+        if transfer.install_started.set(()).is_ok() {
             let (core, transfer) = (core.clone(), transfer.clone());
             core.tasks().clone().spawn(async move {
                 let done = transfer.install(&core, vote).await;
                 // Cannot fail: only this task sets the outcome.
                 let _ = transfer.outcome.set(done);
-                transfer.ended.notify_all();
+                transfer.install_ended.notify_all();
             });
         }
-        let outcome = transfer.ended.wait(|| transfer.outcome.get().copied());
+        let outcome = transfer
+            .install_ended
+            .wait(|| transfer.outcome.get().copied());
         match timeout(core.clock().wait(INSTALL_TIMEOUT), outcome).await {
             Err(_) => Reply::SnapshotHave {
                 offset: transfer.incoming.bytes(),

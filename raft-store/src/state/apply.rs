@@ -130,12 +130,12 @@ impl State {
 
     fn propose(&mut self, proposal: &Proposal, events: &mut Vec<Event>) -> Answer {
         let id = proposal.id;
-        let fate = self.fate(proposal, events);
+        let fate = self.apply_at_most_once(proposal, events);
         Answer { id, fate }
     }
 
     /// Applies a proposal and stores its result. If the proposal was applied before, returns the stored result instead.
-    fn fate(&mut self, proposal: &Proposal, events: &mut Vec<Event>) -> Fate {
+    fn apply_at_most_once(&mut self, proposal: &Proposal, events: &mut Vec<Event>) -> Fate {
         let ProposalId {
             incarnation,
             sequence,
@@ -262,15 +262,16 @@ impl State {
                 }
                 CommandResult::Removed(Arc::make_mut(&mut self.members).remove(*member))
             }
-            InternalCommand::Format(format) => self.raise(*format)?,
+            InternalCommand::Format(format) => self.raise_format(*format)?,
         })
     }
 
     /// Raises the cluster format if all members support it, including any that registered after this was proposed.
-    fn raise(&mut self, format: u16) -> Result<CommandResult, Error> {
-        let read = self.members.iter();
-        let read = read.map(|(_, member)| member.info.formats);
-        if format > self.cluster_format && read.into_iter().all(|formats| formats.1 >= format) {
+    fn raise_format(&mut self, format: u16) -> Result<CommandResult, Error> {
+        let supported = self.members.iter();
+        let supported = supported.map(|(_, member)| member.info.formats);
+        if format > self.cluster_format && supported.into_iter().all(|formats| formats.1 >= format)
+        {
             if format > self.limits.format_known {
                 return Err(Error::Format {
                     found: format,

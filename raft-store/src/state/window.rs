@@ -68,7 +68,7 @@ pub struct Window {
     /// The total number of writes in `results`.
     writes: usize,
     /// The sum of the hashes of all results.
-    sum: u128,
+    hash_sum: u128,
 }
 
 impl Window {
@@ -79,7 +79,7 @@ impl Window {
             floor,
             results,
             writes: 0,
-            sum: 0,
+            hash_sum: 0,
         }
     }
 
@@ -111,12 +111,12 @@ impl Window {
         if lowest <= self.floor {
             return;
         }
-        let drop = usize::try_from(lowest - self.floor).unwrap_or(usize::MAX);
-        let drop = drop.min(self.results.len());
-        for (at, outcome) in self.results.drain(..drop).enumerate() {
+        let drop_count = usize::try_from(lowest - self.floor).unwrap_or(usize::MAX);
+        let drop_count = drop_count.min(self.results.len());
+        for (at, outcome) in self.results.drain(..drop_count).enumerate() {
             if let Some(outcome) = outcome {
                 let hash = result_hash(incarnation, self.floor + at as u64, &outcome);
-                self.sum = self.sum.wrapping_sub(hash);
+                self.hash_sum = self.hash_sum.wrapping_sub(hash);
                 self.writes -= outcome.writes();
             }
         }
@@ -139,7 +139,7 @@ impl Window {
             self.results.resize(at + 1, None);
         }
         let hash = result_hash(incarnation, sequence, &outcome);
-        self.sum = self.sum.wrapping_add(hash);
+        self.hash_sum = self.hash_sum.wrapping_add(hash);
         self.writes += outcome.writes();
         self.results[at] = Some(outcome);
         while self.writes > limits.window_writes {
@@ -161,7 +161,7 @@ impl Window {
     /// This window's contribution to the state hash.
     pub(crate) fn hash(&self, incarnation: Incarnation) -> u128 {
         let head = Item::new(b'w').number(incarnation.0).number(self.member.0);
-        head.number(self.floor).hash().wrapping_add(self.sum)
+        head.number(self.floor).hash().wrapping_add(self.hash_sum)
     }
 }
 

@@ -56,9 +56,10 @@ impl Change {
     }
 }
 
+/// A file. Reads return `visible`, which includes the unsynced changes.
 #[derive(Debug, Clone, Default)]
 pub struct Node {
-    pub seen: Vec<u8>,
+    pub visible: Vec<u8>,
     pub durable: Vec<u8>,
     pub unsynced: Vec<Change>,
     /// Syncs in progress: when each takes effect, and how many unsynced changes it makes durable.
@@ -66,8 +67,7 @@ pub struct Node {
 }
 
 impl Node {
-    /// Applies the syncs that are due at `now`.
-    fn settle(&mut self, now: Duration) {
+    fn apply_due_syncs(&mut self, now: Duration) {
         let due = self.syncing.iter().filter(|(due_at, _)| *due_at <= now);
         let Some(count) = due.map(|(_, count)| *count).max() else {
             return;
@@ -143,11 +143,11 @@ impl World {
     }
 
     /// Counts a modifying operation, and returns the fault scheduled for it, if any.
-    pub fn operation(&mut self) -> io::Result<Option<Fault>> {
+    pub fn start_operation(&mut self) -> io::Result<Option<Fault>> {
         let fault = self.faults.remove(&self.operations);
         self.operations += 1;
         if fault == Some(Fault::PowerCut) {
-            self.settle();
+            self.apply_due_syncs();
             self.nodes.iter_mut().for_each(|node| node.syncing.clear());
             self.power_is_off = true;
         }
@@ -162,29 +162,31 @@ impl World {
 
     pub fn used_bytes(&self) -> u64 {
         let named = self.names.values();
-        named.map(|node| self.nodes[*node].seen.len() as u64).sum()
+        named
+            .map(|node| self.nodes[*node].visible.len() as u64)
+            .sum()
     }
 
     /// Fails with `StorageFull` if the file cannot grow to `length`.
-    pub fn fits(&self, node: usize, length: usize) -> io::Result<()> {
-        let grows = length.saturating_sub(self.nodes[node].seen.len()) as u64;
+    pub fn check_capacity(&self, node: usize, length: usize) -> io::Result<()> {
+        let grows = length.saturating_sub(self.nodes[node].visible.len()) as u64;
         if grows > 0 && self.used_bytes() + grows > self.capacity_bytes {
             return Err(io::ErrorKind::StorageFull.into());
         }
         Ok(())
     }
 
-    pub fn change(&mut self, node: usize, change: Change) -> io::Result<()> {
-        self.fits(node, change.length.max(change.at + change.bytes.len()))?;
+    pub fn change_file(&mut self, node: usize, change: Change) -> io::Result<()> {
+        self.check_capacity(node, change.length.max(change.at + change.bytes.len()))?;
         let node = &mut self.nodes[node];
-        change.apply(&mut node.seen, Keep::Whole);
+        change.apply(&mut node.visible, Keep::Whole);
         node.unsynced.push(change);
         Ok(())
     }
 
-    pub fn name(&mut self, naming: NameChange) {
-        naming.apply(&mut self.names);
-        self.unsynced_names.push(naming);
+    pub fn change_name(&mut self, name_change: NameChange) {
+        name_change.apply(&mut self.names);
+        self.unsynced_names.push(name_change);
     }
 
     pub fn random_keep(&self, length: usize) -> Keep {
@@ -203,10 +205,11 @@ impl World {
         }
     }
 
-    /// Applies the due syncs of all files.
-    pub fn settle(&mut self) {
+    pub fn apply_due_syncs(&mut self) {
         if let Some(now) = self.clock.as_ref().map(|clock| clock.now()) {
-            self.nodes.iter_mut().for_each(|node| node.settle(now));
+            self.nodes
+                .iter_mut()
+                .for_each(|node| node.apply_due_syncs(now));
         }
     }
 
@@ -224,7 +227,7 @@ impl World {
 
     /// Syncs the file immediately, including the changes of syncs in progress.
     pub fn sync(&mut self, node: usize, fails: bool) {
-        self.settle();
+        self.apply_due_syncs();
         self.nodes[node].syncing.clear();
         let unsynced = std::mem::take(&mut self.nodes[node].unsynced);
         for change in unsynced {
@@ -235,13 +238,17 @@ impl World {
     }
 
     /// Performs a power cut. The first `names_kept` name changes survive, and `keep` decides what survives of each file change.
-    pub fn cut(&mut self, names_kept: usize, keep: &mut dyn FnMut(&Self, usize, usize) -> Keep) {
-        self.settle();
-        for naming in std::mem::take(&mut self.unsynced_names)
+    pub fn power_cut(
+        &mut self,
+        names_kept: usize,
+        keep: &mut dyn FnMut(&Self, usize, usize) -> Keep,
+    ) {
+        self.apply_due_syncs();
+        for name_change in std::mem::take(&mut self.unsynced_names)
             .iter()
             .take(names_kept)
         {
-            naming.apply(&mut self.durable_names);
+            name_change.apply(&mut self.durable_names);
         }
         self.names = self.durable_names.clone();
         let mut number = 0;
@@ -252,7 +259,7 @@ impl World {
                 change.apply(&mut self.nodes[at].durable, kept);
                 number += 1;
             }
-            self.nodes[at].seen = self.nodes[at].durable.clone();
+            self.nodes[at].visible = self.nodes[at].durable.clone();
         }
         self.generation += 1;
         self.power_is_off = false;

@@ -117,9 +117,13 @@ impl FoundingRecord for FaultyRecord {
     }
 }
 
-/// The hello of the peer at each address, and an optional reason for which all peers refuse connections.
 #[derive(Default)]
-struct Net(Mutex<BTreeMap<String, Hello>>, Mutex<Option<Refused>>);
+struct Net {
+    /// The hello of the peer at each address.
+    hellos: Mutex<BTreeMap<String, Hello>>,
+    /// If set, all peers refuse connections for this reason.
+    refusal: Mutex<Option<Refused>>,
+}
 
 impl Link for Net {
     fn call(
@@ -146,8 +150,8 @@ impl Link for Net {
     ) -> BoxFuture<'a, Result<Hello, LinkError>> {
         Box::pin(async move {
             sleep(Duration::from_millis(3)).await;
-            let known = self.0.lock().get(address).cloned();
-            let refused = self.1.lock().map(LinkError::Refused);
+            let known = self.hellos.lock().get(address).cloned();
+            let refused = self.refusal.lock().map(LinkError::Refused);
             match (known, refused) {
                 (Some(_), Some(refused)) => Err(refused),
                 (known, _) => known.ok_or(LinkError::Unreachable),
@@ -176,8 +180,7 @@ struct Machine {
     net: Arc<Net>,
     record: Arc<dyn FoundingRecord>,
     starts: u64,
-    /// The cluster of its log.
-    log: Option<ClusterId>,
+    cluster_of_log: Option<ClusterId>,
 }
 
 impl Machine {
@@ -190,7 +193,7 @@ impl Machine {
             net: net.clone(),
             record: record.clone(),
             starts: 0,
-            log: None,
+            cluster_of_log: None,
         }
     }
 
@@ -216,7 +219,7 @@ impl Machine {
             parts,
             dir,
             identity,
-            log_empty: self.log.is_none(),
+            log_empty: self.cluster_of_log.is_none(),
             may_found: true,
             link: self.net.clone(),
         }
@@ -240,7 +243,7 @@ impl Machine {
                         self.disk.power_cut();
                         continue;
                     }
-                    self.log = Some(cluster);
+                    self.cluster_of_log = Some(cluster);
                     self.publish_hello(member, cluster);
                     return (cluster, matches!(selection, Selection::Found(_)));
                 }
@@ -260,7 +263,7 @@ impl Machine {
             last: Some(LogId::default()),
             addresses: Vec::new(),
         };
-        self.net.0.lock().insert(address(self.index), hello);
+        self.net.hellos.lock().insert(address(self.index), hello);
     }
 }
 
@@ -270,14 +273,14 @@ async fn start_ten(seed: u64, faults: Faults) -> (Vec<(ClusterId, bool)>, Arc<Fa
     let record: Arc<dyn FoundingRecord> = faulty.clone();
     let machines = (0..MEMBERS).map(|index| Machine::new(seed, index, &net, &record));
     let tasks: Vec<_> = machines
-        .map(|one| tokio::spawn(one.select_cluster()))
+        .map(|machine| tokio::spawn(machine.select_cluster()))
         .collect();
     let mut results = Vec::new();
     for task in tasks {
-        let ended = timeout(Duration::from_secs(7200), task).await;
-        let ended =
-            ended.unwrap_or_else(|_| panic!("seed {seed}: a member never selected a cluster"));
-        results.push(ended.expect("it does not panic"));
+        let outcome = timeout(Duration::from_secs(7200), task).await;
+        let outcome =
+            outcome.unwrap_or_else(|_| panic!("seed {seed}: a member never selected a cluster"));
+        results.push(outcome.expect("it does not panic"));
     }
     (results, faulty)
 }
@@ -333,10 +336,10 @@ async fn a_responding_peer_prevents_founding_after_the_row_is_lost() {
         assert!(founded);
         for index in 1..MEMBERS {
             faulty.set_row(None);
-            let end = Machine::new(seed, index, &net, &record)
+            let outcome = Machine::new(seed, index, &net, &record)
                 .select_cluster()
                 .await;
-            assert_eq!(end, (cluster, false), "seed {seed}");
+            assert_eq!(outcome, (cluster, false), "seed {seed}");
             assert_eq!(
                 faulty.current_row(),
                 None,
@@ -357,12 +360,12 @@ async fn a_refusing_peer_prevents_founding_after_the_row_is_lost() {
     // The peer refuses because it has no leader, the secret is wrong, or the joiner is too old.
     for refused in [Refused::Busy, Refused::Certificate, Refused::Format] {
         faulty.set_row(None);
-        *net.1.lock() = Some(refused);
+        *net.refusal.lock() = Some(refused);
         let joiner = Machine::new(2, 1, &net, &record);
         let selected = timeout(Duration::from_secs(600), joiner.selector().run()).await;
         assert!(selected.is_err(), "{refused:?}: {selected:?}");
         assert_eq!(faulty.current_row(), None);
-        *net.1.lock() = None;
+        *net.refusal.lock() = None;
         let selection = joiner.selector().run().await;
         assert_eq!(selection.expect("it joins"), Selection::Join(cluster));
     }
@@ -382,7 +385,7 @@ async fn a_wiped_disk_joins_and_a_lone_one_waits_until_it_is_replaced() {
         (cluster, false),
         "a wiped founder has a new id, and must join"
     );
-    net.0.lock().clear();
+    net.hellos.lock().clear();
     let alone = Machine::new(3, 0, &net, &record);
     let selector = alone.selector();
     let tracker = selector.tracker.clone();
@@ -419,7 +422,7 @@ async fn a_founder_set_back_to_before_its_first_entry_is_refused() {
         "{refused:?}"
     );
     // If no peer responds and the row no longer names a founder, the restored member waits.
-    net.0.lock().clear();
+    net.hellos.lock().clear();
     faulty.set_row(Some(super::super::decide::completed_row(cluster)));
     let selected = timeout(Duration::from_secs(600), restored.selector().run()).await;
     assert!(selected.is_err());

@@ -44,13 +44,13 @@ fn view(voters: u64, learners: u64) -> View {
 }
 
 impl View {
-    fn seen(&mut self, id: u64) -> &mut Seen {
+    fn member_mut(&mut self, id: u64) -> &mut Seen {
         self.members.get_mut(&MemberId(id)).expect("a member")
     }
 
     /// Makes a member dead, and silent for 30 s.
     fn lose(&mut self, id: u64) {
-        let seen = self.seen(id);
+        let seen = self.member_mut(id);
         (seen.answering, seen.live) = (false, Some(false));
         (seen.steady, seen.silent) = (Duration::ZERO, Duration::from_secs(30));
     }
@@ -59,7 +59,7 @@ impl View {
         next_step(self, &Rules::default())
     }
 
-    fn voters_next(&self) -> Option<BTreeSet<MemberId>> {
+    fn next_voters(&self) -> Option<BTreeSet<MemberId>> {
         match self.next() {
             Next::Do(Step::Voters(voters), _) => Some(voters),
             _ => None,
@@ -83,7 +83,7 @@ impl View {
                 view.learners.remove(id);
             }
             Step::Remove(id) if self.is_in_membership(*id) => {
-                let seen = view.seen(id.0);
+                let seen = view.member_mut(id.0);
                 (seen.live, seen.removed) = (None, true);
             }
             Step::Remove(id) => {
@@ -102,16 +102,16 @@ impl View {
             assert_eq!(*step, Step::Finish(last.clone()), "{self:?}");
             return;
         }
-        let now = self.current();
+        let current = self.current_voters();
         match step {
             Step::Finish(_) => panic!("nothing to finish: {self:?}"),
             Step::Voters(next) => {
                 assert!(next.contains(&self.leader), "{next:?} of {self:?}");
                 assert!(matches!(next.len(), 1 | 3 | 5), "{next:?} of {self:?}");
-                let least = majority(now.len()).max(majority(next.len()));
+                let least = majority(current.len()).max(majority(next.len()));
                 assert!(self.alive(next) >= least, "{next:?} of {self:?}");
-                assert_ne!(next, now, "{self:?}");
-                for new in next.difference(now) {
+                assert_ne!(next, current, "{self:?}");
+                for new in next.difference(current) {
                     let seen = &self.members[new];
                     let fit = seen.answering && seen.live == Some(true) && !is_leaving(new);
                     let fit = fit && seen.steady >= rules.steady && self.learners.contains(new);
@@ -121,7 +121,7 @@ impl View {
             Step::HandOver(to) => {
                 let is_leaving = |id: &MemberId| self.must_not_vote(*id, &rules);
                 assert!(is_leaving(&self.leader) && !is_leaving(to) && self.is_alive(*to));
-                assert!(now.contains(to), "{self:?}");
+                assert!(current.contains(to), "{self:?}");
             }
             Step::AddLearner(id) => assert!(!self.is_in_membership(*id) && !is_leaving(id)),
             Step::RemoveLearner(id) => assert!(self.learners.contains(id) && is_leaving(id)),
@@ -151,7 +151,7 @@ impl View {
                     }
                     ending
                         .iter()
-                        .for_each(|id| view.seen(id.0).live = Some(false));
+                        .for_each(|id| view.member_mut(id.0).live = Some(false));
                 }
             }
         }
@@ -196,10 +196,10 @@ fn condition(which: usize, zone: &str) -> Seen {
 
 /// Whether the view is possible: its leader is a healthy voter with a responding quorum.
 fn has_viable_leader(view: &View) -> bool {
-    let led = |voters: &BTreeSet<MemberId>| view.alive(voters) >= majority(voters.len());
+    let has_quorum = |voters: &BTreeSet<MemberId>| view.alive(voters) >= majority(voters.len());
     let leader = &view.members[&view.leader];
-    let may = leader.answering && !leader.barred && !leader.removed;
-    may && view.is_voter(view.leader) && view.voters.iter().all(led)
+    let is_healthy = leader.answering && !leader.barred && !leader.removed;
+    is_healthy && view.is_voter(view.leader) && view.voters.iter().all(has_quorum)
 }
 
 #[test]
@@ -207,7 +207,7 @@ fn every_view_of_four_members_settles() {
     let zones = ["a", "a", "b", "c"];
     // `code` has one digit per member, which combines a condition with a role: 0 for none, 1 for learner, 2 for voter.
     let kinds = 3 * CONDITIONS;
-    let (mut checked, mut moved) = (0, 0);
+    let (mut checked, mut changed) = (0, 0);
     for code in 0..kinds.pow(4) {
         let kind_of = |at: usize| code / kinds.pow(at as u32) % kinds;
         let role = |role: usize| (0..4).filter(move |at| kind_of(*at) / CONDITIONS == role);
@@ -241,54 +241,54 @@ fn every_view_of_four_members_settles() {
             }
             checked += 1;
             let settled = view.settle();
-            moved += usize::from(settled != view);
-            assert!(settled.current().len() % 2 == 1);
-            assert!(settled.current().len() >= view.current().len().min(3));
+            changed += usize::from(settled != view);
+            assert!(settled.current_voters().len() % 2 == 1);
+            assert!(settled.current_voters().len() >= view.current_voters().len().min(3));
             let rules = Rules::default();
-            let out = |id: &MemberId| fitness(&settled, &rules, *id) >= Some(Fitness::Lost);
+            let is_lost = |id: &MemberId| fitness(&settled, &rules, *id) >= Some(Fitness::Lost);
             let fit = |id: &MemberId| fitness(&settled, &rules, *id) == Some(Fitness::Fit);
             let is_replaceable =
-                settled.current().iter().any(out) && settled.learners.iter().any(fit);
+                settled.current_voters().iter().any(is_lost) && settled.learners.iter().any(fit);
             assert!(!is_replaceable, "a lost voter stays: {settled:?}");
         }
     }
-    assert!(checked > 50_000 && moved > 10_000, "{checked}, {moved}");
+    assert!(checked > 50_000 && changed > 10_000, "{checked}, {changed}");
 }
 
 #[test]
 fn one_becomes_three_and_three_five() {
     assert_eq!(view(1, 1).next(), Next::Idle);
-    assert_eq!(view(1, 2).voters_next(), Some(ids(1..=3)));
+    assert_eq!(view(1, 2).next_voters(), Some(ids(1..=3)));
     assert_eq!(view(3, 4).next(), Next::Idle);
-    assert_eq!(view(3, 5).voters_next(), Some(ids(1..=5)));
+    assert_eq!(view(3, 5).next_voters(), Some(ids(1..=5)));
     // A new member does not count yet: it may be replacing one whose failure is still undetected.
     let mut one_fresh = view(3, 5);
-    one_fresh.seen(8).steady = Duration::ZERO;
+    one_fresh.member_mut(8).steady = Duration::ZERO;
     assert_eq!(one_fresh.next(), Next::Idle);
     let mut fewer = view(5, 0);
     assert_eq!(fewer.next(), Next::Idle);
     fewer.few = Duration::from_secs(600);
-    assert_eq!(fewer.voters_next(), Some(ids(1..=3)));
+    assert_eq!(fewer.next_voters(), Some(ids(1..=3)));
 }
 
 #[test]
 fn of_two_voters_the_leader_keeps_the_vote() {
-    assert_eq!(view(2, 0).voters_next(), Some(ids([1])));
-    assert_eq!(view(2, 1).voters_next(), Some(ids(1..=3)));
+    assert_eq!(view(2, 0).next_voters(), Some(ids([1])));
+    assert_eq!(view(2, 1).next_voters(), Some(ids(1..=3)));
 }
 
 /// A new leader has not yet observed any learner for ten seconds. That must not reduce five voters to three.
 #[test]
 fn a_new_leader_waits_for_learners_to_be_steady() {
     let mut view = view(5, 4);
-    view.seen(2).leaving = true;
-    (6..=9).for_each(|id| view.seen(id).steady = Duration::from_secs(1));
+    view.member_mut(2).leaving = true;
+    (6..=9).for_each(|id| view.member_mut(id).steady = Duration::from_secs(1));
     assert!(matches!(view.next(), Next::Waits(_)), "{}", view.next());
-    view.seen(7).steady = Duration::from_secs(10);
-    assert_eq!(view.voters_next(), Some(ids([1, 3, 4, 5, 7])));
+    view.member_mut(7).steady = Duration::from_secs(10);
+    assert_eq!(view.next_voters(), Some(ids([1, 3, 4, 5, 7])));
     // With no replacement in sight, the cluster shrinks to three voters.
     (6..=9).for_each(|id| view.lose(id));
-    assert_eq!(view.voters_next(), Some(ids([1, 3, 4])));
+    assert_eq!(view.next_voters(), Some(ids([1, 3, 4])));
 }
 
 #[test]
@@ -296,17 +296,17 @@ fn responding_new_voters_must_be_a_majority_of_the_old() {
     let mut view = view(5, 0);
     view.few = Duration::from_secs(600);
     // Only two of the three new voters would respond, which is less than a majority of the old five.
-    view.seen(2).answering = false;
-    view.seen(2).silent = Duration::from_secs(3);
+    view.member_mut(2).answering = false;
+    view.member_mut(2).silent = Duration::from_secs(3);
     assert!(matches!(view.next(), Next::Waits(_)));
     view.lose(2);
-    assert_eq!(view.voters_next(), Some(ids([1, 3, 4])));
+    assert_eq!(view.next_voters(), Some(ids([1, 3, 4])));
 }
 
 #[test]
 fn a_learner_behind_is_no_voter() {
     let mut view = view(1, 2);
-    view.seen(3).steady = Duration::from_secs(9);
+    view.member_mut(3).steady = Duration::from_secs(9);
     assert_eq!(view.next(), Next::Idle);
 }
 
@@ -314,40 +314,40 @@ fn a_learner_behind_is_no_voter() {
 fn a_lost_voter_is_replaced_in_one_change() {
     let mut view = view(3, 1);
     view.lose(2);
-    assert_eq!(view.voters_next(), Some(ids([1, 3, 4])));
-    view.seen(4).steady = Duration::ZERO;
+    assert_eq!(view.next_voters(), Some(ids([1, 3, 4])));
+    view.member_mut(4).steady = Duration::ZERO;
     assert!(matches!(view.next(), Next::Waits(_)));
 }
 
 #[test]
 fn a_voter_that_was_heard_a_moment_ago_keeps_its_place() {
     let mut view = view(3, 1);
-    view.seen(2).answering = false;
-    view.seen(2).silent = Duration::from_secs(6);
+    view.member_mut(2).answering = false;
+    view.member_mut(2).silent = Duration::from_secs(6);
     assert_eq!(view.next(), Next::Idle);
 }
 
 #[test]
 fn the_leader_hands_over_before_it_leaves() {
     let mut leaves = view(3, 1);
-    leaves.seen(1).leaving = true;
+    leaves.member_mut(1).leaving = true;
     // Member 2 responds, but has not caught up.
-    leaves.seen(2).steady = Duration::ZERO;
+    leaves.member_mut(2).steady = Duration::ZERO;
     let Next::Do(Step::HandOver(to), _) = leaves.next() else {
         panic!("{}", leaves.next());
     };
     assert_eq!(to, MemberId(3));
-    leaves.seen(2).steady = Duration::from_secs(60);
+    leaves.member_mut(2).steady = Duration::from_secs(60);
     leaves.leader = to;
-    assert_eq!(leaves.voters_next(), Some(ids(2..=4)));
+    assert_eq!(leaves.next_voters(), Some(ids(2..=4)));
     // A sole voter cannot leave until three other members can vote.
     let mut alone = view(1, 1);
-    alone.seen(1).leaving = true;
+    alone.member_mut(1).leaving = true;
     assert!(matches!(alone.next(), Next::Waits(_)));
     let mut alone = view(1, 3);
-    alone.seen(1).leaving = true;
+    alone.member_mut(1).leaving = true;
     let settled = alone.settle();
-    assert_eq!(settled.current(), &ids(2..=4));
+    assert_eq!(settled.current_voters(), &ids(2..=4));
     assert!(!settled.members.contains_key(&MemberId(1)));
 }
 
@@ -359,27 +359,27 @@ fn a_leaving_member_is_not_added() {
         view.next(),
         Next::Do(Step::AddLearner(MemberId(4)), "it has registered")
     );
-    view.seen(4).leaving = true;
-    assert_eq!(view.settle().current(), &ids(1..=3));
+    view.member_mut(4).leaving = true;
+    assert_eq!(view.settle().current_voters(), &ids(1..=3));
     assert!(
         matches!(view.next(), Next::Waits(_)),
         "its process must stop first"
     );
-    view.seen(4).live = Some(false);
+    view.member_mut(4).live = Some(false);
     assert!(matches!(view.next(), Next::Do(Step::Remove(_), _)));
 }
 
 #[test]
 fn a_voter_of_three_is_not_removed_without_another() {
     let mut view = view(3, 0);
-    view.seen(3).leaving = true;
+    view.member_mut(3).leaving = true;
     assert!(matches!(view.next(), Next::Waits(_)));
 }
 
 #[test]
 fn a_barred_member_is_removed_once_its_run_is_dead() {
     let mut view = view(3, 0);
-    view.seen(3).barred = true;
+    view.member_mut(3).barred = true;
     assert!(matches!(view.next(), Next::Waits(_)), "{}", view.next());
     view.lose(3);
     assert!(matches!(
@@ -388,16 +388,20 @@ fn a_barred_member_is_removed_once_its_run_is_dead() {
     ));
     let settled = view.settle();
     assert!(settled.members[&MemberId(3)].removed);
-    assert_eq!(settled.current(), &ids(1..=3), "nobody can take its place");
+    assert_eq!(
+        settled.current_voters(),
+        &ids(1..=3),
+        "nobody can take its place"
+    );
 }
 
 #[test]
 fn zones_are_spread() {
     let mut view = view(3, 2);
     for (id, zone) in [(1, "a"), (2, "a"), (3, "b"), (4, "b"), (5, "c")] {
-        view.seen(id).zone = zone.into();
+        view.member_mut(id).zone = zone.into();
     }
-    assert_eq!(view.voters_next(), Some(ids([1, 3, 5])));
+    assert_eq!(view.next_voters(), Some(ids([1, 3, 5])));
 }
 
 /// Five voters out of eight members are spread 2-2-1 over three zones, regardless of their ids.
@@ -406,9 +410,9 @@ fn five_are_spread_over_three_zones() {
     for turn in 0..8u64 {
         let mut view = view(3, 5);
         for id in 1..=8 {
-            view.seen(id).zone = format!("zone {}", (id * 3 + turn) % 8 % 3);
+            view.member_mut(id).zone = format!("zone {}", (id * 3 + turn) % 8 % 3);
         }
-        let voters = view.settle().current().clone();
+        let voters = view.settle().current_voters().clone();
         let mut zones: BTreeMap<&str, usize> = BTreeMap::new();
         for voter in &voters {
             *zones.entry(&view.members[voter].zone).or_default() += 1;
@@ -423,7 +427,7 @@ fn churn_is_bounded() {
     let mut view = view(3, 40);
     for id in 4..=43 {
         view.lose(id);
-        view.seen(id).silent = Duration::from_secs(100 + id);
+        view.member_mut(id).silent = Duration::from_secs(100 + id);
     }
     let settled = view.settle();
     assert_eq!(settled.members.len(), 3 + Rules::default().dead_kept);
@@ -435,7 +439,7 @@ fn long_dead_members_are_removed() {
     let mut view = view(3, 1);
     view.lose(4);
     assert_eq!(view.next(), Next::Idle);
-    view.seen(4).silent = Rules::default().remove_dead;
+    view.member_mut(4).silent = Rules::default().remove_dead;
     assert!(!view.settle().members.contains_key(&MemberId(4)));
 }
 
@@ -443,6 +447,6 @@ fn long_dead_members_are_removed() {
 fn the_format_rises_last() {
     let mut view = view(1, 2);
     view.formats = (1, 2);
-    assert!(view.voters_next().is_some());
+    assert!(view.next_voters().is_some());
     assert_eq!(view.settle().formats, (2, 2));
 }

@@ -39,7 +39,7 @@ impl Model {
         }
     }
 
-    fn next(&mut self) -> Revision {
+    fn next_revision(&mut self) -> Revision {
         self.revision += 1;
         Revision(self.revision)
     }
@@ -129,7 +129,7 @@ impl Model {
             if self.rows.remove(&key).is_none() {
                 return Written(Revision(self.revision));
             }
-            let revision = self.next();
+            let revision = self.next_revision();
             events.push(Event::Removed { key, revision });
             return Written(revision);
         };
@@ -153,18 +153,18 @@ impl Model {
             };
             return Refused(WriteRefusal::StoreBytes);
         }
-        let revision = self.next();
+        let revision = self.next_revision();
         events.push(Event::Put(Record::new(&key, value, revision, *owner)));
         Written(revision)
     }
 
-    fn die(&mut self, owner: Incarnation, events: &mut Vec<Event>) -> bool {
-        let was = self.live.remove(&owner).is_some();
-        if was {
-            let revision = self.next();
+    fn mark_dead(&mut self, owner: Incarnation, events: &mut Vec<Event>) -> bool {
+        let was_live = self.live.remove(&owner).is_some();
+        if was_live {
+            let revision = self.next_revision();
             events.push(Event::Orphaned { owner, revision });
         }
-        was
+        was_live
     }
 
     fn apply_command(
@@ -178,7 +178,7 @@ impl Model {
                 member: registration.member,
                 outcome: self.register(index, registration, events),
             },
-            InternalCommand::Dead(run) => CommandResult::Dead(self.die(*run, events)),
+            InternalCommand::Dead(run) => CommandResult::Dead(self.mark_dead(*run, events)),
             InternalCommand::CleanUp(run) if self.live.contains_key(run) => {
                 CommandResult::CleanedUp {
                     removed: 0,
@@ -191,7 +191,7 @@ impl Model {
                 let removed = owned.len().min(self.limits.clean_up_keys);
                 for key in &owned[..removed] {
                     self.rows.remove(key);
-                    let (key, revision) = (key.clone(), self.next());
+                    let (key, revision) = (key.clone(), self.next_revision());
                     events.push(Event::Removed { key, revision });
                 }
                 let left = (owned.len() - removed) as u64;
@@ -199,7 +199,7 @@ impl Model {
             }
             InternalCommand::Remove(member) => {
                 if let Some((run, ..)) = self.members.remove(member) {
-                    self.die(run, events);
+                    self.mark_dead(run, events);
                 }
                 let new = !self.removed.contains(member);
                 self.removed.push(*member);
@@ -241,7 +241,7 @@ impl Model {
             return Registered::Full;
         }
         if let Some(run) = latest {
-            self.die(run, events);
+            self.mark_dead(run, events);
         }
         let run = Incarnation(index);
         let row = (run, registration.nonce, registration.info.formats.1);

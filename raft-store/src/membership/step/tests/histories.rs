@@ -5,7 +5,7 @@
 //! been fewer than six members.
 
 use super::*;
-use crate::membership::step::THREE_BELOW;
+use crate::membership::step::MIN_MEMBERS_TO_KEEP_FIVE;
 use crate::state::test_random::Random;
 
 /// A simulated cluster whose members randomly join, fail and leave. The leader observes it every ten seconds.
@@ -13,10 +13,9 @@ struct History {
     random: Random,
     view: View,
     next_id: u64,
-    /// The maximum number of members.
-    most: usize,
-    /// Changes that ended between their two entries.
-    joint: usize,
+    max_members: usize,
+    /// Changes that were interrupted between their two entries.
+    interrupted_changes: usize,
 }
 
 impl History {
@@ -25,12 +24,12 @@ impl History {
             random: Random::new(seed),
             view: view(1, 0),
             next_id: 2,
-            most: 1 + seed as usize % 12,
-            joint: 0,
+            max_members: 1 + seed as usize % 12,
+            interrupted_changes: 0,
         }
     }
 
-    fn any(&mut self, which: impl Fn(&View, MemberId) -> bool) -> Option<MemberId> {
+    fn pick_member(&mut self, which: impl Fn(&View, MemberId) -> bool) -> Option<MemberId> {
         let view = &self.view;
         let all: Vec<_> = view.members.keys().filter(|id| which(view, **id)).collect();
         let at = self.random.below(all.len().max(1) as u64) as usize;
@@ -40,7 +39,7 @@ impl History {
     fn random_event(&mut self) {
         let members = self.view.members.len();
         match self.random.below(10) {
-            0..=2 if members < self.most => {
+            0..=2 if members < self.max_members => {
                 let zone = ["a", "b", "c"][self.random.below(3) as usize];
                 let id = MemberId(self.next_id);
                 self.next_id += 1;
@@ -51,25 +50,25 @@ impl History {
                 self.view.members.insert(id, new);
             }
             3..=4 => {
-                if let Some(id) = self.any(|_, _| true) {
-                    self.view.seen(id.0).answering = false;
+                if let Some(id) = self.pick_member(|_, _| true) {
+                    self.view.member_mut(id.0).answering = false;
                 }
             }
             5..=7 => {
-                if let Some(id) = self.any(|view, id| !view.members[&id].answering) {
-                    let seen = self.view.seen(id.0);
+                if let Some(id) = self.pick_member(|view, id| !view.members[&id].answering) {
+                    let seen = self.view.member_mut(id.0);
                     let back = !seen.removed;
                     (seen.answering, seen.live) = (back, back.then_some(true));
                 }
             }
             8 => {
-                if let Some(id) = self.any(|_, _| true) {
-                    let leaving = &mut self.view.seen(id.0).leaving;
+                if let Some(id) = self.pick_member(|_, _| true) {
+                    let leaving = &mut self.view.member_mut(id.0).leaving;
                     *leaving = !*leaving;
                 }
             }
             _ => {
-                if let Some(id) = self.any(|view, id| view.is_voter(id)) {
+                if let Some(id) = self.pick_member(|view, id| view.is_voter(id)) {
                     self.view.leader = id;
                 }
             }
@@ -77,18 +76,18 @@ impl History {
     }
 
     fn time_passes(&mut self) {
-        let ten = Duration::from_secs(10);
+        let interval = Duration::from_secs(10);
         for seen in self.view.members.values_mut() {
             if seen.answering {
-                (seen.steady, seen.silent) = (seen.steady + ten, Duration::ZERO);
+                (seen.steady, seen.silent) = (seen.steady + interval, Duration::ZERO);
             } else {
-                (seen.steady, seen.silent) = (Duration::ZERO, seen.silent + ten);
-                seen.live = seen.live.map(|live| live && seen.silent < ten);
+                (seen.steady, seen.silent) = (Duration::ZERO, seen.silent + interval);
+                seen.live = seen.live.map(|live| live && seen.silent < interval);
             }
         }
         let present = self.view.present(Duration::ZERO, &Rules::default());
-        self.view.few = if present < THREE_BELOW {
-            self.view.few + ten
+        self.view.few = if present < MIN_MEMBERS_TO_KEEP_FIVE {
+            self.view.few + interval
         } else {
             Duration::ZERO
         };
@@ -113,7 +112,7 @@ impl History {
         let joint = matches!(&step, Step::Voters(_)) && self.random.below(3) == 0;
         match step {
             Step::Voters(next) if joint => {
-                self.joint += 1;
+                self.interrupted_changes += 1;
                 self.view.learners = self.view.learners.difference(&next).copied().collect();
                 self.view.voters.push(next);
             }
@@ -132,7 +131,7 @@ fn random_histories_converge() {
             history.time_passes();
             history.step();
         }
-        joints += history.joint;
+        joints += history.interrupted_changes;
         // End all faults: every remaining member becomes healthy.
         let view = &mut history.view;
         for seen in view.members.values_mut() {
@@ -141,31 +140,31 @@ fn random_histories_converge() {
             }
         }
         view.few = Duration::ZERO;
-        view.leader = *view.current().first().expect("a voter");
+        view.leader = *view.current_voters().first().expect("a voter");
         let mut converged = view.settle();
         assert_eq!(converged.next(), Next::Idle, "seed {seed}");
         let present = converged.present(Duration::ZERO, &Rules::default());
-        let voters = converged.current().len();
+        let voters = converged.current_voters().len();
         match present {
             0..=2 => assert!(voters == 1 || voters == 3, "seed {seed}"),
             3..=7 => assert!(voters == 3 || voters == 5, "seed {seed}: {converged:?}"),
             _ => assert_eq!(voters, 5, "seed {seed}: {converged:?}"),
         }
         converged.few = Duration::from_secs(600);
-        if present < THREE_BELOW {
+        if present < MIN_MEMBERS_TO_KEEP_FIVE {
             converged = converged.settle();
-            assert!(converged.current().len() <= 3, "seed {seed}");
+            assert!(converged.current_voters().len() <= 3, "seed {seed}");
         }
         threes += usize::from(voters == 3);
         fives += usize::from(voters == 5);
         let zones = converged
-            .current()
+            .current_voters()
             .iter()
             .map(|id| &converged.members[id].zone);
         let zones: BTreeSet<_> = zones.collect();
         let all_zones = converged.members.values().map(|seen| &seen.zone);
         let all_zones: BTreeSet<_> = all_zones.collect();
-        let most = all_zones.len().min(converged.current().len());
+        let most = all_zones.len().min(converged.current_voters().len());
         assert!(zones.len() >= most, "seed {seed}: {converged:?}");
     }
     assert!(

@@ -14,14 +14,14 @@ fn while_three_members_stay_they_get_all_votes() {
             let stopping = ids((1..=size).filter(|id| (chosen >> (id - 1)) & 1 == 1));
             let mut before = view(voters, learners);
             for id in &stopping {
-                before.seen(id.0).stopping = true;
+                before.member_mut(id.0).stopping = true;
             }
             let after = before.settle();
             assert_eq!(after.members.len() as u64, size, "{after:?}");
             match size - stopping.len() as u64 {
                 0 => assert_eq!(after.voters, before.voters),
-                1 | 2 => assert_eq!(after.current().len() as u64, voters),
-                _ => assert!(after.current().is_disjoint(&stopping), "{after:?}"),
+                1 | 2 => assert_eq!(after.current_voters().len() as u64, voters),
+                _ => assert!(after.current_voters().is_disjoint(&stopping), "{after:?}"),
             }
         }
     }
@@ -31,8 +31,8 @@ fn while_three_members_stay_they_get_all_votes() {
 fn a_stopped_member_is_removed_early_unless_it_is_needed() {
     let members_left = |mut view: View, id, stopping, seconds| {
         view.lose(id);
-        view.seen(id).stopping = stopping;
-        view.seen(id).silent = Duration::from_secs(seconds);
+        view.member_mut(id).stopping = stopping;
+        view.member_mut(id).silent = Duration::from_secs(seconds);
         view.settle().members.len()
     };
     // A stopped learner is removed after 300 s, if at least three voters respond.
