@@ -62,23 +62,24 @@ pub trait Home: Send + Sync {
 pub struct KeeperElection {
     pub(crate) store: Store,
     runs: Arc<dyn Runs>,
-    pub(crate) own: Incarnation,
+    pub(crate) own_run: Incarnation,
     cluster: [u8; 16],
-    pub(crate) place: watch::Sender<KeeperLocation>,
+    pub(crate) location: watch::Sender<KeeperLocation>,
     /// The other members that are up, each with its run.
     up: watch::Sender<BTreeMap<MemberId, Incarnation>>,
     links: watch::Sender<BTreeMap<MemberId, Arc<Link>>>,
-    /// Notifies two tasks of the `Rebalancer` when one of the three fields above changes. They do not subscribe directly: the
+    /// These wake two tasks of the `Rebalancer` when one of the three fields above changes. They do not subscribe directly: the
     /// waiters of a `watch` wake in random order, which would make the simulation nondeterministic.
-    pub(crate) news: [Notify; 2],
+    pub(crate) wake_follow: Notify,
+    pub(crate) wake_takeover: Notify,
     /// Live runs to which there has been a link. A closed link is evidence of a failure; a link that never existed is not.
-    linked: Mutex<BTreeSet<Incarnation>>,
+    ever_linked: Mutex<BTreeSet<Incarnation>>,
     /// Live runs without a link, each with its member and the time since which it has had none.
     unlinked: Mutex<BTreeMap<Incarnation, (MemberId, Instant)>>,
     /// How long each run that serves slots has been silent on the database.
     database_silence: Mutex<BTreeMap<Incarnation, takeover::Silence>>,
     /// This run has started to act as the keeper.
-    begun: AtomicBool,
+    is_keeper: AtomicBool,
     /// This run is shutting down, and takes over neither slots nor the keeper's role.
     leaving: AtomicBool,
 }
@@ -107,16 +108,17 @@ impl KeeperElection {
         let election = Arc::new(KeeperElection {
             store,
             runs,
-            own: Incarnation(run.incarnation),
+            own_run: Incarnation(run.incarnation),
             cluster: run.cluster,
-            place: watch::Sender::new(KeeperLocation::Nowhere),
+            location: watch::Sender::new(KeeperLocation::Nowhere),
             up: watch::Sender::default(),
             links: watch::Sender::default(),
-            news: Default::default(),
-            linked: Mutex::default(),
+            wake_follow: Notify::new(),
+            wake_takeover: Notify::new(),
+            ever_linked: Mutex::default(),
             unlinked: Mutex::default(),
             database_silence: Mutex::default(),
-            begun: AtomicBool::new(false),
+            is_keeper: AtomicBool::new(false),
             leaving: AtomicBool::new(false),
         });
         spawn_essential(&home, election.clone().follow_membership(home.clone()));
@@ -126,13 +128,13 @@ impl KeeperElection {
 
     /// Waits until there is a keeper, and returns its location.
     pub async fn found(&self) -> KeeperLocation {
-        let mut place = self.place.subscribe();
+        let mut location = self.location.subscribe();
         loop {
-            let now = place.borrow_and_update().clone();
-            if !matches!(now, KeeperLocation::Nowhere) {
-                return now;
+            let current = location.borrow_and_update().clone();
+            if !matches!(current, KeeperLocation::Nowhere) {
+                return current;
             }
-            if place.changed().await.is_err() {
+            if location.changed().await.is_err() {
                 return std::future::pending().await;
             }
         }
@@ -186,9 +188,9 @@ impl KeeperElection {
 
     /// Writes a new state to the keeper record, if this run is the keeper.
     async fn write_state(&self, state: State, deadline: Instant) {
-        let mut failed = false;
+        let mut has_warned = false;
         while let Some((Some(record), revision)) = self.record() {
-            if record.run != self.own || record.state == state || Instant::now() > deadline {
+            if record.run != self.own_run || record.state == state || Instant::now() > deadline {
                 return;
             }
             let encoded = Record { state, ..record }.encode();
@@ -199,7 +201,7 @@ impl KeeperElection {
                 .await;
             if let Err(error) = put {
                 // If all members stop together, the last one has no majority and this fails.
-                if !std::mem::replace(&mut failed, true) {
+                if !std::mem::replace(&mut has_warned, true) {
                     tracing::warn!("cannot announce that the keeper is stopping: {error}");
                 }
                 sleep(RETRY).await;
@@ -219,15 +221,15 @@ impl KeeperElection {
 
     /// The keeper record and its revision. `None` if the store cannot answer, or if a newer version wrote the record.
     pub(crate) fn record(&self) -> Option<(Option<Record>, Revision)> {
-        let (found, _) = self.store.get(KEY).ok()?;
-        let Some(found) = found else {
+        let (entry, _) = self.store.get(KEY).ok()?;
+        let Some(entry) = entry else {
             return Some((None, Revision(0)));
         };
-        let record = Record::decode(found.value);
+        let record = Record::decode(entry.value);
         if record.is_none() {
             tracing::error!("a newer version wrote the keeper record; upgrade this member");
         }
-        record.map(|record| (Some(record), found.revision))
+        record.map(|record| (Some(record), entry.revision))
     }
 
     /// Follows the keeper record, and takes over if there is no keeper.
@@ -240,8 +242,8 @@ impl KeeperElection {
         loop {
             up.mark_unchanged();
             links.mark_unchanged();
-            let (place, recheck) = self.locate(&home, &mut vacant_since).await;
-            self.set_location(place);
+            let (location, recheck) = self.locate(&home, &mut vacant_since).await;
+            self.set_location(location);
             tokio::select! {
                 biased;
                 event = timeout(recheck, watch.next()) => match event {
@@ -256,21 +258,24 @@ impl KeeperElection {
         }
     }
 
-    fn changed(&self) {
-        self.news.iter().for_each(Notify::notify_one);
+    fn wake_rebalancer(&self) {
+        self.wake_follow.notify_one();
+        self.wake_takeover.notify_one();
     }
 
-    fn set_location(&self, place: KeeperLocation) {
-        self.place.send_if_modified(|now| {
-            let same = match (&*now, &place) {
+    fn set_location(&self, location: KeeperLocation) {
+        self.location.send_if_modified(|current| {
+            let is_same = match (&*current, &location) {
                 (KeeperLocation::Nowhere, KeeperLocation::Nowhere)
                 | (KeeperLocation::Here, KeeperLocation::Here) => true,
-                (KeeperLocation::There(now), KeeperLocation::There(then)) => Arc::ptr_eq(now, then),
+                (KeeperLocation::There(current), KeeperLocation::There(new)) => {
+                    Arc::ptr_eq(current, new)
+                }
                 _ => false,
             };
-            if !same {
+            if !is_same {
                 // The test harness parses these three lines.
-                match &place {
+                match &location {
                     KeeperLocation::Nowhere => tracing::warn!("no keeper is available"),
                     KeeperLocation::Here => tracing::info!("this member is the keeper"),
                     KeeperLocation::There(link) => {
@@ -280,10 +285,10 @@ impl KeeperElection {
                         tracing::info!(member, "another member is the keeper");
                     }
                 }
-                *now = place;
-                self.changed();
+                *current = location;
+                self.wake_rebalancer();
             }
-            !same
+            !is_same
         });
     }
 
@@ -295,36 +300,36 @@ impl KeeperElection {
         vacant_since: &mut Option<Instant>,
     ) -> (KeeperLocation, Duration) {
         let (Some((record, revision)), Some(up)) = (self.record(), self.live()) else {
-            return (self.place.borrow().clone(), RETRY);
+            return (self.location.borrow().clone(), RETRY);
         };
-        let serving = record.filter(|record| record.state != State::Over);
-        let ends = serving.is_some_and(|record| record.state == State::Ends);
-        let serving = serving.map(|record| record.run);
+        let keeper = record.filter(|record| record.state != State::Over);
+        let is_stopping = keeper.is_some_and(|record| record.state == State::Ends);
+        let keeper = keeper.map(|record| record.run);
         let leaving = self.leaving.load(Ordering::SeqCst);
-        if serving == Some(self.own) {
+        if keeper == Some(self.own_run) {
             *vacant_since = None;
-            if !leaving && !self.begun.swap(true, Ordering::SeqCst) {
+            if !leaving && !self.is_keeper.swap(true, Ordering::SeqCst) {
                 home.clone().begin().await;
             }
             return (KeeperLocation::Here, STORE_TIMEOUT);
         }
-        if self.begun.load(Ordering::SeqCst) && !leaving {
+        if self.is_keeper.load(Ordering::SeqCst) && !leaving {
             home.end("other members declared it dead and elected a new keeper");
         }
-        let member = up.iter().find(|(_, run)| Some(**run) == serving);
+        let member = up.iter().find(|(_, run)| Some(**run) == keeper);
         if let Some((member, run)) = member {
             let link = self.links.borrow().get(member).cloned();
             if let Some(link) = link
                 && !self.is_cut_off(*run).await
             {
                 *vacant_since = None;
-                let place = if ends {
+                let location = if is_stopping {
                     KeeperLocation::Nowhere
                 } else {
                     KeeperLocation::There(link)
                 };
                 // Check again soon, because the keeper can lose the database without any event here.
-                return (place, TURN);
+                return (location, TURN);
             }
             // Meanwhile, logins wait for the next keeper.
             self.set_location(KeeperLocation::Nowhere);
@@ -336,11 +341,11 @@ impl KeeperElection {
             return (KeeperLocation::Nowhere, STORE_TIMEOUT);
         }
         let since = *vacant_since.get_or_insert_with(Instant::now);
-        let others = up.into_iter().filter(|(_, run)| Some(*run) != serving);
+        let others = up.into_iter().filter(|(_, run)| Some(*run) != keeper);
         let others = others.map(|(member, run)| (home.version(member), run));
-        let delay = TURN * order::before(self.own, &others.collect::<Vec<_>>());
+        let delay = TURN * order::before(self.own_run, &others.collect::<Vec<_>>());
         let delay = delay.saturating_sub(since.elapsed());
-        if delay.is_zero() && self.take(record, revision).await {
+        if delay.is_zero() && self.take_over(record, revision).await {
             return (KeeperLocation::Nowhere, Duration::ZERO);
         }
         (KeeperLocation::Nowhere, delay.max(RETRY))

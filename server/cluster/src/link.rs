@@ -70,14 +70,14 @@ impl SendQueue {
     fn lose(&self, id: WireId) {
         let wire = self.wires.lock().remove(&id);
         if let Some(wire) = wire {
-            wire.ended(Ending::Broken);
+            wire.on_end(Ending::Broken);
         }
     }
 
     fn lose_all(&self) {
         // Release the lock first, because an end that is dropped meanwhile takes it too.
         let all: Vec<_> = self.wires.lock().drain().map(|(_, wire)| wire).collect();
-        all.iter().for_each(|wire| wire.ended(Ending::Broken));
+        all.iter().for_each(|wire| wire.on_end(Ending::Broken));
     }
 }
 
@@ -114,7 +114,7 @@ impl Link {
         self.send_queue.wires.lock().insert(id, wire.clone());
         self.send_queue.send(Frame::Open(id, purpose));
         if self.send_queue.frames.is_closed() {
-            wire.ended(Ending::Broken);
+            wire.on_end(Ending::Broken);
         }
         WireEnd::of(wire)
     }
@@ -138,7 +138,7 @@ fn arrived(frame: Frame, send_queue: &SendQueue, opened: &dyn Fn(Bytes, WireEnd)
         }
         Frame::Bytes(id, bytes) => {
             if let Some(wire) = find(&id)
-                && !wire.arrived(&bytes)
+                && !wire.on_bytes(&bytes)
             {
                 tracing::error!("closing a stream from a member that exceeded its window");
                 send_queue.lose(id);
@@ -147,23 +147,23 @@ fn arrived(frame: Frame, send_queue: &SendQueue, opened: &dyn Fn(Bytes, WireEnd)
         }
         Frame::Credit(id, bytes) => {
             if let Some(wire) = find(&id) {
-                wire.credited(bytes as usize);
+                wire.on_credit(bytes as usize);
             }
         }
         Frame::Close(id) => {
             if let Some(wire) = find(&id) {
-                wire.ended(Ending::Closed);
+                wire.on_end(Ending::Closed);
             }
         }
         Frame::Back(id) => {
             if let Some(wire) = find(&id) {
-                wire.given_back();
+                wire.on_give_back();
             }
         }
         Frame::Break(id) => send_queue.lose(id),
         Frame::Relax(id) | Frame::Hurry(id) => {
             if let Some(wire) = find(&id) {
-                wire.relaxed(matches!(frame, Frame::Relax(_)));
+                wire.set_peer_relaxed(matches!(frame, Frame::Relax(_)));
             }
         }
     }

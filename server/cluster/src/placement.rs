@@ -30,7 +30,7 @@ pub enum SlotReadiness {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LiveRun {
     pub member: u64,
-    pub standing: SlotReadiness,
+    pub readiness: SlotReadiness,
     pub version: Version,
 }
 
@@ -49,7 +49,7 @@ pub struct ClusterSnapshot {
 impl ClusterSnapshot {
     /// Whether slots are spread, which requires that no member has it turned off.
     pub fn is_spread(&self) -> bool {
-        let has_spread_off = |one: &LiveRun| one.standing == SlotReadiness::SpreadOff;
+        let has_spread_off = |live: &LiveRun| live.readiness == SlotReadiness::SpreadOff;
         !self.living.values().any(has_spread_off)
     }
 
@@ -64,15 +64,15 @@ impl ClusterSnapshot {
 
     /// Collects the runs that are candidates for slots.
     pub fn candidates(&self) -> Candidates<'_> {
-        let is_eligible = |(run, one): &(&Run, &LiveRun)| {
+        let is_eligible = |(run, live): &(&Run, &LiveRun)| {
             let is_willing = matches!(
-                one.standing,
+                live.readiness,
                 SlotReadiness::Partitioned | SlotReadiness::NotReady | SlotReadiness::Ready
             );
             is_willing && !self.table.leaving.contains(run)
         };
         let willing = self.living.iter().filter(is_eligible);
-        let willing = willing.map(|(run, one)| (*run, one.member, one.standing));
+        let willing = willing.map(|(run, live)| (*run, live.member, live.readiness));
         Candidates {
             snapshot: self,
             is_spread: self.is_spread(),
@@ -84,16 +84,16 @@ impl ClusterSnapshot {
     pub fn view(&self, own: Run) -> View {
         let others = self.living.iter().filter(|(run, _)| **run != self.keeper);
         // The next keeper, in the same order as in `keeper/order.rs`.
-        let next = others.max_by_key(|(run, one)| (&one.version, **run));
-        let next = next.map_or(NOBODY, |(run, _)| *run);
-        let has_record = |one: &LiveRun| one.standing != SlotReadiness::Unknown;
-        let runs = self.living.iter().filter(|(_, one)| has_record(one));
+        let next_keeper = others.max_by_key(|(run, live)| (&live.version, **run));
+        let next_keeper = next_keeper.map_or(NOBODY, |(run, _)| *run);
+        let has_record = |live: &LiveRun| live.readiness != SlotReadiness::Unknown;
+        let runs = self.living.iter().filter(|(_, live)| has_record(live));
         let candidates = self.candidates();
         View {
             revision: self.revision,
             homes: Slot::all().map(|slot| self.home(slot)).collect(),
             heirs: Slot::all()
-                .map(|slot| candidates.successor(slot, next))
+                .map(|slot| candidates.successor(slot, next_keeper))
                 .collect(),
             runs: runs.map(|(run, _)| *run).chain([own]).collect(),
         }
@@ -104,7 +104,7 @@ impl ClusterSnapshot {
 pub struct Candidates<'a> {
     snapshot: &'a ClusterSnapshot,
     is_spread: bool,
-    /// The candidate runs, each with its member and its standing.
+    /// The candidate runs, each with its member and its readiness.
     willing: Vec<(Run, u64, SlotReadiness)>,
 }
 
@@ -130,10 +130,10 @@ impl Candidates<'_> {
             .map(|(member, _)| *member);
         let slot_hash = mixed(slot.index() as u64 + 1);
         let others = self.willing.iter().filter(move |(run, ..)| *run != except);
-        others.map(move |&(run, member, standing)| Rank {
-            is_connected: standing != SlotReadiness::Partitioned,
+        others.map(move |&(run, member, readiness)| Rank {
+            is_connected: readiness != SlotReadiness::Partitioned,
             is_pinned: pinned == Some(member),
-            is_ready: standing == SlotReadiness::Ready,
+            is_ready: readiness == SlotReadiness::Ready,
             hash: mixed(member ^ slot_hash),
             run,
         })
@@ -141,7 +141,7 @@ impl Candidates<'_> {
 
     /// Whether a run accepts slots.
     pub fn is_candidate(&self, run: Run) -> bool {
-        self.willing.iter().any(|(one, ..)| *one == run)
+        self.willing.iter().any(|(candidate, ..)| *candidate == run)
     }
 
     /// How many candidates for a slot rank above `run`, not counting `except`. `None` if `run` is not a candidate.
@@ -159,16 +159,16 @@ impl Candidates<'_> {
         let table = &self.snapshot.table;
         let is_partitioned = || {
             let home = self.snapshot.living.get(&self.snapshot.home(slot));
-            home.is_some_and(|home| home.standing == SlotReadiness::Partitioned)
+            home.is_some_and(|home| home.readiness == SlotReadiness::Partitioned)
         };
-        let moves = |first: &Rank| {
-            first.is_ready
-                || (first.is_connected && is_partitioned())
+        let moves = |best: &Rank| {
+            best.is_ready
+                || (best.is_connected && is_partitioned())
                 || table.pins.contains_key(&slot)
                 || table.leaving.contains(&self.snapshot.home(slot))
         };
-        let first = self.ranks(slot, NOBODY).max().filter(moves);
-        first.map_or(table.entry(slot), |first| first.run)
+        let best = self.ranks(slot, NOBODY).max().filter(moves);
+        best.map_or(table.entry(slot), |best| best.run)
     }
 
     /// The run that takes over a slot if its home fails.
@@ -176,7 +176,7 @@ impl Candidates<'_> {
         let home = self.snapshot.table.entry(slot);
         match (home == KEEPERS, self.is_spread) {
             (true, _) => next_keeper,
-            (false, true) => self.ranks(slot, home).max().map_or(NOBODY, |one| one.run),
+            (false, true) => self.ranks(slot, home).max().map_or(NOBODY, |rank| rank.run),
             (false, false) => self.snapshot.keeper,
         }
     }
@@ -189,11 +189,11 @@ mod tests {
     use super::*;
 
     /// A cluster of runs 1, 2, … with run 1 as the keeper, and every slot at its desired home.
-    fn settled(standings: &[SlotReadiness]) -> ClusterSnapshot {
-        let living = standings.iter().zip(1..).map(|(standing, run)| {
+    fn settled(readinesses: &[SlotReadiness]) -> ClusterSnapshot {
+        let living = readinesses.iter().zip(1..).map(|(readiness, run)| {
             let living = LiveRun {
                 member: mixed(run),
-                standing: *standing,
+                readiness: *readiness,
                 version: Version::default(),
             };
             (run, living)
@@ -245,13 +245,13 @@ mod tests {
         let hot = Slot::of(1, "hot@example.org");
         snapshot.table.pins.insert(hot, (mixed(2), String::new()));
         snapshot.table.homes[hot.index()] = 2;
-        for one in snapshot.living.values_mut() {
-            one.standing = SlotReadiness::Partitioned;
+        for live in snapshot.living.values_mut() {
+            live.readiness = SlotReadiness::Partitioned;
         }
         assert!(
             Slot::movable().all(|slot| snapshot.candidates().wanted(slot) == snapshot.home(slot))
         );
-        snapshot.living.get_mut(&1).expect("it lives").standing = SlotReadiness::NotReady;
+        snapshot.living.get_mut(&1).expect("it lives").readiness = SlotReadiness::NotReady;
         assert!(Slot::movable().all(|slot| snapshot.candidates().wanted(slot) == 1));
     }
 

@@ -29,9 +29,9 @@ use crate::slot_table::{KEEPERS, KEY, Table};
 
 /// The number of slots that move together. Their clients pause until the sessions of the whole batch are saved and restored.
 const BATCH_SLOTS: usize = 256;
-/// How long a batch waits for its busiest slot to become idle: the initial time, and the maximum after attempts that moved
-/// nothing.
-const CLOSE_TIMEOUTS: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(8)];
+/// How long a batch waits for its busiest slot to become idle. The time doubles after each attempt that moved nothing.
+const CLOSE_TIMEOUT_MIN: Duration = Duration::from_millis(500);
+const CLOSE_TIMEOUT_MAX: Duration = Duration::from_secs(8);
 /// For this many turns (periods of `TURN`) after a failure, only a slot's successor may take it over. Each later turn admits one
 /// more candidate.
 const SUCCESSOR_TURNS: usize = 3;
@@ -60,7 +60,7 @@ struct LocalState {
     served: Slots,
     view: View,
     /// The snapshot from which the view was computed.
-    seen: Option<ClusterSnapshot>,
+    view_snapshot: Option<ClusterSnapshot>,
 }
 
 /// The state of the task that gives slots away.
@@ -78,8 +78,8 @@ pub struct Rebalancer {
     election: Arc<KeeperElection>,
     serving: Arc<dyn Serving>,
     run: Run,
-    own: tokio::sync::Mutex<LocalState>,
-    giving: tokio::sync::Mutex<HandoverState>,
+    local: tokio::sync::Mutex<LocalState>,
+    handover: tokio::sync::Mutex<HandoverState>,
     /// The slot table as last read, so that it is decoded once per revision.
     table: Mutex<(Table, Revision)>,
     /// The keepers seen so far, in order. All but the last are fenced.
@@ -88,20 +88,20 @@ pub struct Rebalancer {
     failed_since: Mutex<BTreeMap<Run, Instant>>,
     /// Each slot's successor as of the last contact with its home. That run has the *mirrors*: the backups of the slot's sessions.
     successors: Mutex<Vec<Run>>,
-    /// Wakes the task that follows the table (0), and the task that gives slots away (1).
-    news: [Notify; 2],
+    wake_follow: Notify,
+    wake_balance: Notify,
 }
 
 impl Rebalancer {
     /// Starts the rebalancer's tasks. Must be called on the store's runtime.
     pub fn start(election: Arc<KeeperElection>, serving: Arc<dyn Serving>) -> Arc<Rebalancer> {
         let rebalancer = Arc::new(Rebalancer {
-            run: election.own.0,
+            run: election.own_run.0,
             election,
             serving: serving.clone(),
-            own: tokio::sync::Mutex::default(),
-            giving: tokio::sync::Mutex::new(HandoverState {
-                time_limit: CLOSE_TIMEOUTS[0],
+            local: tokio::sync::Mutex::default(),
+            handover: tokio::sync::Mutex::new(HandoverState {
+                time_limit: CLOSE_TIMEOUT_MIN,
                 settled: None,
                 busy: Slots::new(),
             }),
@@ -109,7 +109,8 @@ impl Rebalancer {
             keepers: Mutex::default(),
             failed_since: Mutex::default(),
             successors: Mutex::new(View::default().heirs),
-            news: Default::default(),
+            wake_follow: Notify::new(),
+            wake_balance: Notify::new(),
         });
         let home: Arc<dyn Home> = serving;
         spawn_essential(&home, rebalancer.clone().follow());
@@ -121,32 +122,32 @@ impl Rebalancer {
     /// A consistent snapshot, with the revision of its slot table. `None` if the store cannot answer.
     fn read_snapshot(&self) -> Option<(ClusterSnapshot, Revision)> {
         let store = &self.election.store;
-        let (found, record, up) = loop {
-            let (found, at) = store.get(KEY).ok()?;
+        let (entry, (record, record_revision), up) = loop {
+            let (entry, read_at) = store.get(KEY).ok()?;
             let (record, up) = (self.election.record()?, self.election.live()?);
-            if store.get(KEY).ok()?.1 == at {
-                break (found, record, up);
+            if store.get(KEY).ok()?.1 == read_at {
+                break (entry, record, up);
             }
         };
         let (table, revision) = {
-            let mut known = self.table.lock();
-            if let Some(found) = found.filter(|found| found.revision != known.1) {
-                *known = (Table::decode(&found.value)?, found.revision);
+            let mut cached = self.table.lock();
+            if let Some(entry) = entry.filter(|entry| entry.revision != cached.1) {
+                *cached = (Table::decode(&entry.value)?, entry.revision);
             }
-            known.clone()
+            cached.clone()
         };
         let mut keepers = self.keepers.lock();
-        if let Some(now) = record.0.filter(|now| keepers.last() != Some(&now.run.0)) {
-            keepers.push(now.run.0);
+        if let Some(record) = record.filter(|record| keepers.last() != Some(&record.run.0)) {
+            keepers.push(record.run.0);
         }
         let former = keepers.split_last().map_or(&[][..], |(_, former)| former);
         let is_alive = |run: &Run| !table.fenced.contains(run) && !former.contains(run);
         let living = up.into_iter().filter(|(_, run)| is_alive(&run.0));
-        let living: BTreeMap<_, _> = living.map(|one| self.living(one)).collect();
-        let keeper = record.0.filter(|record| record.state != State::Over);
+        let living: BTreeMap<_, _> = living.map(|entry| self.live_run(entry)).collect();
+        let keeper = record.filter(|record| record.state != State::Over);
         let keeper = keeper.map(|record| record.run.0);
         let snapshot = ClusterSnapshot {
-            revision: revision.0.max(record.1.0),
+            revision: revision.0.max(record_revision.0),
             keeper: (keeper.filter(|run| living.contains_key(run))).unwrap_or(NOBODY),
             table,
             living,
@@ -154,13 +155,13 @@ impl Rebalancer {
         Some((snapshot, revision))
     }
 
-    fn living(&self, (member, run): (MemberId, Incarnation)) -> (Run, LiveRun) {
-        let living = LiveRun {
+    fn live_run(&self, (member, run): (MemberId, Incarnation)) -> (Run, LiveRun) {
+        let live_run = LiveRun {
             member: member.0,
-            standing: self.serving.standing(member),
+            readiness: self.serving.standing(member),
             version: self.serving.version(member),
         };
-        (run.0, living)
+        (run.0, live_run)
     }
 
     /// The current snapshot. `None` if the store cannot answer.
@@ -214,16 +215,16 @@ impl Rebalancer {
         };
         loop {
             self.refresh().await;
-            // Wake `balance`, because slots may be misplaced now.
-            self.news[1].notify_one();
+            // Slots may be misplaced now.
+            self.wake_balance.notify_one();
             let (event, watch) = tokio::select! {
                 biased;
                 event = table.next() => (event, &mut table),
                 event = members.next() => (event, &mut members),
                 // `give_batch` has closed slots.
-                () = self.news[0].notified() => continue,
+                () = self.wake_follow.notified() => continue,
                 // The keeper, the live members or the links have changed.
-                () = self.election.news[0].notified() => continue,
+                () = self.election.wake_follow.notified() => continue,
                 () = sleep(TURN) => continue,
             };
             match event {
@@ -237,12 +238,12 @@ impl Rebalancer {
     /// Applies the current snapshot to this member: opens the slots that it has gained, and passes the new view on. Exits the
     /// process if the other members have declared this run dead.
     async fn refresh(&self) {
-        let mut own = self.own.lock().await;
+        let mut local = self.local.lock().await;
         let Some(snapshot) = self.snapshot() else {
             return;
         };
         if !snapshot.living.contains_key(&self.run) {
-            if !own.served.is_empty() && !self.election.is_leaving() {
+            if !local.served.is_empty() && !self.election.is_leaving() {
                 let why = "other members declared it dead and took over its slots";
                 self.serving.end(why);
             }
@@ -250,32 +251,32 @@ impl Rebalancer {
         }
         // A new keeper must finish starting its other duties before it opens slots.
         if snapshot.keeper == self.run
-            && !matches!(*self.election.place.borrow(), KeeperLocation::Here)
+            && !matches!(*self.election.location.borrow(), KeeperLocation::Here)
         {
             return;
         }
-        if own.seen.as_ref() == Some(&snapshot) {
-            return self.record_successors(&own.view);
+        if local.view_snapshot.as_ref() == Some(&snapshot) {
+            return self.record_successors(&local.view);
         }
         let mut view = snapshot.view(self.run);
         // A member's record can be missing for a moment. Only the death of its run may close its channel.
         let is_alive = |run: &&Run| snapshot.living.contains_key(run);
-        view.runs.extend(own.view.runs.iter().filter(is_alive));
+        view.runs.extend(local.view.runs.iter().filter(is_alive));
         self.record_successors(&view);
-        let is_new = |slot: &Slot| view.home(*slot) == self.run && !own.served.contains(slot);
+        let is_new = |slot: &Slot| view.home(*slot) == self.run && !local.served.contains(slot);
         let mut opened: Slots = Slot::all().filter(is_new).collect();
         if !opened.is_empty() {
             let serving = self.serving.clone();
             if !serving.open(opened.clone(), view.runs.clone()).await {
                 opened.clear();
             }
-            own.served.extend(&opened);
+            local.served.extend(&opened);
         }
-        if !opened.is_empty() || view != own.view {
+        if !opened.is_empty() || view != local.view {
             self.serving.clone().follow(view.clone(), opened).await;
-            own.view = view;
+            local.view = view;
         }
-        own.seen = Some(snapshot);
+        local.view_snapshot = Some(snapshot);
     }
 
     /// Records the successors, but only for homes with a link. A home that has just failed still counts as alive for a while, but
@@ -283,10 +284,10 @@ impl Rebalancer {
     fn record_successors(&self, view: &View) {
         let links = self.election.links();
         let linked: Vec<Run> = links.iter().map(|link| link.peer.0).collect();
-        let mut known = self.successors.lock();
-        for ((known, home), successor) in known.iter_mut().zip(&view.homes).zip(&view.heirs) {
+        let mut recorded = self.successors.lock();
+        for ((recorded, home), successor) in recorded.iter_mut().zip(&view.homes).zip(&view.heirs) {
             if *home == self.run || linked.contains(home) {
-                *known = *successor;
+                *recorded = *successor;
             }
         }
     }
@@ -307,7 +308,7 @@ impl Rebalancer {
                 }
             }
             // A change of the keeper, the live members or the links ends the pause early.
-            let _ = timeout(pause, self.election.news[1].notified()).await;
+            let _ = timeout(pause, self.election.wake_takeover.notified()).await;
         }
     }
 
@@ -397,7 +398,7 @@ impl Rebalancer {
         let has_survivors =
             (snapshot.table.runs().iter()).any(|home| snapshot.living.contains_key(home));
         let candidates = snapshot.candidates();
-        let is_due = |slot: &Slot| {
+        let is_claimable = |slot: &Slot| {
             let successor = successors[slot.index()];
             // Whether to wait for a successor: either this run knows of none, but a surviving home could be it, or the known
             // one still accepts slots.
@@ -410,7 +411,7 @@ impl Rebalancer {
             let is_next = || {
                 candidates
                     .position(*slot, self.run, run)
-                    .is_some_and(|at| at < allowed)
+                    .is_some_and(|rank| rank < allowed)
             };
             if snapshot.is_spread() {
                 successor == self.run || (allowed > 0 && is_next())
@@ -419,7 +420,7 @@ impl Rebalancer {
             }
         };
         let slots = Slot::movable().filter(|slot| snapshot.table.entry(*slot) == run);
-        slots.filter(is_due).collect()
+        slots.filter(is_claimable).collect()
     }
 
     /// Gives away misplaced slots whenever there are any.
@@ -427,7 +428,7 @@ impl Rebalancer {
         while !self.election.is_leaving() {
             if self.give_batch().await != Some(true) {
                 // Nothing moved, so wait until `follow` has read the next snapshot.
-                self.news[1].notified().await;
+                self.wake_balance.notified().await;
             }
         }
     }
@@ -437,19 +438,19 @@ impl Rebalancer {
         Box::pin(async move {
             let deadline = Instant::now() + time_limit;
             self.election.set_leaving();
-            let giving = async {
+            let giving_away = async {
                 let snapshot = self.snapshot().filter(ClusterSnapshot::is_spread);
-                let leaves = |table: &mut Table| _ = table.leaving.insert(self.run);
+                let mark_leaving = |table: &mut Table| _ = table.leaving.insert(self.run);
                 if snapshot.is_some_and(|snapshot| snapshot.living.len() > 1)
-                    && self.change(STORE_TIMEOUT, leaves).await
+                    && self.change(STORE_TIMEOUT, mark_leaving).await
                 {
                     while Instant::now() < deadline && self.give_batch().await.is_some() {}
                 }
-                drop(self.giving.lock().await);
+                drop(self.handover.lock().await);
             };
             // Without a majority the write never completes. Closed slots stay closed, so giving up is safe whether or not it is
             // applied.
-            if timeout(time_limit + TURN, giving).await.is_err() {
+            if timeout(time_limit + TURN, giving_away).await.is_err() {
                 tracing::warn!(
                     "timed out moving slots; other members will take them over after this one exits"
                 );
@@ -464,7 +465,7 @@ impl Rebalancer {
         };
         let stays = |run: &Run| *run != self.run && !snapshot.table.leaving.contains(run);
         let staying = snapshot.living.iter().filter(|(run, _)| stays(run));
-        staying.map(|(_, one)| MemberId(one.member)).collect()
+        staying.map(|(_, live)| MemberId(live.member)).collect()
     }
 
     /// Marks this run as gone in the table, so that peer messages sent to it are repeated without waiting for its lease to
@@ -472,8 +473,8 @@ impl Rebalancer {
     pub async fn end(&self) {
         let has_left = |snapshot: ClusterSnapshot| snapshot.table.leaving.contains(&self.run);
         if self.snapshot().is_some_and(has_left) {
-            let ends = |table: &mut Table| _ = table.fenced.insert(self.run);
-            self.change(TURN, ends).await;
+            let mark_fenced = |table: &mut Table| _ = table.fenced.insert(self.run);
+            self.change(TURN, mark_fenced).await;
         }
     }
 
@@ -483,17 +484,18 @@ impl Rebalancer {
             time_limit,
             settled,
             busy,
-        } = &mut *self.giving.lock().await;
+        } = &mut *self.handover.lock().await;
         let snapshot = self
             .snapshot()
             .filter(|snapshot| settled.as_ref() != Some(snapshot))?;
         let mut misplaced = self.misplaced(&snapshot);
         misplaced.sort_by_key(|(slot, _)| busy.contains(slot));
         *settled = misplaced.is_empty().then(|| snapshot.clone());
-        let (stay, moving) = self.movable(&snapshot, misplaced, &self.own.lock().await.served);
-        if !stay.is_empty() {
+        let (kept_here, moving) =
+            self.possible_moves(&snapshot, misplaced, &self.local.lock().await.served);
+        if !kept_here.is_empty() {
             // Only the entry changes, between `KEEPERS` and the keeper's own run, so the slots need not close.
-            return Some(self.reassign(&stay, &Slots::new()).await);
+            return Some(self.reassign(&kept_here, &Slots::new()).await);
         }
         if moving.is_empty() {
             return None;
@@ -504,24 +506,24 @@ impl Rebalancer {
             .clone()
             .close(moving.clone(), *time_limit)
             .await;
-        let mut own = self.own.lock().await;
+        let mut local = self.local.lock().await;
         // Write even if no slot moves, because closed slots accept work again only at a new revision.
         while !self.reassign(&moving, &closed).await {}
-        own.served.retain(|slot| !moving.contains(slot));
-        own.seen = None;
-        drop(own);
-        // Wake `follow`, which reopens the slots that stayed here.
-        self.news[0].notify_one();
+        local.served.retain(|slot| !moving.contains(slot));
+        local.view_snapshot = None;
+        drop(local);
+        // `follow` reopens the slots that stayed here.
+        self.wake_follow.notify_one();
         *busy = &(&*busy | &moving) - &closed;
         let (slots, busy) = (closed.len(), moving.len() - closed.len());
         let ms = began.elapsed().as_millis() as u64;
         if closed.is_empty() {
             tracing::warn!(busy, ms, "slots are too busy to move; retrying later");
-            *time_limit = CLOSE_TIMEOUTS[1].min(*time_limit * 2);
+            *time_limit = CLOSE_TIMEOUT_MAX.min(*time_limit * 2);
             sleep(TURN).await;
         } else {
             tracing::info!(slots, busy, ms, "moved slots to other members");
-            *time_limit = CLOSE_TIMEOUTS[0];
+            *time_limit = CLOSE_TIMEOUT_MIN;
         }
         Some(!closed.is_empty())
     }
@@ -539,24 +541,24 @@ impl Rebalancer {
     /// This run's slots whose table entry should change, each with the desired entry.
     fn misplaced(&self, snapshot: &ClusterSnapshot) -> Vec<(Slot, Run)> {
         let candidates = snapshot.candidates();
-        let own = Slot::movable().filter(|slot| snapshot.home(*slot) == self.run);
-        let wanted = own.map(|slot| (slot, candidates.wanted(slot)));
-        let wrong = wanted.filter(|(slot, wanted)| *wanted != snapshot.table.entry(*slot));
-        wrong.collect()
+        let own_slots = Slot::movable().filter(|slot| snapshot.home(*slot) == self.run);
+        let wanted = own_slots.map(|slot| (slot, candidates.wanted(slot)));
+        let misplaced = wanted.filter(|(slot, wanted)| *wanted != snapshot.table.entry(*slot));
+        misplaced.collect()
     }
 
     /// Selects the changes that are possible now: the slots that stay here under a new entry, and one batch of slots that move.
-    fn movable(
+    fn possible_moves(
         &self,
         snapshot: &ClusterSnapshot,
         wanted: Vec<(Slot, Run)>,
         served: &Slots,
     ) -> (Slots, Slots) {
-        let (mut stay, mut moving) = (Slots::new(), Slots::new());
+        let (mut kept_here, mut moving) = (Slots::new(), Slots::new());
         for (slot, entry) in wanted.into_iter().filter(|(slot, _)| served.contains(slot)) {
             let is_same_kind = |other: &Slot| other.is_of_domains() == slot.is_of_domains();
             match self.target(snapshot, entry) {
-                Some(target) if target == self.run => _ = stay.insert(slot),
+                Some(target) if target == self.run => _ = kept_here.insert(slot),
                 Some(_)
                     if moving.len() < BATCH_SLOTS && moving.first().is_none_or(is_same_kind) =>
                 {
@@ -565,7 +567,7 @@ impl Rebalancer {
                 _ => {}
             }
         }
-        (stay, moving)
+        (kept_here, moving)
     }
 
     /// Writes the desired entries for these slots. Only closed slots get another home. Returns false if the write may have
@@ -575,7 +577,7 @@ impl Rebalancer {
             sleep(RETRY).await;
             return false;
         };
-        let may_go = |(slot, entry): &(Slot, Run)| {
+        let may_reassign = |(slot, entry): &(Slot, Run)| {
             let target = self.target(&snapshot, *entry);
             let is_allowed =
                 target.is_some_and(|target| closed.contains(slot) || target == self.run);
@@ -583,7 +585,7 @@ impl Rebalancer {
         };
         let candidates = snapshot.candidates();
         let wanted = slots.iter().map(|slot| (*slot, candidates.wanted(*slot)));
-        let wanted: Vec<_> = wanted.filter(may_go).collect();
+        let wanted: Vec<_> = wanted.filter(may_reassign).collect();
         for (slot, entry) in wanted {
             snapshot.table.homes[slot.index()] = entry;
         }

@@ -3,9 +3,6 @@
 //! Several members run the real [`crate::KeeperElection`], [`crate::Rebalancer`] and Raft store, with a simulated network, disks,
 //! clocks and database. `raft-store/tests/README.md` describes the simulated parts, and why a seed is reproducible.
 //!
-//! A *run* is one process of a member. The *keeper* is the run that does what a cluster does only once. A *slot* is a group of
-//! accounts and rooms that one run, its *home*, serves. *Fencing* makes the database refuse a dead run.
-//!
 //! `SEEDS=n FIRST=k SCENARIO=name cargo test -p eider-cluster --lib simulation` runs n seeds of each scenario, or of one.
 //!
 //! These invariants are checked continuously: only one run can write to a slot; there is only one keeper, the one in the record;

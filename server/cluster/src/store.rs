@@ -228,7 +228,7 @@ impl Opened {
         report: impl Fn(String),
     ) -> Result<Incarnation, Error> {
         let (store, members) = (&self.store, &self.members);
-        let mut known = Vec::new();
+        let mut last_unreachable = Vec::new();
         loop {
             match store.ready(Instant::now() + READY_POLL_INTERVAL).await {
                 Ok(incarnation) => return Ok(incarnation),
@@ -239,19 +239,19 @@ impl Opened {
                     }
                     let waiting = belonging.waiting;
                     let what = waiting.map_or("other members".to_owned(), |waiting| waiting.what);
-                    let unreached = unreached(members).await;
-                    if !unreached.is_empty() && unreached != known {
+                    let addresses = unreachable_members(members).await;
+                    if !addresses.is_empty() && addresses != last_unreachable {
                         tracing::warn!(
                             "this member cannot reach {}; check that those members are running and that the firewall \
                              allows the cluster port",
-                            unreached.join(", ")
+                            addresses.join(", ")
                         );
                     }
-                    known.clone_from(&unreached);
-                    report(if unreached.is_empty() {
+                    last_unreachable.clone_from(&addresses);
+                    report(if addresses.is_empty() {
                         format!("waiting for {what}")
                     } else {
-                        format!("waiting for {what}; cannot reach {}", unreached.join(", "))
+                        format!("waiting for {what}; cannot reach {}", addresses.join(", "))
                     });
                 }
                 Err(raft_store::Error::OtherCluster(other)) => {
@@ -434,16 +434,16 @@ fn discoveries(cluster: &Cluster, members: Arc<Members>) -> Result<Vec<Box<dyn D
 }
 
 /// The recently announced addresses of members that do not accept a connection from this one.
-async fn unreached(members: &Members) -> Vec<String> {
+async fn unreachable_members(members: &Members) -> Vec<String> {
     let probe = async |address: String| {
         let reached = timeout(CONNECT_TIMEOUT, TcpStream::connect(&address)).await;
         (!matches!(reached, Ok(Ok(_)))).then_some(address)
     };
     let addresses = members.addresses().await.unwrap_or_default();
-    let mut unreached: Vec<_> = join_all(addresses.into_iter().map(probe)).await;
+    let mut unreachable: Vec<_> = join_all(addresses.into_iter().map(probe)).await;
     // Sorted, because the caller logs the list only when it changes.
-    unreached.sort_unstable();
-    unreached.into_iter().flatten().collect()
+    unreachable.sort_unstable();
+    unreachable.into_iter().flatten().collect()
 }
 
 /// Writes this member's address to the database periodically.
@@ -483,7 +483,7 @@ impl Discovery for DatabaseDiscovery {
 /// The cluster's founding record, stored as a row in the shared database.
 pub struct Record(pub Arc<Members>);
 
-fn failed(error: eider_storage::Error) -> RecordError {
+fn record_error(error: eider_storage::Error) -> RecordError {
     match error {
         eider_storage::Error::Unknown(what) => RecordError::Unknown(what),
         other => RecordError::Unavailable(other.to_string()),
@@ -501,14 +501,14 @@ impl FoundingRecord for Record {
     fn read(&self) -> BoxFuture<'_, Result<Option<Founding>, RecordError>> {
         Box::pin(async {
             let read = self.0.founding().await;
-            read.map(|row| row.map(founding)).map_err(failed)
+            read.map(|row| row.map(founding)).map_err(record_error)
         })
     }
 
     fn create(&self, new: Founding) -> BoxFuture<'_, Result<Created, RecordError>> {
         Box::pin(async move {
             let found = self.0.found(new.uuid.0, new.founder.0).await;
-            Ok(match found.map_err(failed)? {
+            Ok(match found.map_err(record_error)? {
                 Founded::Created => Created::Yes,
                 Founded::Exists(uuid, founder) => Created::Exists(founding((uuid, founder))),
             })
@@ -518,7 +518,7 @@ impl FoundingRecord for Record {
     fn replace(&self, old: ClusterId, new: Founding) -> BoxFuture<'_, Result<bool, RecordError>> {
         Box::pin(async move {
             let replaced = self.0.refound(old.0, new.uuid.0, new.founder.0).await;
-            replaced.map_err(failed)
+            replaced.map_err(record_error)
         })
     }
 }

@@ -35,13 +35,13 @@ pub enum Ending {
 #[derive(Default)]
 struct State {
     /// Received bytes. They are copied, because even a small slice of a frame would keep the whole receive buffer alive.
-    arrived: BytesMut,
-    /// Set after the peer's [`WireEnd::give_back`]: the number of bytes in `arrived` that are still meant for the client.
-    back: Option<usize>,
+    received: BytesMut,
+    /// Set after the peer's [`WireEnd::give_back`]: the number of bytes in `received` that are still meant for the client.
+    bytes_before_give_back: Option<usize>,
     /// The peer sends nothing after what has arrived.
-    closed: bool,
+    peer_closed: bool,
     /// The peer's end is gone, so nothing more can be sent.
-    gone: bool,
+    peer_gone: bool,
     /// Bytes that may still be sent.
     credit: usize,
     /// Bytes that were passed on, and whose credit has not been returned yet.
@@ -67,10 +67,10 @@ pub struct Wire {
 impl State {
     /// Polls for the other end to finish. Call it only when no received bytes are left.
     fn poll_ending(&mut self, cx: &mut Context<'_>) -> Poll<Ending> {
-        if self.closed {
+        if self.peer_closed {
             return Poll::Ready(Ending::Closed);
         }
-        if self.gone {
+        if self.peer_gone {
             return Poll::Ready(Ending::Broken);
         }
         self.reader = Some(cx.waker().clone());
@@ -93,25 +93,25 @@ impl Wire {
     }
 
     /// Buffers received bytes. Returns false if the peer has exceeded its window.
-    pub fn arrived(&self, bytes: &[u8]) -> bool {
+    pub fn on_bytes(&self, bytes: &[u8]) -> bool {
         let mut state = self.state.lock();
-        if state.arrived.len() + state.credit_to_return + bytes.len() > WINDOW_BYTES {
+        if state.received.len() + state.credit_to_return + bytes.len() > WINDOW_BYTES {
             return false;
         }
-        state.arrived.extend_from_slice(bytes);
+        state.received.extend_from_slice(bytes);
         wake(&mut state.reader);
         true
     }
 
     /// Adds the credit for bytes that the peer has passed on.
-    pub fn credited(&self, bytes: usize) {
+    pub fn on_credit(&self, bytes: usize) {
         let mut state = self.state.lock();
         state.credit = (state.credit + bytes).min(WINDOW_BYTES);
         wake(&mut state.writer);
     }
 
     /// Records whether the peer has stopped waiting for flushes.
-    pub fn relaxed(&self, relaxed: bool) {
+    pub fn set_peer_relaxed(&self, relaxed: bool) {
         let mut state = self.state.lock();
         state.peer_relaxed = relaxed;
         self.return_credit(&mut state);
@@ -128,18 +128,18 @@ impl Wire {
     }
 
     /// Records that the peer has called [`WireEnd::give_back`], so the bytes that arrive from now on are not for the client.
-    pub fn given_back(&self) {
+    pub fn on_give_back(&self) {
         let mut state = self.state.lock();
-        state.back = Some(state.arrived.len());
+        state.bytes_before_give_back = Some(state.received.len());
         wake(&mut state.reader);
     }
 
     /// Records that the other end has finished.
-    pub fn ended(&self, how: Ending) {
+    pub fn on_end(&self, how: Ending) {
         let mut state = self.state.lock();
         match how {
-            Ending::Closed => state.closed = true,
-            Ending::Broken => state.gone = true,
+            Ending::Closed => state.peer_closed = true,
+            Ending::Broken => state.peer_gone = true,
         }
         wake(&mut state.reader);
         wake(&mut state.writer);
@@ -180,16 +180,16 @@ impl WireEnd {
     /// Takes the received bytes without returning their credit.
     pub fn poll_take(&self, cx: &mut Context<'_>) -> Poll<TakeOutcome> {
         let mut state = self.0.state.lock();
-        match state.back.take() {
+        match state.bytes_before_give_back.take() {
             Some(0) => return Poll::Ready(TakeOutcome::Back),
             Some(before) => {
-                state.back = Some(0);
-                return Poll::Ready(TakeOutcome::Bytes(state.arrived.split_to(before)));
+                state.bytes_before_give_back = Some(0);
+                return Poll::Ready(TakeOutcome::Bytes(state.received.split_to(before)));
             }
             None => {}
         }
-        if !state.arrived.is_empty() {
-            return Poll::Ready(TakeOutcome::Bytes(std::mem::take(&mut state.arrived)));
+        if !state.received.is_empty() {
+            return Poll::Ready(TakeOutcome::Bytes(std::mem::take(&mut state.received)));
         }
         state.poll_ending(cx).map(TakeOutcome::End)
     }
@@ -197,7 +197,7 @@ impl WireEnd {
     /// Ready once the other end is gone.
     pub fn poll_broken(&self, cx: &mut Context<'_>) -> Poll<()> {
         let mut state = self.0.state.lock();
-        if state.gone {
+        if state.peer_gone {
             return Poll::Ready(());
         }
         state.reader = Some(cx.waker().clone());
@@ -241,7 +241,7 @@ impl WireEnd {
     /// The number of bytes that may be sent now. Pending while there is no credit.
     pub fn poll_credit(&self, cx: &mut Context<'_>) -> Poll<io::Result<usize>> {
         let mut state = self.0.state.lock();
-        if state.gone || state.write_closed {
+        if state.peer_gone || state.write_closed {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
         if state.credit == 0 {
@@ -279,8 +279,8 @@ impl WireEnd {
 
 impl Drop for WireEnd {
     fn drop(&mut self) {
-        let gone = self.0.state.lock().gone;
-        self.0.send_queue.forget(self.0.id, !gone);
+        let peer_gone = self.0.state.lock().peer_gone;
+        self.0.send_queue.forget(self.0.id, !peer_gone);
     }
 }
 
@@ -309,18 +309,18 @@ impl AsyncRead for WireEnd {
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let mut state = self.0.state.lock();
-        if state.arrived.is_empty() {
+        if state.received.is_empty() {
             return state.poll_ending(cx).map(|ending| match ending {
                 Ending::Closed => Ok(()),
                 Ending::Broken => Err(io::ErrorKind::ConnectionReset.into()),
             });
         }
-        let taken = state.arrived.len().min(buf.remaining());
-        buf.put_slice(&state.arrived[..taken]);
-        state.arrived.advance(taken);
-        if state.arrived.is_empty() {
+        let taken = state.received.len().min(buf.remaining());
+        buf.put_slice(&state.received[..taken]);
+        state.received.advance(taken);
+        if state.received.is_empty() {
             // Free the buffer, so that an idle wire uses no memory for it.
-            state.arrived = BytesMut::new();
+            state.received = BytesMut::new();
         }
         state.credit_to_return += taken;
         self.0.return_credit(&mut state);
@@ -344,7 +344,7 @@ impl AsyncWrite for WireEnd {
     /// reached the client's socket. After [`WireEnd::relax`] it is ready at once.
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let mut state = self.0.state.lock();
-        if state.gone {
+        if state.peer_gone {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
         if state.corked {

@@ -1,7 +1,7 @@
 //! Keeps a link to the running process (*run*) of every other cluster member, and reconnects it when its connection breaks. A
 //! link carries many byte streams, called *wires*.
 //!
-//! `links` holds the links that are connected now, `linked` the live runs that have ever had one, and `unlinked` those that
+//! `links` holds the links that are connected now, `ever_linked` the live runs that have had one, and `unlinked` those that
 //! have none now.
 
 use std::collections::BTreeMap;
@@ -73,7 +73,7 @@ impl KeeperElection {
                     });
                 }
             }
-            self.changed();
+            self.wake_rebalancer();
         }
     }
 
@@ -103,7 +103,7 @@ impl KeeperElection {
             () = self.carry(member, run, home) => {}
         }
         self.unlink(member, run);
-        self.linked.lock().remove(&run);
+        self.ever_linked.lock().remove(&run);
         self.unlinked.lock().remove(&run);
         self.database_silence.lock().remove(&run);
     }
@@ -119,7 +119,7 @@ impl KeeperElection {
             let mut channel = tokio::select! {
                 biased;
                 channel = &mut connecting => channel,
-                () = self.is_given_up(run), if previous.is_some() => {
+                () = self.wait_until_given_up(run), if previous.is_some() => {
                     previous = None;
                     connecting.await
                 }
@@ -128,12 +128,12 @@ impl KeeperElection {
                 Some(previous) => previous.handshake(&mut channel, number).await,
                 None => Carrier::new(run, number, opened.clone()),
             };
-            self.linked.lock().insert(run);
+            self.ever_linked.lock().insert(run);
             self.unlinked.lock().remove(&run);
             let link = carrier.link().clone();
             self.links
                 .send_modify(|links| drop(links.insert(member, link)));
-            self.changed();
+            self.wake_rebalancer();
             let carrier = run_on(&runtime, carrier, channel).await;
             self.unlink(member, run);
             previous = Some(carrier).filter(Carrier::can_resume);
@@ -158,7 +158,7 @@ impl KeeperElection {
     }
 
     /// Completes when wires should stop waiting for a new connection to this run.
-    async fn is_given_up(&self, run: Incarnation) {
+    async fn wait_until_given_up(&self, run: Incarnation) {
         let ended = async {
             while !self.has_ended(run).await {
                 sleep(RETRY / 2).await;
@@ -172,7 +172,7 @@ impl KeeperElection {
             let is_same_run = links.get(&member).is_some_and(|link| link.peer == run);
             is_same_run && links.remove(&member).is_some()
         });
-        self.changed();
+        self.wake_rebalancer();
     }
 }
 

@@ -1,7 +1,5 @@
 //! Detects that a run (a member's process) has failed, *fences* it so that the database refuses its writes, and takes over as the
 //! keeper.
-//!
-//! The *keeper* is the one member that runs the cluster's singleton services.
 
 use std::time::Duration;
 
@@ -49,7 +47,7 @@ pub(super) struct Silence {
     /// The start of the run's silence on the database. A healthy run that serves slots pings the database every second.
     since: Instant,
     /// The time since which the run has had no database connection.
-    gone: Option<Instant>,
+    disconnected_at: Option<Instant>,
 }
 
 impl KeeperElection {
@@ -63,14 +61,14 @@ impl KeeperElection {
     /// that its database connections are gone too. A run that is merely cut off from both cannot serve either. A machine that
     /// vanishes without closing its connections is detected by its lease.
     pub(crate) async fn has_ended(&self, run: Incarnation) -> bool {
-        if !self.linked.lock().contains(&run) {
+        if !self.ever_linked.lock().contains(&run) {
             return false;
         }
-        let gone = self
+        let disconnected_at = self
             .database_silence(run)
             .await
-            .and_then(|silence| silence.gone);
-        gone.is_some_and(|gone| gone.elapsed() >= RECONNECT_GRACE)
+            .and_then(|silence| silence.disconnected_at);
+        disconnected_at.is_some_and(|at| at.elapsed() >= RECONNECT_GRACE)
     }
 
     /// Queries the database about a run, and combines the result with earlier ones. `None` if the database does not answer.
@@ -79,20 +77,26 @@ impl KeeperElection {
         let now = Instant::now();
         let mut silences = self.database_silence.lock();
         let before = silences.get(&run).copied();
-        let (since, gone) = match queried {
+        let (since, disconnected_at) = match queried {
             Ok(Ok(Some(silence))) => (now.checked_sub(silence).unwrap_or(now), None),
             // A run that is cut off keeps its connections until they time out, so its silence began earlier.
             Ok(Ok(None)) => (
                 before.map_or(now, |before| before.since),
-                before.and_then(|before| before.gone).or(Some(now)),
+                before
+                    .and_then(|before| before.disconnected_at)
+                    .or(Some(now)),
             ),
             _ => {
                 silences.remove(&run);
                 return None;
             }
         };
-        silences.insert(run, Silence { since, gone });
-        Some(Silence { since, gone })
+        let silence = Silence {
+            since,
+            disconnected_at,
+        };
+        silences.insert(run, silence);
+        Some(silence)
     }
 
     /// Makes the database refuse a run permanently.
@@ -108,7 +112,7 @@ impl KeeperElection {
     }
 
     /// Fences the previous keeper and takes its place. Returns whether this run is now the keeper.
-    pub(super) async fn take(&self, record: Option<Record>, revision: Revision) -> bool {
+    pub(super) async fn take_over(&self, record: Option<Record>, revision: Revision) -> bool {
         let deadline = Instant::now() + STORE_TIMEOUT;
         // The local copy of the record may be stale, and a live keeper must not be fenced.
         if self.store.read_barrier(deadline).await.is_err()
@@ -135,7 +139,7 @@ impl KeeperElection {
             None => Expect::Absent,
         };
         let own = Record {
-            run: self.own,
+            run: self.own_run,
             state: State::Serves,
         };
         match self

@@ -50,26 +50,26 @@ impl ResumeState {
 /// Owns a link, and moves its frames over one connection at a time. Dropping it closes the link and breaks all wires.
 pub struct Carrier {
     link: Arc<Link>,
-    waiting: mpsc::UnboundedReceiver<Queued>,
+    outgoing: mpsc::UnboundedReceiver<Queued>,
     opened: Opened,
     /// Distinguishes this link from earlier ones to the same run. Starts at 1.
     number: u64,
     state: Mutex<ResumeState>,
     /// The hello has already been sent on the next connection.
-    has_greeted: bool,
+    has_sent_hello: bool,
 }
 
 impl Carrier {
     /// Creates a new link to the run `peer`.
     pub fn new(peer: Incarnation, number: u64, opened: Opened) -> Carrier {
-        let (link, waiting) = Link::new(peer);
+        let (link, outgoing) = Link::new(peer);
         Carrier {
             link: Arc::new(link),
-            waiting,
+            outgoing,
             opened,
             number,
             state: Mutex::default(),
-            has_greeted: false,
+            has_sent_hello: false,
         }
     }
 
@@ -91,7 +91,7 @@ impl Carrier {
             (state.peer.unwrap_or_default(), state.received)
         };
         let own = self.number;
-        self.has_greeted = true;
+        self.has_sent_hello = true;
         let hello = ControlFrame::Hello {
             own,
             peer,
@@ -124,7 +124,7 @@ impl Carrier {
     /// Carries frames until the connection closes.
     pub async fn run(&mut self, channel: Channel) {
         let Channel { sender, receiver } = channel;
-        if !std::mem::take(&mut self.has_greeted) {
+        if !std::mem::take(&mut self.has_sent_hello) {
             let (own, peer, received) = (self.number, 0, 0);
             let _ = sender
                 .send(
@@ -140,10 +140,10 @@ impl Carrier {
         let connection = Connection {
             link: &self.link,
             state: &self.state,
-            to: &sender,
+            sender: &sender,
         };
         tokio::select! {
-            _ = connection.write(&mut self.waiting) => {}
+            _ = connection.write(&mut self.outgoing) => {}
             () = connection.read(receiver, &self.opened) => {}
         }
     }
@@ -152,7 +152,7 @@ impl Carrier {
 impl Drop for Carrier {
     fn drop(&mut self) {
         // Close the queue first, so that a wire opened from now on sees that the link is gone.
-        self.waiting.close();
+        self.outgoing.close();
         self.link.send_queue.lose_all();
     }
 }
@@ -161,24 +161,24 @@ impl Drop for Carrier {
 struct Connection<'a> {
     link: &'a Link,
     state: &'a Mutex<ResumeState>,
-    to: &'a ChannelSender,
+    sender: &'a ChannelSender,
 }
 
 impl Connection<'_> {
     /// Resends the unconfirmed frames, and then sends new ones as they are queued.
-    async fn write(&self, waiting: &mut mpsc::UnboundedReceiver<Queued>) -> Result<(), SendError> {
+    async fn write(&self, outgoing: &mut mpsc::UnboundedReceiver<Queued>) -> Result<(), SendError> {
         let mut bytes = BytesMut::new();
         let to_resend = self.state.lock().unconfirmed_frames.clone();
         for frame in to_resend {
             frame.encode(&mut bytes);
-            self.to.send(&bytes).await?;
+            self.sender.send(&bytes).await?;
         }
         let mut pace = Pace::default();
         loop {
             // `try_recv` is exempt from tokio's budget, which would allow only 128 frames for each turn of all sessions.
-            let queued = match waiting.try_recv() {
+            let queued = match outgoing.try_recv() {
                 Ok(queued) => Some(queued),
-                Err(_) => self.flush_and_wait(&mut pace, waiting).await,
+                Err(_) => self.flush_and_wait(&mut pace, outgoing).await,
             };
             match queued {
                 None => return Ok(()),
@@ -199,12 +199,12 @@ impl Connection<'_> {
     async fn flush_and_wait(
         &self,
         pace: &mut Pace,
-        waiting: &mut mpsc::UnboundedReceiver<Queued>,
+        outgoing: &mut mpsc::UnboundedReceiver<Queued>,
     ) -> Option<Queued> {
         match pace.due(Instant::now()) {
-            FlushTime::Nothing => return waiting.recv().await,
+            FlushTime::Nothing => return outgoing.recv().await,
             FlushTime::At(deadline) => {
-                if let Ok(queued) = timeout_at(deadline, waiting.recv()).await {
+                if let Ok(queued) = timeout_at(deadline, outgoing.recv()).await {
                     return queued;
                 }
             }
@@ -212,15 +212,15 @@ impl Connection<'_> {
                 // Let the other ready tasks add their frames, so that all share one write.
                 if pace.may_yield() {
                     tokio::task::yield_now().await;
-                    if let Ok(queued) = waiting.try_recv() {
+                    if let Ok(queued) = outgoing.try_recv() {
                         return Some(queued);
                     }
                 }
             }
         }
-        self.to.flush();
+        self.sender.flush();
         pace.flushed(Instant::now());
-        waiting.recv().await
+        outgoing.recv().await
     }
 
     /// Queues a frame on the connection, and keeps it for resending until the peer confirms it.
@@ -228,7 +228,7 @@ impl Connection<'_> {
         frame.encode(bytes);
         let id = frame.id();
         self.state.lock().unconfirmed_frames.push_back(frame);
-        match self.to.queue(bytes).await {
+        match self.sender.queue(bytes).await {
             // A problem caused by one client must break only that client's wire.
             Err(SendError::TooLarge { .. }) => {
                 tracing::error!("closing a stream to a member: a frame is too large");
@@ -241,22 +241,24 @@ impl Connection<'_> {
     }
 
     /// Passes received frames to their wires and confirms them, until the connection closes.
-    async fn read(&self, mut from: ChannelReceiver, opened: &Opened) {
-        let mut unconfirmed = 0;
-        while let Ok(bytes) = from.receive().await {
+    async fn read(&self, mut receiver: ChannelReceiver, opened: &Opened) {
+        let mut unconfirmed_bytes = 0;
+        while let Ok(bytes) = receiver.receive().await {
             if let Some(control) = ControlFrame::decode(&bytes) {
                 self.handle_control(control);
                 continue;
             }
-            unconfirmed += FRAME_BYTES + bytes.len();
+            unconfirmed_bytes += FRAME_BYTES + bytes.len();
             // The reader must not block. If there is no room for the confirmation, it is retried after the next frame.
-            if let Some(received) = self.count().filter(|_| unconfirmed >= CONFIRM_BYTES)
+            if let Some(received) = self
+                .count_received()
+                .filter(|_| unconfirmed_bytes >= CONFIRM_BYTES)
                 && self
-                    .to
+                    .sender
                     .try_send(&ControlFrame::Received(received).encode())
                     .is_ok()
             {
-                unconfirmed = 0;
+                unconfirmed_bytes = 0;
             }
             if let Some(frame) = Frame::decode(bytes) {
                 arrived(frame, &self.link.send_queue, &**opened);
@@ -275,7 +277,7 @@ impl Connection<'_> {
     }
 
     /// Counts a received frame. Returns the total if the peer expects confirmations.
-    fn count(&self) -> Option<u64> {
+    fn count_received(&self) -> Option<u64> {
         let mut state = self.state.lock();
         state.received += 1;
         state.peer.map(|_| state.received)

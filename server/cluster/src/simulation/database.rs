@@ -3,8 +3,6 @@
 //!
 //! It behaves as `server/storage/src/postgres/fence.rs` describes, with a random delay before each step. It reports a violation
 //! as soon as two runs can write to the same slot or act as the keeper.
-//!
-//! The *keeper* is the one member that runs the cluster's singleton services.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -59,7 +57,7 @@ struct State {
     /// Whether the database is unreachable for all members.
     is_down: bool,
     /// The members that cannot reach the database.
-    cut: BTreeSet<MemberIndex>,
+    cut_off: BTreeSet<MemberIndex>,
     /// The maximum network delay.
     max_delay_ms: u64,
 }
@@ -87,7 +85,7 @@ impl Database {
     async fn network_delay(&self, from: MemberIndex) -> Result<(), Error> {
         let reaches = || {
             let state = self.0.state.lock();
-            !state.is_down && !state.cut.contains(&from)
+            !state.is_down && !state.cut_off.contains(&from)
         };
         let max_delay_ms = self.0.state.lock().max_delay_ms;
         sleep(Duration::from_millis(
@@ -140,8 +138,8 @@ impl Database {
     /// Records that a run starts as the keeper. Reports a violation if an earlier keeper can still write.
     pub async fn become_keeper(&self, from: MemberIndex, run: u64) -> Result<(), Error> {
         let claim = |state: &mut State| {
-            let mut before = state.keepers.iter().filter(|keeper| **keeper != run);
-            if let Some(keeper) = before.find(|keeper| state.can_write(**keeper)) {
+            let mut earlier = state.keepers.iter().filter(|keeper| **keeper != run);
+            if let Some(keeper) = earlier.find(|keeper| state.can_write(**keeper)) {
                 let what = format!("run {run} begins while run {keeper} can still write");
                 self.0.trace.violated(what);
             }
@@ -155,14 +153,16 @@ impl Database {
     pub async fn open(&self, from: MemberIndex, run: u64, slots: &Slots) -> Result<(), Error> {
         let open = |state: &mut State| {
             for slot in slots {
-                let before = std::mem::replace(&mut state.holders[slot.index()], run);
-                if before != NOBODY && before != run && state.can_write(before) {
-                    let what = format!("run {run} opens {slot:?}, which run {before} still serves");
+                let previous_home = std::mem::replace(&mut state.holders[slot.index()], run);
+                if previous_home != NOBODY && previous_home != run && state.can_write(previous_home)
+                {
+                    let what =
+                        format!("run {run} opens {slot:?}, which run {previous_home} still serves");
                     return self.0.trace.violated(what);
                 }
                 let successor = state
                     .successors
-                    .get(&before)
+                    .get(&previous_home)
                     .map(|successors| successors[slot.index()]);
                 if let Some(successor) =
                     successor.filter(|successor| *successor != run && *slot < Slot::KEEPER)
@@ -277,12 +277,12 @@ impl Database {
 
     /// Cuts a member off from the database. Its connections are closed after the keepalive time.
     pub fn cut(&self, number: MemberIndex) {
-        self.0.state.lock().cut.insert(number);
+        self.0.state.lock().cut_off.insert(number);
         let database = self.clone();
         tokio::spawn(async move {
             sleep(KEEPALIVE).await;
             let mut state = database.0.state.lock();
-            if state.cut.contains(&number) {
+            if state.cut_off.contains(&number) {
                 state.connections.retain(|_, (owner, _)| *owner != number);
             }
         });
@@ -290,7 +290,7 @@ impl Database {
 
     /// Restores a member's access to the database.
     pub fn heal(&self, number: MemberIndex) {
-        self.0.state.lock().cut.remove(&number);
+        self.0.state.lock().cut_off.remove(&number);
     }
 
     /// The runs that have become the keeper, in order.

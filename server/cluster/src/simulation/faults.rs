@@ -1,6 +1,4 @@
 //! The faults that the simulation injects into a member, the network or the database, each for a seeded random time.
-//!
-//! The *keeper* is the one member that runs the cluster's singleton services.
 
 use std::time::Duration;
 

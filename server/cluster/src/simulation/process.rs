@@ -1,8 +1,5 @@
 //! A simulated member process: the real Raft store, [`KeeperElection`] and [`Rebalancer`], started and stopped in the same order
 //! as in `src/member.rs`.
-//!
-//! A *run* is one process of a member. The *keeper* is the run that does what a cluster does only once. A *slot* is a group of
-//! accounts and rooms that one run, its *home*, serves. *Fencing* makes the database refuse a dead run.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,8 +1,5 @@
 //! The simulated world: the members, one network and one database, and the checks of the invariants. Each member has its own disk
 //! and clock, and a `Gate` that can pause or kill its tasks.
-//!
-//! A *run* is one process of a member. The *keeper* is the run that does what a cluster does only once. A *slot* is a group of
-//! accounts and rooms that one run, its *home*, serves. *Fencing* makes the database refuse a dead run.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -322,9 +319,10 @@ impl World {
         let processes: Vec<_> = self.processes().into_iter().flatten().collect();
         let share = |run| holders.iter().filter(|holder| **holder == run).count();
         let is_even = |run| share(run).abs_diff(even) * 100 <= even * 15;
-        processes.iter().all(|one| one.sees_homes(&holders))
-            && processes.iter().map(|one| share(one.run)).sum::<usize>() == holders.len()
-            && (!self.spreads || processes.iter().all(|one| is_even(one.run)))
+        let shares = processes.iter().map(|process| share(process.run));
+        processes.iter().all(|process| process.sees_homes(&holders))
+            && shares.sum::<usize>() == holders.len()
+            && (!self.spreads || processes.iter().all(|process| is_even(process.run)))
     }
 
     /// Waits until `holds`, and returns how long that took. Returns `None` after `limit` or a violation.
