@@ -190,6 +190,7 @@ mod tests {
                 same_connection(balancing, [&one, &other], is_source)
             })
         };
+        // Whether two resources of one account, and two accounts, always share a connection: [as senders, as recipients].
         for (balancing, resources, people) in [
             (Balancing::Random, [true, true], [false, false]),
             (Balancing::Local, [true, true], [false, false]),

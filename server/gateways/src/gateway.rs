@@ -48,27 +48,34 @@ pub struct Line {
     pub to: String,
     route: Route,
     pub queue: Queue,
-    /// The key of the connection that has unconfirmed stanzas from this line, and their number.
-    held: Mutex<(u64, usize)>,
+    unconfirmed: Mutex<Unconfirmed>,
+}
+
+/// How many of a line's stanzas are unconfirmed, and the key of the connection that wrote them.
+#[derive(Default)]
+struct Unconfirmed {
+    connection: u64,
+    count: usize,
 }
 
 impl Line {
     /// The next stanza for a connection. Returns `None` while another connection has unconfirmed stanzas from this line.
     pub fn take(&self, connection: u64) -> Option<QueuedStanza> {
-        let mut held = self.held.lock();
-        if held.1 > 0 && held.0 != connection {
+        let mut unconfirmed = self.unconfirmed.lock();
+        if unconfirmed.count > 0 && unconfirmed.connection != connection {
             return None;
         }
-        let waiting = self.queue.take()?;
-        *held = (connection, held.1 + 1);
-        Some(waiting)
+        let queued = self.queue.take()?;
+        unconfirmed.connection = connection;
+        unconfirmed.count += 1;
+        Some(queued)
     }
 
     /// Releases stanzas that were confirmed or requeued. Returns whether another connection may now take from this line.
     fn release(&self, stanzas: usize) -> bool {
-        let mut held = self.held.lock();
-        held.1 -= stanzas;
-        held.1 == 0
+        let mut unconfirmed = self.unconfirmed.lock();
+        unconfirmed.count -= stanzas;
+        unconfirmed.count == 0
     }
 }
 
@@ -76,7 +83,7 @@ impl Line {
 pub struct Written {
     /// The line that it came from.
     pub line: Arc<Line>,
-    pub waiting: QueuedStanza,
+    pub queued: QueuedStanza,
 }
 
 /// An authenticated connection of the component.
@@ -96,7 +103,7 @@ pub struct Connection {
     /// Notified when the ping is answered.
     pub answered: Notify,
     ended: CancellationToken,
-    why: Mutex<Option<StreamError>>,
+    close_error: Mutex<Option<StreamError>>,
 }
 
 impl Connection {
@@ -106,14 +113,14 @@ impl Connection {
 
     /// Tells the connection to close with this stream error.
     pub fn end(&self, why: StreamError) {
-        self.why.lock().get_or_insert(why);
+        self.close_error.lock().get_or_insert(why);
         self.ended.cancel();
     }
 
     /// Waits until the connection must close, and returns the reason.
     pub async fn ended(&self) -> StreamError {
         self.ended.cancelled().await;
-        let why = self.why.lock().clone();
+        let why = self.close_error.lock().clone();
         why.expect("said before")
     }
 }
@@ -220,7 +227,7 @@ impl Gateway {
     }
 
     /// Registers a connection. If it replaces another, that one is closed with `replaced`.
-    pub fn enter(
+    pub fn add_connection(
         &self,
         component: &ExternalComponent,
         peer: SocketAddr,
@@ -257,7 +264,7 @@ impl Gateway {
             first_stanza: Notify::new(),
             answered: Notify::new(),
             ended: CancellationToken::new(),
-            why: Mutex::default(),
+            close_error: Mutex::default(),
         });
         inner.next_key += 1;
         inner.connections.push(connection.clone());
@@ -266,14 +273,14 @@ impl Gateway {
     }
 
     /// Removes a connection, and requeues its unconfirmed stanzas for the new owners of its shares.
-    pub fn leave(
+    pub fn remove_connection(
         &self,
         connection: &Connection,
         unconfirmed: impl DoubleEndedIterator<Item = Written>,
     ) {
         let mut inner = self.inner.lock();
-        for Written { line, waiting } in unconfirmed.rev() {
-            line.queue.put_back(std::iter::once(waiting));
+        for Written { line, queued } in unconfirmed.rev() {
+            line.queue.put_back(std::iter::once(queued));
             line.release(1);
         }
         let before = inner.connections.len();
@@ -292,8 +299,8 @@ impl Gateway {
 
     /// Removes a stanza from its queue, because the component has confirmed it.
     pub fn confirm(&self, written: &Written) {
-        let Written { line, waiting } = written;
-        line.queue.done(waiting);
+        let Written { line, queued } = written;
+        line.queue.done(queued);
         if line.release(1) {
             let inner = self.inner.lock();
             if inner.connections.len() > 1 {
@@ -366,8 +373,8 @@ impl Gateway {
 
 impl Line {
     /// Whether a stanza read from the outbox belongs here.
-    pub fn has(&self, component: &ExternalComponent, waiting: &QueuedStanza) -> bool {
-        let stanza = &waiting.outbound.stanza;
+    pub fn has(&self, component: &ExternalComponent, queued: &QueuedStanza) -> bool {
+        let stanza = &queued.outbound.stanza;
         let addresses = stanza.from().zip(stanza.to());
         addresses.is_some_and(|(from, to)| {
             Route::Share(balance::share(component, from, to)) == self.route
@@ -391,7 +398,7 @@ impl Inner {
                 to,
                 route,
                 queue: Queue::new(all_bytes.clone()),
-                held: Mutex::default(),
+                unconfirmed: Mutex::default(),
             })
         }))
     }

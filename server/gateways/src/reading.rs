@@ -45,17 +45,17 @@ impl<'a> Reading<'a> {
 
     /// Applies reloaded names, secret and traffic class to the open stream.
     fn reconfigure(&mut self, config: &Config) -> Result<(), StreamEnd> {
-        let now = config.component(&self.component.name);
-        let now = now.filter(|now| now.name == self.component.name);
-        let now = now.ok_or(StreamCondition::HostGone)?;
-        if now.secret != self.component.secret {
+        let component = config.component(&self.component.name);
+        let component = component.filter(|component| component.name == self.component.name);
+        let component = component.ok_or(StreamCondition::HostGone)?;
+        if component.secret != self.component.secret {
             let text = "the component's secret has changed";
             return Err(StreamError::with_text(StreamCondition::NotAuthorized, text).into());
         }
-        let class = now.class.as_deref().unwrap_or(COMPONENTS);
+        let class = component.class.as_deref().unwrap_or(COMPONENTS);
         self.intake
             .set_class(self.shared.parts.policy.named_class(class));
-        self.component = now.clone();
+        self.component = component.clone();
         Ok(())
     }
 
@@ -69,23 +69,23 @@ impl<'a> Reading<'a> {
         reader.skips_oversized = true;
         loop {
             let now = Instant::now();
-            let (reads, paused) = (self.intake.has_room(now), self.intake.paused_until());
+            let (may_read, paused_until) = (self.intake.has_room(now), self.intake.paused_until());
             tokio::select! {
                 biased;
                 Ok(()) = config.changed() => {
-                    let now = config.borrow_and_update().clone();
-                    if let Err(end) = self.reconfigure(&now) {
+                    let reloaded = config.borrow_and_update().clone();
+                    if let Err(end) = self.reconfigure(&reloaded) {
                         return end;
                     }
                 }
                 () = self.intake.lanes.next() => {}
-                received = reader.received(), if reads => {
+                received = reader.received(), if may_read => {
                     let bytes = std::mem::take(&mut reader.bytes);
                     if let Err(end) = received.and_then(|received| self.on_read(received, bytes)) {
                         return end;
                     }
                 }
-                () = sleep_until(paused.unwrap_or(now)), if paused.is_some() => {}
+                () = sleep_until(paused_until.unwrap_or(now)), if paused_until.is_some() => {}
             }
         }
     }

@@ -201,7 +201,7 @@ async fn run(
     let gateway = shared.gateway(component);
     let text = "replaced by a new connection for this component";
     let replaced = StreamError::with_text(StreamCondition::Conflict, text);
-    let connection = gateway.enter(component, peer, is_local, replaced);
+    let connection = gateway.add_connection(component, peer, is_local, replaced);
     tracing::info!(%peer, name, "a component is connected");
     let mut reading = Reading::new(shared, component, &gateway, &connection);
     let mut writing = Writing::new(shared, name, &gateway, &connection);

@@ -140,16 +140,17 @@ impl<'a> Writing<'a> {
         let messages_for = |config: &Arc<Config>| {
             let component = config.component(self.name);
             component
-                .map(|one| announcements(config, one))
+                .map(|component| announcements(config, component))
                 .unwrap_or_default()
         };
-        let now = messages_for(config);
+        let current = messages_for(config);
         if self
             .announced
             .as_ref()
-            .is_none_or(|before| messages_for(before) != now)
+            .is_none_or(|before| messages_for(before) != current)
         {
-            now.iter()
+            current
+                .iter()
                 .for_each(|message| writer.send(message.as_bytes()));
         }
         self.announced = Some(config.clone());
@@ -174,17 +175,17 @@ impl<'a> Writing<'a> {
             self.confirm_up_to_ping();
         }
         for written in self.unconfirmed.iter_mut().take(SUSPECTS) {
-            written.waiting.breaks += 1;
+            written.queued.breaks += 1;
         }
         // Give up a stanza that has broken too many connections. A suspect is written alone, so only the first stanza can qualify.
-        let is_cause = |written: &mut Written| written.waiting.breaks >= BREAKS_MAX;
+        let is_cause = |written: &mut Written| written.queued.breaks >= BREAKS_MAX;
         let cause = self.unconfirmed.pop_front_if(is_cause);
         if let Some(cause) = &cause {
             self.gateway.confirm(cause);
         }
         self.gateway
-            .leave(self.connection, self.unconfirmed.into_iter());
-        cause.into_iter().map(|cause| cause.waiting).collect()
+            .remove_connection(self.connection, self.unconfirmed.into_iter());
+        cause.into_iter().map(|cause| cause.queued).collect()
     }
 
     /// Writes the queued stanzas, and a ping if one is needed.
@@ -207,7 +208,7 @@ impl<'a> Writing<'a> {
                 let time_limit = seconds(config.federation.answer_seconds);
                 let written = timeout(time_limit, writer.flush()).await;
                 written.unwrap_or_else(|_| {
-                    Err(too_slow(
+                    Err(timeout_error(
                         "timed out waiting for the component to read its stream",
                     ))
                 })?;
@@ -259,20 +260,20 @@ impl<'a> Writing<'a> {
         line: &Arc<Line>,
         writer: &mut Writer<T>,
     ) -> bool {
-        let Some(waiting) = line.take(self.connection.key()) else {
+        let Some(queued) = line.take(self.connection.key()) else {
             return false;
         };
-        writer.send(waiting.outbound.stanza.as_bytes());
+        writer.send(queued.outbound.stanza.as_bytes());
         self.written += 1;
         let line = line.clone();
-        self.unconfirmed.push_back(Written { line, waiting });
+        self.unconfirmed.push_back(Written { line, queued });
         true
     }
 
     /// Whether a stanza that may have broken an earlier connection is written and not confirmed.
     fn awaits_suspect(&self) -> bool {
         let first = self.unconfirmed.front();
-        first.is_some_and(|first| first.waiting.breaks > 0)
+        first.is_some_and(|first| first.queued.breaks > 0)
     }
 
     /// Sends a ping if stanzas need confirmation. XEP-0114 has no acknowledgements, but the answer shows that the component has
@@ -283,7 +284,9 @@ impl<'a> Writing<'a> {
             return;
         };
         let mut unconfirmed = self.unconfirmed.iter();
-        if !self.awaits_suspect() && !unconfirmed.any(|one| one.waiting.outbound.kept.is_some()) {
+        if !self.awaits_suspect()
+            && !unconfirmed.any(|written| written.queued.outbound.kept.is_some())
+        {
             // None of these stanzas is in the outbox, so losing them is acceptable.
             return self.confirm(self.written);
         }
@@ -323,7 +326,7 @@ impl<'a> Writing<'a> {
             return Ok(());
         }
         if self.answers_pings == Some(true) || self.gateway.answers_pings() {
-            return Err(too_slow(
+            return Err(timeout_error(
                 "a ping was not answered within federation.ping_timeout_seconds",
             ));
         }
@@ -346,7 +349,7 @@ impl<'a> Writing<'a> {
             && let Some(confirmed) = self.unconfirmed.pop_front()
         {
             self.gateway.confirm(&confirmed);
-            if let Some(number) = confirmed.waiting.outbound.kept {
+            if let Some(number) = confirmed.queued.outbound.kept {
                 self.shared.pending_deletes.add(number);
             }
         }
@@ -380,6 +383,6 @@ fn seconds(seconds: u32) -> Duration {
     Duration::from_secs(seconds.into())
 }
 
-fn too_slow(text: &'static str) -> StreamEnd {
+fn timeout_error(text: &'static str) -> StreamEnd {
     StreamError::with_text(StreamCondition::ConnectionTimeout, text).into()
 }

@@ -66,7 +66,7 @@ impl Pair {
         Pair {
             from: from.to_owned(),
             to: to.to_owned(),
-            queue: Queue::new(shared.bytes.clone()),
+            queue: Queue::new(shared.queued_bytes.clone()),
             cancel: shared.stop.child_token(),
             state: Mutex::default(),
             wake: Notify::new(),
@@ -95,13 +95,13 @@ impl Pair {
 
     /// Adds a stream that can send for this pair. An existing stream keeps sending, to preserve the order. It gets a liveness
     /// check, because its connection has often failed unnoticed.
-    pub fn offer(&self, stream: &Arc<StreamHandle>, proof: &'static str) {
+    pub fn add_stream(&self, stream: &Arc<StreamHandle>, auth_method: &'static str) {
         let mut state = self.state.lock();
         state
             .streams
             .iter()
             .for_each(|(other, _)| other.request_probe());
-        state.streams.push((stream.clone(), proof));
+        state.streams.push((stream.clone(), auth_method));
         state.failure = None;
         self.retry.notify_waiters();
     }
@@ -119,9 +119,9 @@ impl Pair {
     }
 
     /// Removes a stream that has ended and requeued its unconfirmed stanzas. The newest other stream takes over.
-    pub fn leave(&self, stream: &Arc<StreamHandle>, outcome: Option<Outcome>) {
+    pub fn remove_stream(&self, stream: &Arc<StreamHandle>, outcome: Option<Outcome>) {
         let mut state = self.state.lock();
-        let is_same = |(one, _): &(Arc<StreamHandle>, _)| Arc::ptr_eq(one, stream);
+        let is_same = |(other, _): &(Arc<StreamHandle>, _)| Arc::ptr_eq(other, stream);
         if let Some(at) = state.streams.iter().position(is_same) {
             state.streams.swap_remove(at);
             if at == 0 {
@@ -141,25 +141,29 @@ impl Pair {
     /// Its streams.
     pub fn streams(&self) -> Vec<Arc<StreamHandle>> {
         let state = self.state.lock();
-        state.streams.iter().map(|(one, _)| one.clone()).collect()
+        state
+            .streams
+            .iter()
+            .map(|(stream, _)| stream.clone())
+            .collect()
     }
 
     /// How this server authenticated on the current stream, and why the last attempt failed.
-    pub fn about(&self) -> (Option<&'static str>, Option<String>) {
+    pub fn auth_and_failure(&self) -> (Option<&'static str>, Option<String>) {
         let state = self.state.lock();
-        let proof = state.streams.first().map(|(_, proof)| *proof);
-        (proof, state.failure.clone())
+        let auth_method = state.streams.first().map(|(_, auth_method)| *auth_method);
+        (auth_method, state.failure.clone())
     }
 
     /// Since when the oldest stanza has waited for a connection. `None` if there is a stream, or the last attempt failed.
-    pub fn connects_since(&self) -> Option<Instant> {
+    pub fn connecting_since(&self) -> Option<Instant> {
         let state = self.state.lock();
-        let is_first = state.streams.is_empty() && state.failure.is_none();
-        self.queue.depth().1.filter(|_| is_first)
+        let is_first_attempt = state.streams.is_empty() && state.failure.is_none();
+        self.queue.depth().1.filter(|_| is_first_attempt)
     }
 
     /// Whether waiting is pointless, because everything is confirmed or the remote server is unreachable.
-    pub fn is_at_rest(&self) -> bool {
+    pub fn is_drained_or_unreachable(&self) -> bool {
         let state = self.state.lock();
         let is_unreachable = state.streams.is_empty() && state.failure.is_some();
         !state.is_bouncing && (is_unreachable || self.queue.depth().0 == 0)
@@ -171,7 +175,7 @@ impl Pair {
     }
 
     /// Schedules a read of the outbox, which may hold messages from an earlier run.
-    pub fn take_up(&self) {
+    pub fn schedule_outbox_read(&self) {
         self.queue.read_outbox();
         self.wake.notify_one();
     }
@@ -228,7 +232,7 @@ impl Pair {
     /// Makes one connection attempt. Returns its failure, if any.
     async fn open(&self, shared: &Arc<Shared>) -> Option<Failure> {
         // The peer may open its own stream meanwhile. Our attempt continues, or both sides might abandon theirs.
-        let meanwhile = async {
+        let keep_reading_outbox = async {
             loop {
                 self.wake.notified().await;
                 self.read_outbox(shared).await;
@@ -239,7 +243,7 @@ impl Pair {
                 Ok(stream) => drop(shared.tasks.spawn(Box::new(stream).serve())),
                 Err(failure) => return Some(failure),
             },
-            () = meanwhile => {}
+            () = keep_reading_outbox => {}
             () = self.cancel.cancelled() => {}
         }
         None
@@ -278,10 +282,10 @@ impl Pair {
         let max_age = shared.config.borrow().federation.message_seconds;
         let max_age = Duration::from_secs(max_age.into());
         loop {
-            let given_up = self.queue.give_up(|one: &QueuedStanza, is_first| {
+            let given_up = self.queue.give_up(|queued: &QueuedStanza, is_first| {
                 failure.is_final()
-                    || one.outbound.kept.is_none()
-                    || one.since.elapsed() >= max_age
+                    || queued.outbound.kept.is_none()
+                    || queued.since.elapsed() >= max_age
                     || (is_first && bounce_first)
             });
             bounce_first = false;

@@ -42,7 +42,7 @@ impl Stream {
             request.to.as_str(),
             Direction::Incoming,
         );
-        if self.handle.proven.lock().len() >= DOMAINS_MAX {
+        if self.handle.incoming_proofs.lock().len() >= DOMAINS_MAX {
             return Err(too_many());
         }
         let certified = terms.is_some() && self.peer.is_certified(&self.shared, &request.from)?;
@@ -122,7 +122,7 @@ impl Shared {
         terms: Option<Terms>,
         certified: bool,
     ) -> Checked {
-        let checked = |says, why: &str| Checked {
+        let rejected = |says, why: &str| Checked {
             answer: request.answer(says),
             result: Err(why.to_owned()),
         };
@@ -133,15 +133,15 @@ impl Shared {
         let error = |condition| DialbackContent::Error(StanzaError::new(condition));
         if !self.is_local_domain(&request.to) {
             let says = error(StanzaCondition::ItemNotFound);
-            return checked(says, "the target domain is not served here");
+            return rejected(says, "the target domain is not served here");
         }
         if self.is_local_domain(&request.from) {
             let says = error(StanzaCondition::NotAllowed);
-            return checked(says, "it claims a domain that is served here");
+            return rejected(says, "it claims a domain that is served here");
         }
         let Some(terms) = terms else {
             let says = error(StanzaCondition::PolicyViolation);
-            return checked(
+            return rejected(
                 says,
                 "federation.rules forbids the domain or requires another authentication method",
             );
@@ -158,7 +158,7 @@ impl Shared {
         match outgoing::verify_key(self, &question, &terms).await {
             Ok(Some(AuthMethod::Certificate)) => valid(AuthMethod::Dialback),
             Ok(Some(_)) => valid(AuthMethod::Unproven),
-            Ok(None) => checked(
+            Ok(None) => rejected(
                 DialbackContent::Invalid,
                 "the domain's server did not confirm the dialback key",
             ),
@@ -170,7 +170,7 @@ impl Shared {
                 };
                 let says =
                     DialbackContent::Error(StanzaError::new(condition).text(failure.text.clone()));
-                checked(says, &failure.text)
+                rejected(says, &failure.text)
             }
         }
     }

@@ -60,7 +60,7 @@ impl InboundFlowControl {
         self.paused_until.take_if(|until| *until <= now);
         self.paused_until.is_none()
             && self.lanes.bytes() < UNHANDLED_BYTES
-            && self.lanes.busy() < LANES_MAX
+            && self.lanes.in_progress() < LANES_MAX
     }
 
     /// The end of the current pause in reading, if the traffic class was exceeded.
@@ -93,7 +93,7 @@ impl InboundFlowControl {
     /// Finishes the remaining stanzas when the stream ends, within a timeout.
     pub async fn handle_all(&mut self) {
         let all = async {
-            while self.lanes.busy() > 0 {
+            while self.lanes.in_progress() > 0 {
                 self.lanes.next().await;
             }
         };

@@ -11,7 +11,7 @@ use crate::verification::Proof;
 #[derive(Default)]
 pub struct StreamHandle {
     /// The authenticated domain pairs that may send to us on this stream.
-    pub proven: Mutex<Vec<Proof>>,
+    pub incoming_proofs: Mutex<Vec<Proof>>,
     /// Wakes the stream's task.
     pub wake: Notify,
     needs_probe: AtomicBool,

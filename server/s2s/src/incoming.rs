@@ -48,7 +48,7 @@ pub struct Accepted {
 /// The authentication state of an incoming stream.
 pub struct Login {
     /// The deadline for authenticating the first domain.
-    pub until: Instant,
+    pub deadline: Instant,
     /// The `from` domain of the current stream header.
     claimed: Option<String>,
     /// The local domain that the header addresses.
@@ -60,12 +60,15 @@ pub struct Login {
 pub async fn serve(shared: Arc<Shared>, accepted: Accepted) -> Option<StreamToForward> {
     let (peer, permit) = (accepted.peer, accepted.permit);
     let secured = Box::pin(secure(&shared, accepted.socket, peer, accepted.mode));
-    let onward = serve_after_tls(&shared, peer, secured).await?;
-    Some(StreamToForward { permit, ..onward })
+    let to_forward = serve_after_tls(&shared, peer, secured).await?;
+    Some(StreamToForward {
+        permit,
+        ..to_forward
+    })
 }
 
 /// Like [`serve`], for a connection that another member has forwarded.
-pub async fn serve_handed(
+pub async fn serve_forwarded(
     shared: Arc<Shared>,
     secured: Secured,
     connection: Secure,
@@ -81,20 +84,20 @@ async fn serve_after_tls(
     secured: BoxFuture<'_, Result<(Secured, Secure), StreamEnd>>,
 ) -> Option<StreamToForward> {
     let seconds = shared.config.borrow().federation.attempt_seconds;
-    let until = Instant::now() + Duration::from_secs(seconds.into());
+    let deadline = Instant::now() + Duration::from_secs(seconds.into());
     // Boxed, so that an idle stream does not keep the memory that negotiation needs.
-    let beginning = Box::pin(async {
+    let negotiation = Box::pin(async {
         let (secured, connection) = secured.await?;
         match secured.serve_or_forward(shared, connection).await {
-            Ok((channel, peer)) => begin(shared, channel, peer, until).await.map(Ok),
-            Err(onward) => Ok(Err(onward)),
+            Ok((channel, peer)) => begin(shared, channel, peer, deadline).await.map(Ok),
+            Err(to_forward) => Ok(Err(to_forward)),
         }
     });
-    let beginning = timeout_at(until, beginning);
+    let negotiation = timeout_at(deadline, negotiation);
     // From the outside in, the three results are: the timeout, the negotiation, and whether the stream is served here.
-    match shared.stop.run_until_cancelled(beginning).await? {
+    match shared.stop.run_until_cancelled(negotiation).await? {
         Ok(Ok(Ok(stream))) => stream.serve().await,
-        Ok(Ok(Err(onward))) => return Some(*onward),
+        Ok(Ok(Err(to_forward))) => return Some(*to_forward),
         Ok(Err(end)) => {
             tracing::info!(%peer, "stream negotiation with a remote server failed: {end}")
         }
@@ -108,11 +111,11 @@ async fn begin(
     shared: &Arc<Shared>,
     channel: Channel<Secure>,
     peer: Peer,
-    until: Instant,
+    deadline: Instant,
 ) -> Result<Box<Stream>, StreamEnd> {
     let mut stream = Box::new(Stream::new(shared, channel, peer));
     stream.login = Some(Login {
-        until,
+        deadline,
         claimed: None,
         to: None,
         failures: 0,
@@ -267,8 +270,8 @@ impl Stream {
             self.channel.writer.flush().await?;
             self.answer().await
         };
-        let begun = timeout(RESTART_TIMEOUT, restart).await;
-        begun.unwrap_or_else(|_| Err(StreamCondition::ConnectionTimeout.into()))
+        let restarted = timeout(RESTART_TIMEOUT, restart).await;
+        restarted.unwrap_or_else(|_| Err(StreamCondition::ConnectionTimeout.into()))
     }
 
     /// The domain pair that an `<auth/>` authenticates, if any.

@@ -36,11 +36,11 @@ pub struct Lanes {
     waiting: HashMap<u64, (Stanza, Keys, u8), RandomState>,
     in_progress: FuturesUnordered<BoxFuture<'static, Handled>>,
     /// The numbers of stanzas that were handled before an earlier one.
-    ahead: BTreeSet<u64>,
+    handled_early: BTreeSet<u64>,
     /// All up to this number are handled.
     handled: u64,
     /// The number of the newest stanza.
-    last: u64,
+    received: u64,
     bytes: usize,
 }
 
@@ -52,9 +52,9 @@ impl Lanes {
             lanes: HashMap::default(),
             waiting: HashMap::default(),
             in_progress: FuturesUnordered::new(),
-            ahead: BTreeSet::new(),
+            handled_early: BTreeSet::new(),
             handled: 0,
-            last: 0,
+            received: 0,
             bytes: 0,
         }
     }
@@ -62,47 +62,48 @@ impl Lanes {
     /// Takes a stanza, which is handled in its turn.
     pub fn push(&mut self, stanza: Stanza) {
         let Some(sender) = stanza.from().map(Jid::bare) else {
-            return self.skip();
+            return self.count_as_handled();
         };
         let concerned = concerned(&stanza).filter(|concerned| *concerned != sender);
         let (keys, cost) = ([Some(sender), concerned], cost(&stanza));
         let is_busy = |key: &BareJid| self.lanes.contains_key(key);
         if keys.iter().flatten().any(is_busy) {
-            let behind = self.enter(&keys, cost);
-            self.waiting.insert(self.last, (stanza, keys, behind));
+            let blocked_lanes = self.enqueue(&keys, cost);
+            self.waiting
+                .insert(self.received, (stanza, keys, blocked_lanes));
             return;
         }
         let mut work = (self.handle)(stanza);
         // Most stanzas that are not stored wait for nothing, and need neither lanes nor a task. Tokio's budget limits how many
         // are handled like this before the recipients' sessions can run.
         if consume_budget().now_or_never().is_some() && (&mut work).now_or_never().is_some() {
-            return self.skip();
+            return self.count_as_handled();
         }
-        self.enter(&keys, cost);
-        self.spawn(work, (keys, self.last, cost));
+        self.enqueue(&keys, cost);
+        self.spawn(work, (keys, self.received, cost));
     }
 
     /// Numbers the next stanza and adds it to its lanes. Returns the number of lanes in which it is not the first.
-    fn enter(&mut self, keys: &Keys, cost: usize) -> u8 {
-        self.last += 1;
+    fn enqueue(&mut self, keys: &Keys, cost: usize) -> u8 {
+        self.received += 1;
         self.bytes += cost;
-        let mut behind = 0;
+        let mut blocked_lanes = 0;
         for key in keys.iter().flatten() {
             match self.lanes.entry(key.clone()) {
                 Entry::Vacant(free) => drop(free.insert(VecDeque::new())),
-                Entry::Occupied(mut busy) => {
-                    busy.get_mut().push_back(self.last);
-                    behind += 1;
+                Entry::Occupied(mut lane) => {
+                    lane.get_mut().push_back(self.received);
+                    blocked_lanes += 1;
                 }
             }
         }
-        behind
+        blocked_lanes
     }
 
     /// Counts a stanza that needs no more handling.
-    pub fn skip(&mut self) {
-        self.last += 1;
-        self.done(self.last);
+    pub fn count_as_handled(&mut self) {
+        self.received += 1;
+        self.mark_handled(self.received);
     }
 
     /// A stanza that has to wait gets a task of its own. It may hold something that others need, such as a roster, and must not
@@ -118,7 +119,7 @@ impl Lanes {
             return std::future::pending().await;
         };
         self.bytes -= cost;
-        self.done(number);
+        self.mark_handled(number);
         for key in keys.iter().flatten() {
             match self.lanes.get_mut(key).and_then(VecDeque::pop_front) {
                 Some(next) => self.advance(next),
@@ -130,9 +131,9 @@ impl Lanes {
     /// A stanza has become the first in one of its lanes.
     fn advance(&mut self, number: u64) {
         if let Entry::Occupied(mut waiting) = self.waiting.entry(number) {
-            let (_, _, behind) = waiting.get_mut();
-            *behind -= 1;
-            if *behind == 0 {
+            let (_, _, blocked_lanes) = waiting.get_mut();
+            *blocked_lanes -= 1;
+            if *blocked_lanes == 0 {
                 let (stanza, keys, _) = waiting.remove();
                 let handled = (keys, number, cost(&stanza));
                 self.spawn((self.handle)(stanza), handled);
@@ -155,13 +156,13 @@ impl Lanes {
         while self.in_progress.next().await.is_some() {}
     }
 
-    fn done(&mut self, number: u64) {
+    fn mark_handled(&mut self, number: u64) {
         if number != self.handled + 1 {
-            self.ahead.insert(number);
+            self.handled_early.insert(number);
             return;
         }
         self.handled = number;
-        while self.ahead.remove(&(self.handled + 1)) {
+        while self.handled_early.remove(&(self.handled + 1)) {
             self.handled += 1;
         }
     }
@@ -172,12 +173,12 @@ impl Lanes {
     }
 
     /// The number of stanzas received.
-    pub fn last(&self) -> u64 {
-        self.last
+    pub fn received(&self) -> u64 {
+        self.received
     }
 
     /// The number of stanzas in progress.
-    pub fn busy(&self) -> usize {
+    pub fn in_progress(&self) -> usize {
         self.in_progress.len()
     }
 
@@ -243,7 +244,7 @@ mod tests {
         ] {
             lanes.push(stanza(from, to, id));
         }
-        lanes.skip();
+        lanes.count_as_handled();
         assert_eq!((seen.lock().join(" "), lanes.handled()), ("3".into(), 0));
         slow.notify_one();
         lanes.next().await;
@@ -254,7 +255,7 @@ mod tests {
             (seen.lock().join(" "), lanes.handled()),
             ("3 1 2 4".into(), 5)
         );
-        assert!(lanes.busy() == 0 && lanes.bytes() == 0 && lanes.lanes.is_empty());
+        assert!(lanes.in_progress() == 0 && lanes.bytes() == 0 && lanes.lanes.is_empty());
     }
 
     #[tokio::test]
@@ -264,7 +265,7 @@ mod tests {
             lanes.push(stanza("a@x/1", "a@h", "1"));
         }
         assert!((1..1000).contains(&lanes.handled()), "{}", lanes.handled());
-        while lanes.busy() > 0 {
+        while lanes.in_progress() > 0 {
             lanes.next().await;
         }
         assert_eq!((lanes.handled(), lanes.bytes()), (1000, 0));

@@ -137,7 +137,7 @@ struct Shared {
     streams: Mutex<HashMap<usize, Arc<StreamHandle>, RandomState>>,
     pending_deletes: PendingDeletes,
     /// Bytes that wait for all other servers together.
-    bytes: Arc<AtomicUsize>,
+    queued_bytes: Arc<AtomicUsize>,
     ban_lists: Arc<BanLists>,
     answers: Arc<Answers>,
     outbound: Arc<dyn OutboundRoute>,
@@ -172,7 +172,7 @@ impl Federation {
                 pairs: Mutex::default(),
                 streams: Mutex::default(),
                 pending_deletes: PendingDeletes::default(),
-                bytes: Arc::default(),
+                queued_bytes: Arc::default(),
                 ban_lists: parts.ban_lists,
                 answers: parts.answers,
                 outbound: parts.outbound,
@@ -198,7 +198,8 @@ impl Federation {
         state: &[u8],
         connection: Box<dyn Bytes>,
     ) -> Option<StreamToForward> {
-        let serving = incoming::serve_handed(self.0.clone(), messages::decode(state)?, connection);
+        let serving =
+            incoming::serve_forwarded(self.0.clone(), messages::decode(state)?, connection);
         self.0.tasks.track_future(serving).await
     }
 
@@ -247,7 +248,7 @@ impl Shared {
         };
         let limits = QueueLimits::of(&self.config.borrow().federation);
         let is_kept = outbound.kept.is_some();
-        self.pair(from.domain(), to.domain(), |pair| {
+        self.with_pair(from.domain(), to.domain(), |pair| {
             pair.push(outbound, limits)
         })?;
         if is_kept {
@@ -257,7 +258,7 @@ impl Shared {
     }
 
     /// Calls `action` with the pair of two domains, creating it if needed, under the lock that guards the removal of idle pairs.
-    fn pair(
+    fn with_pair(
         self: &Arc<Self>,
         from: &str,
         to: &str,
@@ -289,7 +290,7 @@ impl Shared {
     }
 
     /// Registers a stream on which a remote domain is authenticated.
-    fn enter(&self, stream: &Arc<StreamHandle>) {
+    fn register_stream(&self, stream: &Arc<StreamHandle>) {
         let key = Arc::as_ptr(stream).addr();
         self.streams.lock().insert(key, stream.clone());
     }
@@ -303,7 +304,7 @@ impl Shared {
         let mut streams: Vec<_> = self.streams.lock().values().cloned().collect();
         streams.retain(|stream| {
             stream
-                .proven
+                .incoming_proofs
                 .lock()
                 .iter()
                 .any(|one| matches_domain(&one.theirs))

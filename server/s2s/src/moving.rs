@@ -42,8 +42,8 @@ impl Federation {
                 // The pair still exists if a move of its slot was cancelled.
                 let is_known = shared.pairs.lock().find(&from, &to).is_some();
                 if is_server && !is_known && shared.is_in(slots, &to) {
-                    let _ = shared.pair(&from, &to, |pair| {
-                        pair.take_up();
+                    let _ = shared.with_pair(&from, &to, |pair| {
+                        pair.schedule_outbox_read();
                         taken.push(pair.clone());
                         Ok(())
                     });
@@ -60,7 +60,7 @@ impl Federation {
     pub fn connecting(&self) -> Slots {
         let (pairs, now) = (self.0.pairs.lock().all(), Instant::now());
         let connects = |pair: &&Arc<Pair>| {
-            let since = pair.connects_since();
+            let since = pair.connecting_since();
             since.is_some_and(|since| now < since + CONNECT_GRACE) && pair.queue.is_urgent()
         };
         let slot = |pair: &Arc<Pair>| self.0.peers.slot_of_domain(&pair.to);
@@ -75,7 +75,10 @@ impl Federation {
             let mut pairs = shared.pairs.lock().all();
             pairs.retain(|pair| shared.is_in(slots, &pair.to));
             pairs.iter().for_each(|pair| pair.queue.close_for_move());
-            until(DRAIN_TIMEOUT, || pairs.iter().all(|pair| pair.is_at_rest())).await;
+            until(DRAIN_TIMEOUT, || {
+                pairs.iter().all(|pair| pair.is_drained_or_unreachable())
+            })
+            .await;
             for pair in &pairs {
                 pair.cancel.cancel();
                 shared.pairs.lock().remove(pair);

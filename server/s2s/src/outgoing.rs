@@ -73,7 +73,7 @@ pub async fn open(shared: &Arc<Shared>, from: &str, to: &str) -> Result<Stream, 
     if features.has("sm", ns::SM) {
         stream.sending.enable(&mut stream.channel.writer);
     }
-    stream.sending.carry(from, to, opened.own_auth);
+    stream.sending.add_pair(from, to, opened.own_auth);
     Ok(stream)
 }
 

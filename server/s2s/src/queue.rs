@@ -76,7 +76,7 @@ struct Inner {
     /// The outbox was read up to this number. A message that is pushed with a number up to it has already been loaded.
     read_up_to: i64,
     /// The number of stanzas that must still be sent one at a time.
-    singly: usize,
+    send_singly_count: usize,
     closed: bool,
 }
 
@@ -86,7 +86,7 @@ pub struct Queue {
     /// Bytes of all queues.
     all_bytes: Arc<AtomicUsize>,
     /// Notified when space becomes free.
-    room: Notify,
+    space_freed: Notify,
 }
 
 impl Queue {
@@ -95,7 +95,7 @@ impl Queue {
         Queue {
             inner: Mutex::default(),
             all_bytes,
-            room: Notify::new(),
+            space_freed: Notify::new(),
         }
     }
 
@@ -123,7 +123,7 @@ impl Queue {
             // A stanza that is not stored cannot wait in the outbox, and must not overtake the messages there.
             None if is_full || inner.stored_from.is_some() => return Err(Refused::Full),
             _ => {
-                self.count(&mut inner, 1, cost);
+                self.add_usage(&mut inner, 1, cost);
                 inner.waiting.push_back(QueuedStanza {
                     outbound,
                     since: Instant::now(),
@@ -134,18 +134,18 @@ impl Queue {
         Ok(())
     }
 
-    fn count(&self, inner: &mut Inner, stanzas: usize, bytes: usize) {
+    fn add_usage(&self, inner: &mut Inner, stanzas: usize, bytes: usize) {
         inner.stanzas += stanzas;
         inner.bytes += bytes;
         self.all_bytes.fetch_add(bytes, Ordering::Relaxed);
     }
 
-    fn uncount(&self, inner: &mut Inner, stanzas: usize, bytes: usize) {
+    fn remove_usage(&self, inner: &mut Inner, stanzas: usize, bytes: usize) {
         inner.stanzas -= stanzas;
-        inner.singly = inner.singly.saturating_sub(stanzas);
+        inner.send_singly_count = inner.send_singly_count.saturating_sub(stanzas);
         inner.bytes -= bytes;
         self.all_bytes.fetch_sub(bytes, Ordering::Relaxed);
-        self.room.notify_waiters();
+        self.space_freed.notify_waiters();
     }
 
     /// Schedules a read of the outbox, which may hold messages from an earlier run.
@@ -171,7 +171,7 @@ impl Queue {
         let is_all = complete && inner.stored_last < next;
         inner.stored_from = Some(next).filter(|_| !is_all);
         let bytes = read.iter().map(QueuedStanza::bytes).sum();
-        self.count(&mut inner, read.len(), bytes);
+        self.add_usage(&mut inner, read.len(), bytes);
         inner.waiting.extend(read);
     }
 
@@ -179,7 +179,7 @@ impl Queue {
     pub fn take(&self) -> Option<QueuedStanza> {
         let mut inner = self.inner.lock();
         // Stanzas are being sent one at a time, and the previous one is not confirmed yet.
-        if inner.singly > 0 && inner.stanzas > inner.waiting.len() {
+        if inner.send_singly_count > 0 && inner.stanzas > inner.waiting.len() {
             return None;
         }
         let taken = inner.waiting.pop_front();
@@ -198,12 +198,12 @@ impl Queue {
     /// Requires each of the next `stanzas` queued stanzas to be confirmed before another is taken.
     pub(crate) fn send_singly(&self, stanzas: usize) {
         let mut inner = self.inner.lock();
-        inner.singly = stanzas.min(inner.waiting.len());
+        inner.send_singly_count = stanzas.min(inner.waiting.len());
     }
 
     /// Stops counting a taken stanza against the limits, because it was confirmed or bounced.
     pub fn done(&self, waiting: &QueuedStanza) {
-        self.uncount(&mut self.inner.lock(), 1, waiting.bytes());
+        self.remove_usage(&mut self.inner.lock(), 1, waiting.bytes());
     }
 
     /// Returns unconfirmed stanzas to the front of the queue.
@@ -224,7 +224,7 @@ impl Queue {
         let given_up: Vec<QueuedStanza> =
             given_up.into_iter().map(|(_, waiting)| waiting).collect();
         let bytes = given_up.iter().map(QueuedStanza::bytes).sum();
-        self.uncount(&mut inner, given_up.len(), bytes);
+        self.remove_usage(&mut inner, given_up.len(), bytes);
         given_up
     }
 
@@ -242,13 +242,13 @@ impl Queue {
     /// Whether a queued stanza gets only one attempt, which suggests that a user is waiting for it.
     pub fn is_urgent(&self) -> bool {
         let inner = self.inner.lock();
-        inner.waiting.iter().any(|one| one.outbound.kept.is_none())
+        inner.waiting.iter().any(|q| q.outbound.kept.is_none())
     }
 
     /// Waits until the queue is at most half full, or closed.
     pub async fn half_empty(&self, limits: QueueLimits) {
         loop {
-            let room = self.room.notified();
+            let space_freed = self.space_freed.notified();
             {
                 let inner = self.inner.lock();
                 let has_room =
@@ -257,7 +257,7 @@ impl Queue {
                     return;
                 }
             }
-            room.await;
+            space_freed.await;
         }
     }
 
@@ -274,17 +274,19 @@ impl Queue {
     pub fn close_for_move(&self) {
         let mut inner = self.inner.lock();
         (inner.closed, inner.stored_from) = (true, None);
-        let is_unstored = |one: &QueuedStanza| one.outbound.kept.is_none();
-        let first = inner.waiting.iter().rposition(is_unstored);
-        let left = inner.waiting.split_off(first.map_or(0, |last| last + 1));
-        let bytes = left.iter().map(QueuedStanza::bytes).sum();
-        self.uncount(&mut inner, left.len(), bytes);
+        let is_unstored = |queued: &QueuedStanza| queued.outbound.kept.is_none();
+        let last_unstored = inner.waiting.iter().rposition(is_unstored);
+        let removed = inner
+            .waiting
+            .split_off(last_unstored.map_or(0, |last| last + 1));
+        let bytes = removed.iter().map(QueuedStanza::bytes).sum();
+        self.remove_usage(&mut inner, removed.len(), bytes);
     }
 
     /// The number of unsent and unconfirmed stanzas, and when the oldest unsent one was queued.
     pub fn depth(&self) -> (usize, Option<Instant>) {
         let inner = self.inner.lock();
-        (inner.stanzas, inner.waiting.front().map(|one| one.since))
+        (inner.stanzas, inner.waiting.front().map(|q| q.since))
     }
 }
 
@@ -321,9 +323,9 @@ mod tests {
 
     fn ids(queue: &Queue) -> Vec<String> {
         let taken = std::iter::from_fn(|| queue.take());
-        let id = |one: QueuedStanza| {
-            queue.done(&one);
-            one.outbound.stanza.id().map(|id| id.into_owned())
+        let id = |queued: QueuedStanza| {
+            queue.done(&queued);
+            queued.outbound.stanza.id().map(|id| id.into_owned())
         };
         taken.filter_map(id).collect()
     }

@@ -98,15 +98,15 @@ impl Finder {
     fn dns(&self) -> Result<Arc<Dns>, NotFound> {
         let modified = std::fs::metadata(RESOLV_CONF).and_then(|file| file.modified());
         let modified = modified.ok().filter(|_| self.server.is_none());
-        let mut known = self.dns.lock();
-        if let Some((then, dns)) = &*known
-            && *then == modified
+        let mut cached = self.dns.lock();
+        if let Some((built_from, dns)) = &*cached
+            && *built_from == modified
         {
             return Ok(dns.clone());
         }
         let dns = Dns::for_connecting(self.server);
         let dns = Arc::new(dns.map_err(|reason| lookup_failed(RESOLV_CONF, &reason))?);
-        *known = Some((modified, dns.clone()));
+        *cached = Some((modified, dns.clone()));
         Ok(dns)
     }
 
@@ -149,12 +149,12 @@ impl Finder {
         let (direct, starttls) = tokio::join!(direct, starttls);
         let failed = [&direct, &starttls]
             .into_iter()
-            .find_map(|one| one.as_ref().err());
+            .find_map(|answer| answer.as_ref().err());
         let failed = failed.map(|reason| lookup_failed(domain, reason));
-        let all = [direct, starttls].into_iter().flatten().flatten();
-        let all: Vec<_> = all.collect();
-        let has_records = !all.is_empty();
-        let targets = in_order(all, chance);
+        let records = [direct, starttls].into_iter().flatten().flatten();
+        let records: Vec<_> = records.collect();
+        let has_records = !records.is_empty();
+        let targets = in_order(records, chance);
         match (targets.is_empty(), failed, has_records) {
             (false, ..) => Ok(targets),
             (true, Some(failed), true) => Err(failed),
@@ -204,12 +204,12 @@ impl Finder {
         &self,
         config: &Config,
         target: &Target,
-        found: Vec<IpAddr>,
+        addresses: Vec<IpAddr>,
     ) -> Result<TcpStream, NotFound> {
         let networks = &config.federation.networks;
         let is_permitted = |ip: &IpAddr| target.is_configured || is_allowed(*ip, networks);
-        let allowed: Vec<_> = found.iter().copied().filter(is_permitted).collect();
-        if let (true, Some(first)) = (allowed.is_empty(), found.first()) {
+        let allowed: Vec<_> = addresses.iter().copied().filter(is_permitted).collect();
+        if let (true, Some(first)) = (allowed.is_empty(), addresses.first()) {
             return Err(NotFound::Unknown(format!("{first} {NOT_PUBLIC}")));
         }
         let connected = timeout(
@@ -243,8 +243,8 @@ fn services(found: Vec<RData>, direct: bool) -> Vec<(SRV, bool)> {
 /// RFC 2782: orders the records of both services by priority, and then randomly by weight. The target `.` is skipped. `random`
 /// returns numbers from 0 up to 1.
 fn in_order(found: Vec<(SRV, bool)>, mut random: impl FnMut() -> f64) -> Vec<Target> {
-    let real = found.into_iter().filter(|(srv, _)| !srv.target.is_root());
-    let mut records: Vec<_> = real
+    let usable = found.into_iter().filter(|(srv, _)| !srv.target.is_root());
+    let mut records: Vec<_> = usable
         .map(|(srv, direct)| {
             // Sorting by an exponentially distributed wait is a weighted shuffle. Weight 0 keeps a very small chance.
             let weight = f64::from(srv.weight).max(0.01);

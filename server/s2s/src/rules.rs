@@ -25,12 +25,12 @@ pub fn terms(config: &Config, ours: &str, theirs: &str, direction: Direction) ->
     }
     let mut is_allowed_for_some = false;
     let mut rule = None;
-    for one in matching(config, ours, theirs, direction) {
-        if one.accounts.is_empty() && one.ban_lists.is_empty() {
-            rule = Some(one);
+    for candidate in matching(config, ours, theirs, direction) {
+        if candidate.accounts.is_empty() && candidate.ban_lists.is_empty() {
+            rule = Some(candidate);
             break;
         }
-        is_allowed_for_some |= one.allow;
+        is_allowed_for_some |= candidate.allow;
     }
     let is_allowed = is_allowed_for_some || rule.is_none_or(|rule| rule.allow);
     is_allowed.then(|| Terms {

@@ -58,16 +58,17 @@ pub struct Sending {
     handle: Arc<StreamHandle>,
     /// The pairs for which this stream can send.
     pairs: Vec<Arc<Pair>>,
-    acknowledges: AckSupport,
+    ack_support: AckSupport,
     /// The sent and unconfirmed stanzas in order, each with the index of its pair in `pairs`.
     unconfirmed: VecDeque<(usize, QueuedStanza)>,
     /// How many stanzas were sent by this stream.
     sent: u64,
-    pending: Option<AckRequest>,
-    /// The next acknowledgement is requested at this time, or when `sent` reaches this count.
-    request_at: (Instant, u64),
+    ack_request: Option<AckRequest>,
+    /// The next acknowledgement is requested at this time, or when `sent` reaches the count below.
+    next_request_at: Instant,
+    next_request_after_sent: u64,
     /// Since when this side has been waiting for `<enabled/>`, or for an acknowledgement that confirms more stanzas.
-    waits_since: Option<Instant>,
+    awaiting_answer_since: Option<Instant>,
 }
 
 impl Sending {
@@ -77,36 +78,37 @@ impl Sending {
             shared,
             handle,
             pairs: Vec::new(),
-            acknowledges: AckSupport::No,
+            ack_support: AckSupport::No,
             unconfirmed: VecDeque::new(),
             sent: 0,
-            pending: None,
-            request_at: (Instant::now(), 0),
-            waits_since: None,
+            ack_request: None,
+            next_request_at: Instant::now(),
+            next_request_after_sent: 0,
+            awaiting_answer_since: None,
         }
     }
 
     /// Adds a domain pair, unless another cluster member serves the remote domain. `proof` is how this server authenticated.
-    pub fn carry(&mut self, ours: &str, theirs: &str, proof: &'static str) {
+    pub fn add_pair(&mut self, ours: &str, theirs: &str, proof: &'static str) {
         let is_known = |pair: &Arc<Pair>| pair.from == ours && pair.to == theirs;
         if self.pairs.len() >= PAIRS_MAX || self.pairs.iter().any(is_known) {
             return;
         }
         let shared = &self.shared;
-        let mut offer = |pair: &Arc<Pair>| {
-            pair.offer(&self.handle, proof);
+        let mut add = |pair: &Arc<Pair>| {
+            pair.add_stream(&self.handle, proof);
             self.pairs.push(pair.clone());
             Ok(())
         };
         // If the limit on pairs is reached, this pair has no queue and so nothing to send.
         let _ = match shared.peers.stay(shared.peers.slot_of_domain(theirs)) {
-            Some(_stay) => shared.pair(ours, theirs, offer),
+            Some(_slot_guard) => shared.with_pair(ours, theirs, add),
             // The domain is moving to or from this member, so use only an existing pair.
             None => shared
                 .pairs
                 .lock()
                 .find(ours, theirs)
-                .map_or(Ok(()), &mut offer),
+                .map_or(Ok(()), &mut add),
         };
     }
 
@@ -118,23 +120,24 @@ impl Sending {
     /// XEP-0198 §3: sends `<enable/>`. No stanza is sent until it is answered.
     pub fn enable(&mut self, writer: &mut Writer<Secure>) {
         writer.send(Element::new("enable", ns::SM).to_xml().as_bytes());
-        self.acknowledges = AckSupport::Asked;
-        self.waits_since = Some(Instant::now());
+        self.ack_support = AckSupport::Asked;
+        self.awaiting_answer_since = Some(Instant::now());
     }
 
     /// Whether `<enable/>` is still unanswered.
     pub fn is_enabling(&self) -> bool {
-        self.acknowledges == AckSupport::Asked
+        self.ack_support == AckSupport::Asked
     }
 
     /// Records whether the remote server acknowledges stanzas from now on.
     pub fn set_acknowledges(&mut self, acknowledges: bool) {
-        self.acknowledges = if acknowledges {
+        self.ack_support = if acknowledges {
             AckSupport::From(self.sent)
         } else {
             AckSupport::No
         };
-        (self.pending, self.waits_since) = (None, None);
+        self.ack_request = None;
+        self.awaiting_answer_since = None;
     }
 
     /// Moves queued stanzas to the writer, and requests an acknowledgement if one is due. Returns whether any were moved.
@@ -146,17 +149,17 @@ impl Sending {
         let mut is_more = true;
         while is_more && writer.waiting() < WRITE_HIGH_BYTES {
             is_more = false;
-            for (at, pair) in self.pairs.iter().enumerate() {
-                if let Some(waiting) = pair.take(&self.handle) {
-                    writer.send(waiting.outbound.stanza.as_bytes());
-                    self.unconfirmed.push_back((at, waiting));
+            for (pair_index, pair) in self.pairs.iter().enumerate() {
+                if let Some(queued) = pair.take(&self.handle) {
+                    writer.send(queued.outbound.stanza.as_bytes());
+                    self.unconfirmed.push_back((pair_index, queued));
                     self.sent += 1;
                     is_more = true;
                 }
             }
         }
-        let is_due = self.request_at.0 <= now || self.request_at.1 <= self.sent;
-        if is_due && self.pending.is_none() && !self.unconfirmed.is_empty() {
+        let is_due = self.next_request_at <= now || self.next_request_after_sent <= self.sent;
+        if is_due && self.ack_request.is_none() && !self.unconfirmed.is_empty() {
             self.request_ack(writer, now);
         }
         self.sent > before
@@ -165,28 +168,30 @@ impl Sending {
     /// XEP-0198 §4: requests an acknowledgement. Without XEP-0198, the answer to a ping shows that earlier stanzas were read.
     fn request_ack(&mut self, writer: &mut Writer<Secure>, now: Instant) {
         let mut ping = None;
-        if self.acknowledges == AckSupport::No {
+        if self.ack_support == AckSupport::No {
             let mut unconfirmed = self.unconfirmed.iter().rev();
-            let Some((at, _)) = unconfirmed.find(|(_, one)| one.outbound.kept.is_some()) else {
+            let Some((pair_index, _)) =
+                unconfirmed.find(|(_, queued)| queued.outbound.kept.is_some())
+            else {
                 // None of these stanzas is in the outbox, so their loss is tolerable.
                 return self.confirm(self.sent);
             };
-            let (pair, expected) = (&self.pairs[*at], self.shared.answers.expect());
+            let (pair, expected) = (&self.pairs[*pair_index], self.shared.answers.expect());
             writer.send(ping::request(&expected.id, &pair.from, &pair.to).as_bytes());
             ping = Some(expected);
         } else {
             writer.send(Element::new("r", ns::SM).to_xml().as_bytes());
         }
         let sent = self.sent;
-        self.pending = Some(AckRequest { sent, ping });
-        self.waits_since.get_or_insert(now);
+        self.ack_request = Some(AckRequest { sent, ping });
+        self.awaiting_answer_since.get_or_insert(now);
     }
 
     /// RFC 6120 §4.6.1: finds out whether the other server is still there. A connection that is gone shows when something is
     /// written.
     pub fn check_liveness(&mut self, writer: &mut Writer<Secure>, now: Instant) {
-        let answers = matches!(self.acknowledges, AckSupport::From(_));
-        if answers && self.pending.is_none() && !self.pairs.is_empty() {
+        let has_acks = matches!(self.ack_support, AckSupport::From(_));
+        if has_acks && self.ack_request.is_none() && !self.pairs.is_empty() {
             self.request_ack(writer, now);
         } else {
             writer.send(b" ");
@@ -198,7 +203,7 @@ impl Sending {
     /// # Errors
     /// If the count is malformed or too high.
     pub fn on_acknowledged(&mut self, element: &Element, now: Instant) -> Result<(), StreamEnd> {
-        let AckSupport::From(from) = self.acknowledges else {
+        let AckSupport::From(from) = self.ack_support else {
             return Ok(());
         };
         let handled = element.attr("h").and_then(|h| h.parse::<u32>().ok());
@@ -211,25 +216,26 @@ impl Sending {
             return Err(StreamError::with_text(StreamCondition::UndefinedCondition, text).into());
         }
         let is_behind = self
-            .pending
+            .ack_request
             .take()
-            .is_some_and(|pending| pending.sent > up_to);
+            .is_some_and(|request| request.sent > up_to);
         self.confirm(up_to);
         let pause = if is_behind {
             ACK_RETRY_PAUSE
         } else {
             ACK_REQUEST_PAUSE
         };
-        self.request_at = (now + pause, self.sent + ACK_REQUEST_STANZAS);
+        self.next_request_at = now + pause;
+        self.next_request_after_sent = self.sent + ACK_REQUEST_STANZAS;
         Ok(())
     }
 
     /// Waits for the answer to the ping, and confirms the stanzas that were sent before it.
     pub async fn answered(&mut self) {
         match self
-            .pending
+            .ack_request
             .as_mut()
-            .and_then(|pending| pending.ping.as_mut())
+            .and_then(|request| request.ping.as_mut())
         {
             // A closed channel counts as an answer.
             Some(ping) => drop((&mut ping.answer).await),
@@ -239,12 +245,10 @@ impl Sending {
     }
 
     fn confirm_requested(&mut self) {
-        if let Some(pending) = self.pending.take() {
-            self.confirm(pending.sent);
-            self.request_at = (
-                Instant::now() + ACK_REQUEST_PAUSE,
-                self.sent + ACK_REQUEST_STANZAS,
-            );
+        if let Some(ack_request) = self.ack_request.take() {
+            self.confirm(ack_request.sent);
+            self.next_request_at = Instant::now() + ACK_REQUEST_PAUSE;
+            self.next_request_after_sent = self.sent + ACK_REQUEST_STANZAS;
         }
     }
 
@@ -255,12 +259,12 @@ impl Sending {
     /// Confirms the first `up_to` stanzas of this stream.
     fn confirm(&mut self, up_to: u64) {
         if self.confirmed() < up_to || self.unconfirmed.is_empty() {
-            self.waits_since = None;
+            self.awaiting_answer_since = None;
         }
         while self.confirmed() < up_to
-            && let Some((at, confirmed)) = self.unconfirmed.pop_front()
+            && let Some((pair_index, confirmed)) = self.unconfirmed.pop_front()
         {
-            self.pairs[at].queue.done(&confirmed);
+            self.pairs[pair_index].queue.done(&confirmed);
             if let Some(number) = confirmed.outbound.kept {
                 fault::reached(Point::OutboxConfirmed);
                 self.shared.pending_deletes.add(number);
@@ -278,31 +282,31 @@ impl Sending {
         now: Instant,
     ) -> Result<(), StreamEnd> {
         if self
-            .waits_since
+            .awaiting_answer_since
             .is_none_or(|since| now < since + time_limit)
         {
             return Ok(());
         }
-        if self.acknowledges != AckSupport::No {
+        if self.ack_support != AckSupport::No {
             let text = "timed out waiting for an acknowledgement";
             return Err(StreamError::with_text(StreamCondition::ConnectionTimeout, text).into());
         }
         // Some servers ignore pings. Then it must suffice that everything was written and the stream is still open.
         self.confirm_requested();
-        self.waits_since = None;
+        self.awaiting_answer_since = None;
         Ok(())
     }
 
     /// The next deadline.
     pub fn wake_at(&self, time_limit: Duration) -> Option<Instant> {
-        let asks = self.pending.is_none() && !self.unconfirmed.is_empty();
-        let timeout_at = self.waits_since.map(|since| since + time_limit);
-        let asks = asks.then_some(self.request_at.0);
-        timeout_at.into_iter().chain(asks).min()
+        let will_request = self.ack_request.is_none() && !self.unconfirmed.is_empty();
+        let timeout_at = self.awaiting_answer_since.map(|since| since + time_limit);
+        let request_at = will_request.then_some(self.next_request_at);
+        timeout_at.into_iter().chain(request_at).min()
     }
 
     /// Whether all sent stanzas are confirmed.
-    pub fn is_settled(&self) -> bool {
+    pub fn is_all_confirmed(&self) -> bool {
         self.unconfirmed.is_empty()
     }
 
@@ -313,18 +317,21 @@ impl Sending {
 
     /// Requeues the unconfirmed stanzas when the stream ends. `why` is reported to its pairs if the stream made no progress.
     pub fn leave(&mut self, why: Option<Failure>) {
-        let made_progress = self.confirmed() > 0 || (self.is_settled() && !self.is_enabling());
-        for (at, waiting) in self.unconfirmed.drain(..).rev() {
-            self.pairs[at].queue.put_back(std::iter::once(waiting));
+        let made_progress =
+            self.confirmed() > 0 || (self.is_all_confirmed() && !self.is_enabling());
+        for (pair_index, queued) in self.unconfirmed.drain(..).rev() {
+            self.pairs[pair_index]
+                .queue
+                .put_back(std::iter::once(queued));
         }
         for pair in self.pairs.drain(..) {
             let outcome = match &why {
                 _ if made_progress => Some(Outcome::Progress),
                 why => why.clone().map(Outcome::Stalled),
             };
-            pair.leave(&self.handle, outcome);
+            pair.remove_stream(&self.handle, outcome);
         }
-        self.pending = None;
+        self.ack_request = None;
     }
 }
 

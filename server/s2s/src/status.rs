@@ -59,7 +59,7 @@ pub(crate) fn register_metrics(shared: &Arc<Shared>) {
             .set(counts.iter().sum::<usize>() as i64);
         metrics.server_oldest_seconds.set(oldest as i64);
         let (bytes, bytes_max) = (
-            shared.bytes.load(Ordering::Relaxed),
+            shared.queued_bytes.load(Ordering::Relaxed),
             shared.config.borrow().federation.queue_bytes,
         );
         metrics.limit("federation.queue_bytes", bytes, bytes_max);
@@ -73,7 +73,8 @@ impl Federation {
         let mut all = BTreeMap::new();
         let pairs = self.0.pairs.lock().all();
         for pair in pairs {
-            let ((proof, failure), (waiting, oldest)) = (pair.about(), pair.queue.depth());
+            let ((proof, failure), (waiting, oldest)) =
+                (pair.auth_and_failure(), pair.queue.depth());
             let info = PairInfo {
                 proof: proof.map(str::to_owned),
                 waiting: waiting as u64,
@@ -84,7 +85,7 @@ impl Federation {
             all.insert((pair.to.clone(), pair.from.clone()), info);
         }
         for stream in self.0.streams.lock().values() {
-            for proof in stream.proven.lock().iter() {
+            for proof in stream.incoming_proofs.lock().iter() {
                 let info = all.entry((proof.theirs.clone(), proof.ours.clone()));
                 info.or_default().their_proof = Some(proof.how.as_str().to_owned());
             }

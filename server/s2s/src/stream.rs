@@ -2,8 +2,7 @@
 //!
 //! Stanzas flow from the side that opened the stream, and in both directions only if both sides agree (XEP-0288). The stream
 //! reads while it writes, because two servers that both have much to send would otherwise deadlock.
-//! A *proof* records that a remote domain (`theirs`) is authenticated for a local one (`ours`). `intake.lanes` numbers and
-//! handles received stanzas, and its `skip` counts one as handled. Sending is *settled* when all sent stanzas are confirmed.
+//! A *proof* records that a remote domain (`theirs`) is authenticated for a local one (`ours`).
 
 use std::future::pending;
 use std::pin::pin;
@@ -70,20 +69,20 @@ pub struct Stream {
     pub(crate) outgoing_proofs: Vec<Proof>,
     config: Arc<Config>,
     intake: InboundFlowControl,
-    /// How many stanzas had come when acknowledgements were switched on (XEP-0198).
-    counted_from: Option<u64>,
+    /// How many stanzas had been received when acknowledgements were enabled (XEP-0198).
+    acks_from: Option<u64>,
     /// The handled count at which another `<a/>` is due, because `<r/>` arrived before all stanzas were handled.
     acknowledge_at: Option<u64>,
     /// No stanza is sent before this time.
     sends_from: Option<Instant>,
     /// When to close the stream, so that the remote server reconnects to the cluster member that now serves its domain.
-    ends_at: Option<Instant>,
+    close_at: Option<Instant>,
     last_used: Instant,
     /// When the write buffer was last flushed, or stopped being empty.
     last_written: Instant,
     /// While closing: the deadline for the last acknowledgements, and the error condition to send.
-    leaving: Option<(Instant, Option<StreamCondition>)>,
-    counted: Option<Counted>,
+    closing: Option<(Instant, Option<StreamCondition>)>,
+    metrics_guard: Option<Counted>,
 }
 
 fn seconds(seconds: u32) -> Duration {
@@ -108,20 +107,20 @@ impl Stream {
             outgoing_proofs: Vec::new(),
             config: shared.config.borrow().clone(),
             intake: InboundFlowControl::new(shared.arrivals.clone()),
-            counted_from: None,
+            acks_from: None,
             acknowledge_at: None,
             sends_from: None,
-            ends_at: None,
+            close_at: None,
             last_used: now,
             last_written: now,
-            leaving: None,
-            counted: None,
+            closing: None,
+            metrics_guard: None,
         }
     }
 
     /// Whether any remote domain is authenticated to send on this stream.
     pub(crate) fn is_authenticated(&self) -> bool {
-        !self.handle.proven.lock().is_empty()
+        !self.handle.incoming_proofs.lock().is_empty()
     }
 
     /// Accepts stanzas for an authenticated domain pair if the rules allow it. A bidirectional stream also sends for the pair.
@@ -130,8 +129,8 @@ impl Stream {
             return;
         };
         let (theirs, ours) = (proof.theirs.as_str(), proof.ours.as_str());
-        let is_same = |one: &Proof| one.theirs == theirs && one.ours == ours;
-        if self.handle.proven.lock().iter().any(is_same) {
+        let is_same = |known: &Proof| known.theirs == theirs && known.ours == ours;
+        if self.handle.incoming_proofs.lock().iter().any(is_same) {
             return;
         }
         if !self.is_authenticated() {
@@ -141,9 +140,9 @@ impl Stream {
                 .reader
                 .set_limits(limits_after_login(&self.config));
             self.channel.reader.skips_oversized = true;
-            self.shared.enter(&self.handle);
+            self.shared.register_stream(&self.handle);
         }
-        self.handle.proven.lock().push(proof.clone());
+        self.handle.incoming_proofs.lock().push(proof.clone());
         self.shared
             .arrivals
             .stream(theirs, ours, InboundStreamEvent::Began);
@@ -160,14 +159,14 @@ impl Stream {
         self.shared.retry(theirs, ours);
         if self.has_moved_away(theirs) {
             // The remote server would count an immediate close as a failed attempt.
-            self.ends_at = Some(Instant::now() + CLOSE_TIMEOUT);
+            self.close_at = Some(Instant::now() + CLOSE_TIMEOUT);
         }
         let outgoing = self.peer.allowed(&self.shared, &proof, Direction::Outgoing);
         if self.is_bidirectional && outgoing.is_some() {
-            if self.counted_from.is_none() && self.outgoing_proofs.is_empty() {
+            if self.acks_from.is_none() && self.outgoing_proofs.is_empty() {
                 self.sends_from = Some(Instant::now() + HEAD_START);
             }
-            self.sending.carry(ours, theirs, "their stream");
+            self.sending.add_pair(ours, theirs, "their stream");
             self.outgoing_proofs.push(proof);
         }
     }
@@ -176,7 +175,7 @@ impl Stream {
     pub(crate) fn count(&mut self, direction: &'static str, how: AuthMethod) {
         let metrics = &self.shared.metrics;
         let counted = || Counted::new(&metrics.server_streams(direction, how.as_str()));
-        self.counted.get_or_insert_with(counted);
+        self.metrics_guard.get_or_insert_with(counted);
     }
 
     /// Runs the stream until it ends.
@@ -208,7 +207,7 @@ impl Stream {
                 written = writer.flush(), if writes => {
                     written?;
                     self.last_written = now;
-                    if !self.sending.is_settled() {
+                    if !self.sending.is_all_confirmed() {
                         fault::reached(Point::OutboxWritten);
                     }
                 }
@@ -219,7 +218,7 @@ impl Stream {
                 checked = next_checked(&mut self.checks) => self.on_checked(checked)?,
                 () = &mut timer => {}
                 _ = changes.changed() => {}
-                () = &mut stopped, if self.leaving.is_none() => {}
+                () = &mut stopped, if self.closing.is_none() => {}
             }
         }
     }
@@ -241,9 +240,10 @@ impl Stream {
         let time_limit = seconds(settings.answer_seconds);
         let writer = &mut self.channel.writer;
         let was_flushed = writer.waiting() == 0;
-        let is_late = self.login.as_ref().is_some_and(|login| login.until <= now);
+        let deadline = self.login.as_ref().map(|login| login.deadline);
+        let is_login_late = deadline.is_some_and(|at| at <= now);
         if (!was_flushed && self.last_written + time_limit <= now)
-            || (is_late && self.handle.proven.lock().is_empty())
+            || (is_login_late && self.handle.incoming_proofs.lock().is_empty())
         {
             return Err(StreamCondition::ConnectionTimeout.into());
         }
@@ -260,20 +260,20 @@ impl Stream {
         if was_flushed && writer.waiting() > 0 {
             self.last_written = now;
         }
-        if self.leaving.is_none() {
-            let is_unused = self.last_used + seconds(settings.idle_seconds) <= now;
+        if self.closing.is_none() {
+            let is_idle = self.last_used + seconds(settings.idle_seconds) <= now;
             if self.shared.stop.is_cancelled() {
-                self.leaving = Some((now + CLOSE_TIMEOUT, Some(StreamCondition::SystemShutdown)));
-            } else if is_unused
+                self.closing = Some((now + CLOSE_TIMEOUT, Some(StreamCondition::SystemShutdown)));
+            } else if is_idle
                 || self.handle.must_close()
-                || self.ends_at.is_some_and(|at| at <= now)
+                || self.close_at.is_some_and(|at| at <= now)
             {
-                self.leaving = Some((now + CLOSE_TIMEOUT, None));
+                self.closing = Some((now + CLOSE_TIMEOUT, None));
             }
         }
-        let is_over = |(until, _): &(Instant, _)| self.sending.is_settled() || *until <= now;
+        let is_over = |(until, _): &(Instant, _)| self.sending.is_all_confirmed() || *until <= now;
         Ok(self
-            .leaving
+            .closing
             .filter(is_over)
             .map(|(_, why)| Exit::Closing(why)))
     }
@@ -282,38 +282,38 @@ impl Stream {
     fn wake_at(&self) -> Instant {
         let settings = &self.config.federation;
         let time_limit = seconds(settings.answer_seconds);
-        let writes_at = match self.channel.writer.waiting() {
+        let write_due = match self.channel.writer.waiting() {
             0 => self.last_written + seconds(settings.ping_seconds),
             _ => self.last_written + time_limit,
         };
-        let unused_at = self.last_used + seconds(settings.idle_seconds);
+        let idle_at = self.last_used + seconds(settings.idle_seconds);
         let login = self.login.as_ref().filter(|_| !self.is_authenticated());
         let others = [
-            Some(self.leaving.map_or(unused_at, |(until, _)| until)),
-            login.map(|login| login.until),
+            Some(self.closing.map_or(idle_at, |(until, _)| until)),
+            login.map(|login| login.deadline),
             self.sends_from,
-            self.ends_at.filter(|_| self.leaving.is_none()),
+            self.close_at.filter(|_| self.closing.is_none()),
             self.sending.wake_at(time_limit),
             self.intake.paused_until(),
         ];
-        others.into_iter().flatten().fold(writes_at, Instant::min)
+        others.into_iter().flatten().fold(write_due, Instant::min)
     }
 
     /// Applies a reloaded configuration. Returns false if it forbids this stream.
     fn reconfigure(&mut self) -> bool {
         self.config = self.shared.config.borrow().clone();
         let allowed = |proof, direction| self.peer.allowed(&self.shared, proof, direction);
-        let proven = self.handle.proven.lock().clone();
-        let theirs = proven.iter().map(|one| allowed(one, Direction::Incoming));
-        let Some(terms) = theirs.collect::<Option<Vec<_>>>() else {
+        let proven = self.handle.incoming_proofs.lock().clone();
+        let incoming = proven.iter().map(|p| allowed(p, Direction::Incoming));
+        let Some(terms) = incoming.collect::<Option<Vec<_>>>() else {
             return false;
         };
         if let Some(terms) = terms.first() {
             self.intake
                 .set_class(self.shared.policy.named_class(&terms.class));
         }
-        let mut ours = self.outgoing_proofs.iter();
-        ours.all(|one| allowed(one, Direction::Outgoing).is_some())
+        let mut outgoing = self.outgoing_proofs.iter();
+        outgoing.all(|p| allowed(p, Direction::Outgoing).is_some())
     }
 
     /// Handles a received element, and the others that are already buffered.
@@ -342,17 +342,18 @@ impl Stream {
     fn on_stanza(&mut self, stanza: Stanza, now: Instant) -> Result<(), StreamEnd> {
         if self.login.is_none() && !self.is_bidirectional {
             // Some servers send errors back on a one-way stream. Ignore them, because their sender is not authenticated.
-            self.intake.lanes.skip();
+            self.intake.lanes.count_as_handled();
             return Ok(());
         }
         let (Some(from), Some(to)) = (stanza.from(), stanza.to()) else {
             return self.on_malformed(&stanza);
         };
         self.check_domains(from, to)?;
-        (self.last_used, self.sends_from) = (now, None);
+        self.last_used = now;
+        self.sends_from = None;
         let lists = &self.shared.ban_lists;
         if self.shared.answers.take(&stanza) {
-            self.intake.lanes.skip();
+            self.intake.lanes.count_as_handled();
         } else if rules::allows_stanza(
             &self.config,
             lists,
@@ -367,19 +368,19 @@ impl Stream {
             if let Some(reply) = error_reply(&stanza, &error) {
                 let _ = self.shared.outbound.send(Outbound::fleeting(reply));
             }
-            self.intake.lanes.skip();
+            self.intake.lanes.count_as_handled();
         }
         Ok(())
     }
 
     /// Fails unless the sender's domain has been authenticated for the recipient's.
     fn check_domains(&self, from: &Jid, to: &Jid) -> Result<(), StreamCondition> {
-        let proven = self.handle.proven.lock();
-        let mut proofs = proven.iter().filter(|one| one.theirs == from.domain());
+        let proven = self.handle.incoming_proofs.lock();
+        let mut proofs = proven.iter().filter(|proof| proof.theirs == from.domain());
         if proofs.clone().next().is_none() {
             return Err(StreamCondition::InvalidFrom);
         }
-        if proofs.any(|one| one.ours == to.domain()) {
+        if proofs.any(|proof| proof.ours == to.domain()) {
             Ok(())
         } else {
             Err(StreamCondition::HostUnknown)
@@ -399,7 +400,7 @@ impl Stream {
         {
             let _ = self.shared.outbound.send(Outbound::fleeting(reply));
         }
-        self.intake.lanes.skip();
+        self.intake.lanes.count_as_handled();
         Ok(())
     }
 
@@ -415,7 +416,7 @@ impl Stream {
             }
             Refusal::Silent => {}
         }
-        self.intake.lanes.skip();
+        self.intake.lanes.count_as_handled();
         Ok(())
     }
 
@@ -427,22 +428,22 @@ impl Stream {
             }
             (ns::BIDI, "bidi") if is_incoming => self.is_bidirectional = true,
             (ns::SM, "enable")
-                if is_incoming && self.is_authenticated() && self.counted_from.is_none() =>
+                if is_incoming && self.is_authenticated() && self.acks_from.is_none() =>
             {
                 self.send(&Element::new("enabled", ns::SM));
-                self.begin_to_count();
+                self.enable_acks();
             }
             (ns::SM, "enable" | "resume") => {
                 let why = Element::new("unexpected-request", ns::STANZA_ERRORS);
                 self.send(&Element::new("failed", ns::SM).with_child(why));
             }
-            (ns::SM, "enabled") if self.sending.is_enabling() => self.begin_to_count(),
+            (ns::SM, "enabled") if self.sending.is_enabling() => self.enable_acks(),
             (ns::SM, "failed") if self.sending.is_enabling() => {
                 self.sending.set_acknowledges(false)
             }
-            (ns::SM, "r") if self.counted_from.is_some() => {
+            (ns::SM, "r") if self.acks_from.is_some() => {
                 let lanes = &self.intake.lanes;
-                self.acknowledge_at = Some(lanes.last()).filter(|last| *last > lanes.handled());
+                self.acknowledge_at = Some(lanes.received()).filter(|last| *last > lanes.handled());
                 self.acknowledge();
             }
             (ns::SM, "a") => self.sending.on_acknowledged(element, now)?,
@@ -454,8 +455,8 @@ impl Stream {
     }
 
     /// XEP-0198 §4: starts counting stanzas for acknowledgements, in both directions.
-    fn begin_to_count(&mut self) {
-        self.counted_from = Some(self.intake.lanes.last());
+    fn enable_acks(&mut self) {
+        self.acks_from = Some(self.intake.lanes.received());
         self.sending.set_acknowledges(true);
         self.sends_from = None;
     }
@@ -472,7 +473,7 @@ impl Stream {
     fn acknowledge(&mut self) {
         // Even `h='0'` would confirm the stanzas that preceded `<enable/>`.
         let handled = self.intake.lanes.handled();
-        if let Some(handled) = self.counted_from.and_then(|from| handled.checked_sub(from)) {
+        if let Some(handled) = self.acks_from.and_then(|from| handled.checked_sub(from)) {
             // The 32-bit counter wraps around.
             let handled = handled as u32;
             self.send(&Element::new("a", ns::SM).with_attr("h", handled.to_string()));
@@ -485,7 +486,7 @@ impl Stream {
 
     /// Closes the stream, and reports the domains that may have missed stanzas or may resend some.
     async fn end(&mut self, exit: Exit) {
-        let was_settled = self.sending.is_settled();
+        let was_confirmed = self.sending.is_all_confirmed();
         let mut domains: Vec<String> = self.sending.pairs().iter().map(|p| p.to.clone()).collect();
         let failure = match &exit {
             Exit::Ended(end) => {
@@ -499,24 +500,24 @@ impl Stream {
         self.acknowledge();
         let acknowledged = self.intake.lanes.handled();
         // Some servers close a stream in the same way at shutdown as when it is idle. ejabberd sends an error if it is idle.
-        let is_unused =
+        let is_idle =
             self.last_used.elapsed() >= seconds(self.config.federation.idle_seconds) / 10 * 9;
-        let may_have_missed = !was_settled
+        let may_have_missed = !was_confirmed
             || match &exit {
                 Exit::Closing(_) => false,
-                Exit::Ended(StreamEnd::Closed) => !is_unused,
+                Exit::Ended(StreamEnd::Closed) => !is_idle,
                 Exit::Ended(end) => !end.is_peer_error(StreamCondition::ConnectionTimeout),
             };
         let (pending_deletes, storage) = (&self.shared.pending_deletes, &*self.shared.storage);
         let is_clean = match exit {
             // A clean close promises that nothing is resent, even by the next reader of the outbox.
             Exit::Closing(None)
-                if !(was_settled
+                if !(was_confirmed
                     && (domains.is_empty() || pending_deletes.write(storage).await)) =>
             {
-                self.leave(Some(StreamCondition::ConnectionTimeout)).await
+                self.close(Some(StreamCondition::ConnectionTimeout)).await
             }
-            Exit::Closing(why) => self.leave(why).await && why.is_none(),
+            Exit::Closing(why) => self.close(why).await && why.is_none(),
             Exit::Ended(end) => {
                 self.channel
                     .writer
@@ -525,22 +526,22 @@ impl Stream {
                 matches!(end, StreamEnd::Closed)
             }
         };
-        let news = if is_clean && was_settled && acknowledged == self.intake.lanes.last() {
+        let event = if is_clean && was_confirmed && acknowledged == self.intake.lanes.received() {
             InboundStreamEvent::Closed
         } else {
             InboundStreamEvent::Broke
         };
         // With XEP-0198, the remote server knows which stanzas were not handled.
-        if self.counted_from.is_none() {
+        if self.acks_from.is_none() {
             self.intake.abandon_waiting();
         }
         // Report the end only after this, because the next stream may repeat stanzas that are not stored yet.
         let handled = self.intake.lanes.end();
         self.shared.stop.run_until_cancelled(handled).await;
-        for proof in std::mem::take(&mut *self.handle.proven.lock()) {
+        for proof in std::mem::take(&mut *self.handle.incoming_proofs.lock()) {
             self.shared
                 .arrivals
-                .stream(&proof.theirs, &proof.ours, news);
+                .stream(&proof.theirs, &proof.ours, event);
             domains.push(proof.theirs);
         }
         if may_have_missed {
@@ -551,7 +552,7 @@ impl Stream {
     }
 
     /// RFC 6120 §4.4: sends the closing tag, and still accepts stanzas in flight. Returns whether the peer closed its stream too.
-    async fn leave(&mut self, why: Option<StreamCondition>) -> bool {
+    async fn close(&mut self, why: Option<StreamCondition>) -> bool {
         self.channel.writer.end(why.map(StreamError::new).as_ref());
         let rest = async {
             self.channel.writer.flush().await?;
@@ -578,11 +579,9 @@ impl Stream {
 impl Drop for Stream {
     /// Unregisters the stream even if its task is cancelled or panics.
     fn drop(&mut self) {
-        self.shared
-            .streams
-            .lock()
-            .remove(&Arc::as_ptr(&self.handle).addr());
-        for proof in std::mem::take(&mut *self.handle.proven.lock()) {
+        let key = Arc::as_ptr(&self.handle).addr();
+        self.shared.streams.lock().remove(&key);
+        for proof in std::mem::take(&mut *self.handle.incoming_proofs.lock()) {
             self.shared
                 .arrivals
                 .stream(&proof.theirs, &proof.ours, InboundStreamEvent::Broke);

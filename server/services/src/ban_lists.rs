@@ -119,7 +119,7 @@ impl Follower {
             let stored = if self.lists.knows(&list) {
                 Hashes::default()
             } else {
-                self.restored(&list).await
+                self.load_stored(&list).await
             };
             known.insert(list, stored);
         }
@@ -147,7 +147,7 @@ impl Follower {
                 () = self.closing.cancelled() => return,
             }
             let runs = self.peers.other_runs();
-            let mut stored = stored(&self.restored(&list).await);
+            let mut stored = stored(&self.load_stored(&list).await);
             // The full read supersedes queued notifications.
             while notices.try_recv().is_ok() {}
             config.mark_unchanged();
@@ -172,7 +172,7 @@ impl Follower {
                 }
             };
             self.store(&list, &mut stored).await;
-            let until = Instant::now() + pause;
+            let reread_at = Instant::now() + pause;
             let mut store_at = None;
             loop {
                 tokio::select! {
@@ -183,14 +183,14 @@ impl Follower {
                         }
                         None => return self.stop_following(&list).await,
                     },
-                    () = tokio::time::sleep_until(store_at.unwrap_or(until)), if store_at.is_some() => {
+                    () = tokio::time::sleep_until(store_at.unwrap_or(reread_at)), if store_at.is_some() => {
                         store_at = None;
                         self.store(&list, &mut stored).await;
                     }
                     () = missed.notified() => break,
                     // A new member may have loaded an outdated copy, and a dead one may have taken notifications with it.
                     () = self.peers.runs_change(&runs) => break,
-                    () = tokio::time::sleep_until(until) => break,
+                    () = tokio::time::sleep_until(reread_at) => break,
                     Ok(()) = config.changed() => break,
                     () = self.closing.cancelled() => return,
                 }
@@ -199,28 +199,28 @@ impl Follower {
     }
 
     /// Applies a change, and sends it to the other members.
-    async fn change(&self, list: &Source, news: BanListUpdate) {
+    async fn change(&self, list: &Source, update: BanListUpdate) {
         let max = entries_max(&self.config.borrow(), list);
         self.peers.tell_all(|| {
             Some(messages::BanList {
                 reader: list.reader.to_string(),
                 list: list.name(),
-                added: stored(&news.added),
-                gone: stored(&news.gone),
-                is_purged: news.is_purged,
+                added: stored(&update.added),
+                gone: stored(&update.gone),
+                is_purged: update.is_purged,
             })
         });
-        let new = self.lists.change(list, news, max);
+        let added = self.lists.change(list, update, max);
         self.metrics
             .ban_list_entries
             .set(self.lists.entry_count() as i64);
-        if !new.is_empty() {
-            self.bans.banned(list, new).await;
+        if !added.is_empty() {
+            self.bans.banned(list, added).await;
         }
     }
 
     /// Loads a list's stored copy.
-    async fn restored(&self, list: &Source) -> Hashes {
+    async fn load_stored(&self, list: &Source) -> Hashes {
         let stored = self.storage.meta_get(&key(list)).await;
         let stored = stored.unwrap_or_else(|error| {
             tracing::warn!(%error, list = list.name(), "cannot load the stored copy of a ban list");
@@ -236,18 +236,18 @@ impl Follower {
 
     /// Stores a list if it has changed.
     async fn store(&self, list: &Source, stored: &mut Vec<u8>) {
-        let Some(now) = self.lists.stored(list).filter(|now| now != stored) else {
+        let Some(current) = self.lists.stored(list).filter(|current| current != stored) else {
             return;
         };
-        match self.storage.meta_set(&key(list), &now).await {
-            Ok(()) => *stored = now,
+        match self.storage.meta_set(&key(list), &current).await {
+            Ok(()) => *stored = current,
             Err(error) => {
                 tracing::warn!(%error, list = list.name(), "cannot store a ban list; will retry")
             }
         }
     }
 
-    async fn ask(
+    async fn request(
         &self,
         list: &Source,
         set: bool,
@@ -276,7 +276,7 @@ impl Follower {
             Element::new(name, ns::PUBSUB).with_attr("node", list.node.as_str())
         };
         let subscribe = node_element("subscribe").with_attr("jid", list.reader.as_str());
-        self.ask(list, true, [subscribe]).await?;
+        self.request(list, true, [subscribe]).await?;
         let max = entries_max(&self.config.borrow(), list);
         let (mut banned, mut count) = (Hashes::default(), 0);
         let mut after: Option<String> = None;
@@ -285,7 +285,9 @@ impl Follower {
             let set = Element::new("set", ns::RSM)
                 .with_child(text("max", &PAGE_ITEMS.to_string()))
                 .with_children(after.as_deref().map(|last| text("after", last)));
-            let page = self.ask(list, false, [node_element("items"), set]).await?;
+            let page = self
+                .request(list, false, [node_element("items"), set])
+                .await?;
             if let Some(items) = page.child("items", ns::PUBSUB) {
                 banned.extend(hashes_of(items, "item"));
                 count += items.children().count();
@@ -316,17 +318,17 @@ impl Follower {
             Element::new(name, ns::PUBSUB).with_attr("node", list.node.as_str())
         };
         let unsubscribe = node_element("unsubscribe").with_attr("jid", list.reader.as_str());
-        match self.ask(list, true, [unsubscribe.clone()]).await {
+        match self.request(list, true, [unsubscribe.clone()]).await {
             Err(error) if error.condition == StanzaCondition::BadRequest => {}
             other => return other.map(drop),
         }
         let answer = self
-            .ask(list, false, [node_element("subscriptions")])
+            .request(list, false, [node_element("subscriptions")])
             .await?;
         let all = answer.children().flat_map(Element::children);
         let subids: Vec<&str> = all.filter_map(|one| one.attr("subid")).collect();
         for subid in subids {
-            self.ask(list, true, [unsubscribe.clone().with_attr("subid", subid)])
+            self.request(list, true, [unsubscribe.clone().with_attr("subid", subid)])
                 .await?;
         }
         Ok(())
@@ -337,8 +339,8 @@ impl Follower {
         if let Err(error) = self.storage.meta_set(&key(list), &[]).await {
             tracing::warn!(%error, list = list.name(), "cannot delete the stored copy of a ban list");
         }
-        let left = self.unsubscribe(list);
-        if let Some(Err(error)) = self.closing.run_until_cancelled(left).await {
+        let unsubscribing = self.unsubscribe(list);
+        if let Some(Err(error)) = self.closing.run_until_cancelled(unsubscribing).await {
             let (list, condition) = (list.name(), error.condition.as_str());
             tracing::info!(
                 list,

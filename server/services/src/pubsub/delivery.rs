@@ -21,7 +21,7 @@ use parking_lot::Mutex;
 use super::requests::{PubsubServices, Shared};
 
 /// Copies delivered concurrently, so that stored ones share commits.
-const AT_ONCE: usize = 256;
+const CONCURRENT_COPIES: usize = 256;
 
 /// One notification and its addressees, which are referred to by index.
 pub(super) struct Batch<'a> {
@@ -115,12 +115,12 @@ impl<'a> Batch<'a> {
         repeated: Option<Timestamp>,
     ) -> Vec<usize> {
         if self.is_transient {
-            self.deliver_at_once(&mut indices);
+            self.deliver_without_io(&mut indices);
         }
         let refused = Mutex::new(Vec::new());
         let failed = &refused;
         stream::iter(indices)
-            .for_each_concurrent(AT_ONCE, |index| async move {
+            .for_each_concurrent(CONCURRENT_COPIES, |index| async move {
                 if !self.deliver_one(&self.to[index], repeated).await {
                     failed.lock().push(index);
                 }
@@ -131,7 +131,7 @@ impl<'a> Batch<'a> {
 
     /// The fast path: delivers the transient copies that need no I/O, and removes them from the list. These are nearly all
     /// copies for the accounts on this server.
-    fn deliver_at_once(&self, indices: &mut Vec<usize>) {
+    fn deliver_without_io(&self, indices: &mut Vec<usize>) {
         let (shared, mut local_domain) = (self.shared, "");
         let peers = &shared.sessions.peers;
         indices.retain(|index| {

@@ -59,7 +59,7 @@ struct Schedule {
     /// The nodes that a crash has interrupted, with the time at which each continues.
     paused: HashMap<i64, Instant>,
     /// The next search continues after the node with this id.
-    after: i64,
+    search_after_id: i64,
     /// The cluster's view (its members and their slots) at the last search. On a single server it is empty.
     last_view: Option<Arc<View>>,
 }
@@ -71,9 +71,9 @@ impl Schedule {
             let Some(node) = self.waiting.pop_front() else {
                 return true;
             };
-            let number = node.id;
+            let node_id = node.id;
             let task = self.turns.spawn(run_turn(shared.clone(), node));
-            self.running.insert(task.id(), number);
+            self.running.insert(task.id(), node_id);
         }
         false
     }
@@ -90,15 +90,15 @@ impl Schedule {
 
     /// Fills the empty queue of waiting nodes from the database.
     async fn search(&mut self, shared: &Shared) -> Result<(), eider_storage::Error> {
-        let mut may_wrap = self.after > 0;
+        let mut may_wrap = self.search_after_id > 0;
         loop {
             let pending = shared
                 .pep
                 .engine()
-                .pending_nodes(self.after, NODES_PER_QUERY as u32);
+                .pending_nodes(self.search_after_id, NODES_PER_QUERY as u32);
             let pending = pending.await?;
             let is_last = pending.len() < NODES_PER_QUERY;
-            self.after = pending
+            self.search_after_id = pending
                 .last()
                 .filter(|_| !is_last)
                 .map_or(0, |last| last.id);
