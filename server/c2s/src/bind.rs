@@ -49,7 +49,7 @@ pub fn serve(
     // session counts.
     let deadline = Instant::from_std(authenticated.deadline);
     let binding = Box::new(Binding::new(parts.clone(), authenticated));
-    let binding = bound(parts.clone(), binding, deadline);
+    let binding = run_binding(parts.clone(), binding, deadline);
     async move {
         if let Some(session) = binding.await {
             run(parts, session).await;
@@ -58,7 +58,7 @@ pub fn serve(
 }
 
 /// Runs resource binding and returns the new session. Returns `None` if the stream ended or resumed another session.
-fn bound(
+fn run_binding(
     parts: Arc<SessionParts>,
     mut binding: Box<Binding>,
     deadline: Instant,
@@ -70,7 +70,7 @@ fn bound(
         };
         match negotiated {
             Ok(Outcome::Bound(handle)) => {
-                let is_late = binding.is_late();
+                let is_leaving = binding.is_leaving();
                 let config = parts.config.borrow().clone();
                 let account = &handle.bare;
                 // If the account's sessions were closed between login and binding, this one was missed.
@@ -93,7 +93,7 @@ fn bound(
                 if let Some((inline, bound)) = inline.zip(bound) {
                     session.complete_login(&inline, bound);
                 }
-                if is_late {
+                if is_leaving {
                     session.drain();
                 }
                 Some(session)
@@ -250,11 +250,12 @@ struct Binding {
     identity: Identity,
     /// The credentials of the login, for checking whether they were revoked since.
     login_basis: LoginBasis,
-    stored: Acknowledged,
+    /// The offline messages that the account has acknowledged, as read from storage.
+    watermark: Acknowledged,
     account: Option<eider_storage::AccountId>,
     tls: (ProtocolVersion, &'static str),
     /// The session that the client failed to resume, and its predecessors. The client may resend their messages.
-    failed: Lineage,
+    unresumed: Lineage,
     stream: Option<ClientStream>,
     /// Set if the stream is following its session from another cluster member.
     transfer: Option<Box<MovedSession>>,
@@ -271,7 +272,7 @@ impl Binding {
         if let Some(login) = &authenticated.login {
             eider_core::account::last_login::note(&parts.storage, login);
         }
-        let stored = authenticated
+        let watermark = authenticated
             .login
             .as_ref()
             .map(|login| acknowledged(&login.watermark))
@@ -286,18 +287,18 @@ impl Binding {
             resumed: None,
             transfer,
             tls,
-            failed: Lineage::new(),
+            unresumed: Lineage::new(),
             parts,
             identity,
             login_basis,
-            stored,
+            watermark,
             account,
             stream,
         }
     }
 
     /// Whether this member is shutting down, or no longer admits sessions for the account's slot.
-    fn is_late(&self) -> bool {
+    fn is_leaving(&self) -> bool {
         let peers = &self.parts.sessions.peers;
         self.parts.draining.is_cancelled()
             || !peers.admits(peers.slot(self.identity.account.as_str()))
@@ -320,7 +321,7 @@ impl Binding {
             let id = transfer.session.clone();
             // If the session has not arrived here, disconnect silently. The client reacts as to a network failure.
             return self
-                .hand_over(&id, Resume::Carried(*transfer))
+                .pass_to_session(&id, Resume::Carried(*transfer))
                 .unwrap_or(Outcome::Unfinished);
         }
         if let Some(outcome) = self.answer_inline().await {
@@ -446,7 +447,7 @@ impl Binding {
         let sessions = self.parts.sessions.of(account.as_str());
         let replaces = sessions
             .iter()
-            .any(|session| session.full == *full.as_str() && !self.is_own(session));
+            .any(|session| session.full == *full.as_str() && !self.is_same_client_session(session));
         if replaces {
             match config.login.resource_conflict {
                 ResourceConflict::ReplaceOld => {}
@@ -456,11 +457,11 @@ impl Binding {
                 }
             }
         }
-        self.enter(full, &config).await
+        self.register_session(full, &config).await
     }
 
     /// Registers the new session, after any session that it replaces has ended.
-    async fn enter(
+    async fn register_session(
         &mut self,
         full: FullJid,
         config: &Config,
@@ -476,17 +477,17 @@ impl Binding {
             limit,
         ));
         let max = config.limits.sessions_per_account as usize;
-        insert_session(&self.parts.sessions, &handle, &self.stored, max).await?;
+        insert_session(&self.parts.sessions, &handle, &self.watermark, max).await?;
         if let Some(account) = self.account {
-            let failed = std::mem::take(&mut self.failed);
+            let unresumed = std::mem::take(&mut self.unresumed);
             let time = eider_base::clock::timestamp();
             let watch = self
                 .parts
                 .resends
-                .watch(account, failed, Instant::now(), time);
+                .watch(account, unresumed, Instant::now(), time);
             *handle.resends.lock() = watch;
         }
-        self.describe(&handle);
+        self.record_login_details(&handle);
         handle.set_device_password(self.login_basis.device_password);
         self.parts.metrics.session_added(handle.bare.domain());
         self.parts.metrics.sessions_started.inc();
@@ -502,16 +503,16 @@ impl Binding {
     }
 
     /// Records the SASL mechanism and TLS parameters in the session's handle.
-    fn describe(&self, handle: &SessionHandle) {
+    fn record_login_details(&self, handle: &SessionHandle) {
         *handle.about.mechanism.lock() = self.identity.mechanism.as_str();
         *handle.about.tls.lock() = Some(self.tls);
     }
 
     /// Passes the stream to the task of the session with this id. Returns `None` if there is no such session.
-    fn hand_over(&mut self, id: &str, resume: Resume) -> Option<Outcome> {
+    fn pass_to_session(&mut self, id: &str, resume: Resume) -> Option<Outcome> {
         let account = self.identity.account.as_str();
         let handle = self.parts.resumables.find(id, account)?;
-        self.describe(&handle);
+        self.record_login_details(&handle);
         // A stream that has followed its session from another cluster member has not logged in again.
         if matches!(resume, Resume::Asked { .. }) {
             handle.set_device_password(self.login_basis.device_password);
@@ -545,13 +546,13 @@ impl Binding {
     }
 
     /// Records a failed resumption. Returns an outcome if the client must try again on a new connection instead.
-    fn not_resumed(&mut self, previd: &str) -> Option<Outcome> {
-        if self.is_late() {
+    fn on_resume_failed(&mut self, previd: &str) -> Option<Outcome> {
+        if self.is_leaving() {
             // The session may already be saved, and the next process or home will have it.
             return Some(Outcome::Unfinished);
         }
         self.parts.metrics.resumption_failures.inc();
-        self.failed = self.parts.resumables.read(previd);
+        self.unresumed = self.parts.resumables.read(previd);
         None
     }
 }
@@ -560,12 +561,12 @@ impl Binding {
 async fn insert_session(
     sessions: &Sessions,
     handle: &Arc<SessionHandle>,
-    stored: &Acknowledged,
+    watermark: &Acknowledged,
     max: usize,
 ) -> Result<(), StanzaError> {
     let deadline = Instant::now() + REPLACE_TIMEOUT;
     while Instant::now() < deadline {
-        let (holder, command) = match sessions.insert(handle, stored.clone(), max) {
+        let (holder, command) = match sessions.insert(handle, watermark.clone(), max) {
             Ok(()) => return Ok(()),
             Err(InsertSessionError::Taken(holder)) => (holder, Control::Replaced),
             Err(InsertSessionError::Full(Some(disconnected))) => (disconnected, Control::Evict),

@@ -36,7 +36,7 @@ pub struct OwedPage {
     /// The archive position up to which all owed messages have been read.
     pub up_to: i64,
     /// Whether there are no owed messages after this page.
-    pub ends: bool,
+    pub is_last: bool,
 }
 
 /// The result of reading a page.
@@ -54,7 +54,7 @@ pub struct CatchUp {
     /// A page that waits until the mailbox has been emptied.
     pub page: Option<Page>,
     /// Whether to start over at the end, because another session has released messages that may precede the cursor.
-    pub again: bool,
+    pub must_restart: bool,
     /// Whether the session's active privacy list denied messages. They stay in storage, so reading again would not help.
     pub has_denied: bool,
     /// Until when a Bind 2 client has time to fetch the messages from the archive itself.
@@ -137,7 +137,7 @@ impl OwedMessages {
             }
             Ok(OwedPage {
                 up_to: page.up_to.0,
-                ends: page.complete,
+                is_last: page.complete,
                 messages,
             })
         })

@@ -18,7 +18,7 @@ use crate::session::SessionEnd;
 /// The processing state of a stanza.
 pub enum State {
     /// Read from the client, but not routed yet.
-    Unread,
+    Unrouted,
     /// A receipt or read marker that waits up to 80 ms, to share a commit with those of other sessions ([`crate::ticks`]). Only
     /// others of its kind can be behind it.
     Held,
@@ -64,7 +64,7 @@ impl Inbox {
     /// Adds a stanza at the end, and releases the held ones before it.
     pub fn push(&mut self, stanza: Stanza, counted: bool, read_at: Option<Instant>) {
         self.release();
-        self.add(stanza, State::Unread, counted, read_at);
+        self.add(stanza, State::Unrouted, counted, read_at);
     }
 
     /// Adds a counted stanza that does not start until it is released.
@@ -77,7 +77,7 @@ impl Inbox {
         for item in self.items.iter_mut().rev() {
             match item {
                 Item::Stanza(entry) if matches!(entry.state, State::Held) => {
-                    entry.state = State::Unread;
+                    entry.state = State::Unrouted;
                 }
                 _ => return,
             }
@@ -143,7 +143,7 @@ impl Inbox {
             {
                 entry.state = match filter.as_mut().poll(cx) {
                     Poll::Pending => return false,
-                    Poll::Ready(StepOutcome::Reroute) => State::Unread,
+                    Poll::Ready(StepOutcome::Reroute) => State::Unrouted,
                     Poll::Ready(StepOutcome::Done) => State::Finished,
                 };
                 return true;
@@ -161,7 +161,7 @@ impl Inbox {
                 return None;
             };
             match entry.state {
-                State::Unread => {
+                State::Unrouted => {
                     let may_start = first || entry.stanza.kind() == Kind::Message;
                     return may_start.then_some((entry, turn));
                 }

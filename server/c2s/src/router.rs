@@ -89,10 +89,10 @@ pub enum Step {
 
 impl Step {
     /// Keeps the addressee's slot on this member until an IQ `set` has completed.
-    fn holding_slot(self, request: &Stanza, stay: SlotGuard) -> Step {
+    fn holding_slot(self, request: &Stanza, slot_guard: SlotGuard) -> Step {
         match self {
-            Step::Run(run) if stay.holds_slot() && request_kind(request) == Some(true) => {
-                Step::Run(Box::pin(run.inspect(move |_| drop(stay))))
+            Step::Run(run) if slot_guard.holds_slot() && request_kind(request) == Some(true) => {
+                Step::Run(Box::pin(run.inspect(move |_| drop(slot_guard))))
             }
             step => step,
         }
@@ -220,8 +220,8 @@ impl Router {
         }
         let config = self.config.borrow().clone();
         if stanza.kind() == Kind::Presence {
-            let first = self.new_recipient(&config, from, stanza);
-            return first.unwrap_or_else(|| self.presence(config, from, stanza));
+            let recipient_step = self.new_recipient(&config, from, stanza);
+            return recipient_step.unwrap_or_else(|| self.presence(config, from, stanza));
         }
         // A stanza without `to` is addressed to the sender's own account (RFC 6120 §10.3).
         let to = match stanza.to() {
@@ -238,17 +238,17 @@ impl Router {
         }
         let is_to_pubsub = matches!(destination, Destination::Component(Component::Pubsub, _));
         if stanza.kind() == Kind::Iq || is_to_pubsub {
-            let stay = if turn.holds_slot(from, &to) {
+            let slot_guard = if turn.holds_slot(from, &to) {
                 Ok(SlotGuard::default())
             } else {
                 self.sessions.peers.enter(&to)
             };
-            return match stay {
+            return match slot_guard {
                 Err(slot) => self.ask_remote_home(from, stanza, slot),
                 Ok(_) if stanza.kind() != Kind::Iq => self.to_pubsub(from, stanza),
-                Ok(stay) => self
+                Ok(slot_guard) => self
                     .iq(&config, from, &to, destination, stanza)
-                    .holding_slot(stanza, stay),
+                    .holding_slot(stanza, slot_guard),
             };
         }
         if self.rooms.ban_lists().takes(&to, stanza) {
@@ -279,11 +279,11 @@ impl Router {
         Step::Run(Box::pin(async move {
             let to = stanza.to().map(|to| (to, Destination::of(&config, to)));
             let destination = to.map(|(_, destination)| destination);
-            let done = match to.map_or(Ok(()), |to| may_send(&policy, &config, &from, to)) {
+            let result = match to.map_or(Ok(()), |to| may_send(&policy, &config, &from, to)) {
                 Ok(()) => presence.sent(&config, &from, &stanza, destination).await,
                 refused => refused,
             };
-            if let Err(error) = done {
+            if let Err(error) = result {
                 metrics.stanza_error(&error);
                 refuse(&from, &stanza, &error);
             }
@@ -311,14 +311,14 @@ impl Router {
         turn: Turn,
     ) -> Step {
         // The slot stays on this member until the writer or the room has the message.
-        let stay = if turn.holds_slot(from, to) {
+        let slot_guard = if turn.holds_slot(from, to) {
             Ok(SlotGuard::default())
         } else if self.may_be_partly_stored(from, stanza, destination) {
             Err(self.post.slot(to, destination))
         } else {
             self.post.enter(to, destination)
         };
-        let (remote_slot, pipeline) = (stay.as_ref().err().copied(), &self.post.pipeline);
+        let (remote_slot, pipeline) = (slot_guard.as_ref().err().copied(), &self.post.pipeline);
         let sides = remote_slot.map_or(Sides::Both, |_| Sides::Sender);
         let mut next = pipeline.message(config, &from.full, to, destination, stanza, sides);
         if let Next::Commit(message) | Next::CrossMember(message) = &mut next
@@ -328,7 +328,7 @@ impl Router {
         }
         match next {
             Next::Load(accounts) => self.load(from, stanza, accounts.into_vec()),
-            Next::LoadOwed(account) => self.load_owed(from, stanza, account),
+            Next::LoadOwed(account) => self.load_backlog(from, stanza, account),
             Next::LoadContacts(account) => self.load_contacts(from, stanza, account),
             Next::Deliver(message) if turn != Turn::AfterCommits => {
                 self.delivery.deliver(&message, &[]);
@@ -364,10 +364,10 @@ impl Router {
         if let Some(slot) = remote_slot {
             return self.send_to_room_home(from, slot, &message);
         }
-        let failed = is_groupchat
+        let earlier_sessions = is_groupchat
             .then(|| self.resend_suspects(from, &message))
             .flatten();
-        match self.rooms.message(from, message, failed) {
+        match self.rooms.message(from, message, earlier_sessions) {
             Ok(answer) => Step::Committing(answer),
             Err(message) => {
                 let rooms = self.rooms.clone();
@@ -414,7 +414,7 @@ impl Router {
     /// Loads accounts into the cache, and has the stanza routed again.
     fn load(&self, from: &Arc<SessionHandle>, stanza: &Stanza, accounts: Vec<BareJid>) -> Step {
         let cache = self.cache.clone();
-        read_first(from, stanza, move || {
+        load_and_reroute(from, stanza, move || {
             let (cache, accounts) = (cache.clone(), accounts.clone());
             async move {
                 for account in &accounts {
@@ -428,16 +428,16 @@ impl Router {
     /// Loads an account's contacts, and has the stanza routed again.
     fn load_contacts(&self, from: &Arc<SessionHandle>, stanza: &Stanza, account: BareJid) -> Step {
         let presence = self.presence.clone();
-        read_first(from, stanza, move || {
+        load_and_reroute(from, stanza, move || {
             let (presence, account) = (presence.clone(), account.clone());
             async move { presence.contacts(&account).await.map(drop) }
         })
     }
 
     /// Loads the size of an account's offline backlog, and has the stanza routed again.
-    fn load_owed(&self, from: &Arc<SessionHandle>, stanza: &Stanza, account: BareJid) -> Step {
+    fn load_backlog(&self, from: &Arc<SessionHandle>, stanza: &Stanza, account: BareJid) -> Step {
         let cache = self.cache.clone();
-        read_first(from, stanza, move || {
+        load_and_reroute(from, stanza, move || {
             let (cache, account) = (cache.clone(), account.clone());
             async move { cache.load_owed(&account).await }
         })
@@ -486,7 +486,7 @@ impl Router {
 /// Loads the data that a stanza needs and has it routed again, or refuses it if the database fails.
 ///
 /// A message that may be a resend waits for the database instead. It may already be stored, so an error could be untrue.
-fn read_first<R>(
+fn load_and_reroute<R>(
     from: &Arc<SessionHandle>,
     stanza: &Stanza,
     read: impl Fn() -> R + Send + 'static,
@@ -496,7 +496,7 @@ where
 {
     let (from, stanza) = (from.clone(), stanza.clone());
     Step::Run(Box::pin(async move {
-        let Err(error) = read_for(&from, &stanza, read).await else {
+        let Err(error) = read_with_retry(&from, &stanza, read).await else {
             return StepOutcome::Reroute;
         };
         refuse(&from, &stanza, &storage_error(&error));
@@ -505,7 +505,7 @@ where
 }
 
 /// Reads what is needed to route a stanza. For a message that may be stored already, it waits until the database is back.
-async fn read_for<T, R>(
+async fn read_with_retry<T, R>(
     from: &SessionHandle,
     stanza: &Stanza,
     read: impl Fn() -> R,
@@ -514,10 +514,10 @@ where
     R: Future<Output = Result<T, eider_storage::Error>>,
 {
     loop {
-        let waits = stanza.kind() == Kind::Message
+        let may_be_resend = stanza.kind() == Kind::Message
             && from.resends.lock().may_be_resend(stanza, Instant::now());
         match read().await {
-            Err(error) if waits && error.is_transient() => {}
+            Err(error) if may_be_resend && error.is_transient() => {}
             result => return result,
         }
         tokio::time::sleep(RETRY_PAUSE).await;
@@ -546,7 +546,7 @@ fn may_send(
     let confined_to = is_anonymous.then(|| config.host(from.bare.domain()));
     let leaves_host = confined_to.flatten().is_some_and(|own| {
         let is_own = destination.host().is_some_and(|host| host.name == own.name);
-        !is_own && !own.anonymous_domains.iter().any(|one| one == to.domain())
+        !is_own && !own.anonymous_domains.iter().any(|d| d == to.domain())
     });
     if is_denied_remote || leaves_host {
         return Err(StanzaError::new(StanzaCondition::NotAllowed));

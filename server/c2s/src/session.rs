@@ -102,29 +102,28 @@ pub struct Session {
     /// Set while owed messages are read from storage.
     catch_up: Option<Box<CatchUp>>,
     /// When to read the owed messages again after a storage error.
-    owed_retry_at: Option<Instant>,
+    catch_up_retry_at: Option<Instant>,
     /// Whether the last presence made this resource a recipient of its account's messages.
-    took_messages: bool,
+    was_taking_messages: bool,
     /// Live stanzas that wait behind the owed messages, and markers for messages that were left in storage.
-    behind_owed: VecDeque<Queued>,
+    behind_catch_up: VecDeque<Queued>,
     /// Without stream management: debts that are paid once the stream is written up to a byte offset, as (offset, debt).
     paid_when_written: VecDeque<(u64, i64)>,
     /// The `h` at which an `<a/>` is due, because an `<r/>` arrived while stanzas were pending.
-    acknowledge_at: Option<u32>,
+    ack_at_count: Option<u32>,
     /// The deadline for answering that `<r/>` with the current count, even if stanzas are still pending.
-    acknowledge_by: Option<Instant>,
+    ack_deadline: Option<Instant>,
     /// Whether a stanza other than a chat state has been handled since the last `<a/>`.
-    is_acknowledgement_urgent: bool,
+    is_ack_urgent: bool,
     /// How many `<a/>` wait for an error in the mailbox to be sent first.
-    acknowledgements_due: u8,
+    acks_due: u8,
     /// A new stream that waits to resume this session.
     pending_resume: Option<Box<(ClientStream, Resume)>>,
-    /// An `<a/>` is in the write buffer.
-    acknowledging: bool,
+    has_unwritten_ack: bool,
     /// Whether the session must finish its inbox and stop, for a shutdown or a slot move.
     draining: bool,
     /// Set while the session's slot is about to move. Nothing is read from the client then.
-    parting: Option<Box<MovePreparation>>,
+    pending_move: Option<Box<MovePreparation>>,
     /// The state last sent to the session's *mirror*, its backup on another member.
     mirrored: Option<Box<mirror::Mirrored>>,
     /// Set after a failover, until the client resumes.
@@ -132,23 +131,23 @@ pub struct Session {
     /// Tracks whether the session has missed stanzas, which rules out a resumption.
     gaps: gaps::Gaps,
     /// Set while the session is disconnected and its device has push notifications.
-    sleep: Option<hibernation::WakeReasons>,
+    wake_reasons: Option<hibernation::WakeReasons>,
     /// Since when the session has been waiting for a stream.
     detached_at: Option<Instant>,
     /// How long a hibernating session had been disconnected when it was restored.
-    waited: Duration,
+    prior_wait: Duration,
     /// Reading is paused until this time, because the client exceeded the rate of its traffic class.
     paused_until: Option<Instant>,
     /// When to send the next `<r/>`.
-    request_at: Option<Instant>,
+    next_ack_request_at: Option<Instant>,
     /// Set from the login until the session is known to be more than a short visit.
-    is_new: bool,
+    is_recent_login: bool,
     /// When the unanswered `<r/>` was sent.
-    requested_at: Option<Instant>,
+    ack_requested_at: Option<Instant>,
     /// Stanzas started since the client's last acknowledgement, while its unacknowledged answers exceeded the limit.
     started_over_limit: usize,
     /// When the unanswered keepalive ping was sent.
-    probed_at: Option<Instant>,
+    ping_sent_at: Option<Instant>,
     /// The traffic meter of the last stream, kept while the session is disconnected.
     meter: Option<Box<Meter>>,
     limits: SessionLimits,
@@ -189,9 +188,9 @@ impl Session {
     ) -> Box<Session> {
         let mut session = Session::without_stream(parts, handle, identity);
         session.attach(stream);
-        session.is_new = true;
+        session.is_recent_login = true;
         // The configuration may have been reloaded since the login.
-        session.follow_config();
+        session.apply_config();
         session.check_host();
         session.after_presence();
         session
@@ -206,10 +205,10 @@ impl Session {
             anonymous: restored.handle.account.is_none(),
         };
         let mut session = Session::without_stream(parts, restored.handle, identity);
-        session.took_messages = session.handle.takes_messages();
+        session.was_taking_messages = session.handle.takes_messages();
         session.sm = Some(Box::new(restored.sm));
         session.orphaned = restored.orphaned;
-        session.waited = restored.waited;
+        session.prior_wait = restored.waited;
         session.note_progress();
         let mut meter = Meter::new(session.traffic_class(None), std::time::Instant::now());
         meter.add_totals(restored.sent);
@@ -237,13 +236,13 @@ impl Session {
 
     /// Makes the session end on its first poll if its host was removed from the configuration after the login.
     fn check_host(&self) {
-        if !self.is_served() {
+        if !self.is_host_configured() {
             let _ = self.handle.mailbox.control(Control::Reconfigured);
         }
     }
 
     /// Whether the session's host is still configured.
-    fn is_served(&self) -> bool {
+    fn is_host_configured(&self) -> bool {
         let config = self.parts.config.borrow();
         config.host(self.handle.bare.domain()).is_some()
     }
@@ -269,30 +268,30 @@ impl Session {
             sm: None,
             client_state: ClientState::default(),
             catch_up: None,
-            owed_retry_at: None,
-            took_messages: false,
-            behind_owed: VecDeque::new(),
+            catch_up_retry_at: None,
+            was_taking_messages: false,
+            behind_catch_up: VecDeque::new(),
             paid_when_written: VecDeque::new(),
-            acknowledge_at: None,
-            acknowledge_by: None,
-            is_acknowledgement_urgent: false,
-            acknowledgements_due: 0,
+            ack_at_count: None,
+            ack_deadline: None,
+            is_ack_urgent: false,
+            acks_due: 0,
             pending_resume: None,
-            acknowledging: false,
+            has_unwritten_ack: false,
             draining: false,
-            parting: None,
+            pending_move: None,
             mirrored: None,
             orphaned: None,
             gaps: gaps::Gaps::default(),
-            sleep: None,
+            wake_reasons: None,
             detached_at: Some(now),
-            waited: Duration::ZERO,
+            prior_wait: Duration::ZERO,
             paused_until: None,
-            request_at: None,
-            is_new: false,
-            requested_at: None,
+            next_ack_request_at: None,
+            is_recent_login: false,
+            ack_requested_at: None,
             started_over_limit: 0,
-            probed_at: None,
+            ping_sent_at: None,
             meter: None,
             limits,
             bound_at: now,
@@ -341,7 +340,7 @@ impl Session {
                 Session::poll_read,
                 Session::poll_inbox,
                 Session::poll_mail,
-                Session::poll_owed,
+                Session::poll_catch_up,
                 Session::poll_gaps,
                 |session: &mut Session, _: &mut Context<'_>| session.write_acknowledgements(),
                 Session::poll_write,
@@ -364,7 +363,7 @@ impl Session {
     }
 
     /// Applies the current configuration: limits, traffic class and keepalive times.
-    fn follow_config(&mut self) {
+    fn apply_config(&mut self) {
         let config = self.parts.config.borrow().clone();
         self.limits = SessionLimits::new(&config);
         self.handle.mailbox.set_limit(self.limits.queue_bytes);
@@ -388,22 +387,22 @@ impl Session {
 
     /// Empties the mailbox. Catch-up commands are handled first, then stanzas, then the other commands.
     fn poll_mail(&mut self, cx: &mut Context<'_>) -> Progress {
-        let held = self.all_held_bytes();
+        let held_bytes = self.all_held_bytes();
         // If the slot moves, a slow client gets its remaining stanzas from the next home.
-        let is_at_rest = self.parting.is_some() && self.inbox.is_empty();
-        if self.is_congested() && (is_at_rest || !self.must_finish_inbox()) {
+        let is_ready_to_move = self.pending_move.is_some() && self.inbox.is_empty();
+        if self.is_congested() && (is_ready_to_move || !self.must_finish_inbox()) {
             // Commands are still handled. Stanzas stay in the mailbox, which is bounded.
-            return self.poll_controls(cx, held);
+            return self.poll_controls(cx, held_bytes);
         }
-        let Poll::Ready(mail) = self.handle.mailbox.poll_take(cx, held) else {
+        let Poll::Ready(mail) = self.handle.mailbox.poll_take(cx, held_bytes) else {
             return Progress::None;
         };
-        let (owed, controls): (Vec<_>, Vec<_>) = mail
+        let (catch_ups, controls): (Vec<_>, Vec<_>) = mail
             .controls
             .into_iter()
             .partition(|control| matches!(control, Control::CatchUp));
         // Start the catch-up first, so that live stanzas queued after the command follow the owed messages.
-        self.handle_controls(owed);
+        self.handle_controls(catch_ups);
         for queued in mail.stanzas {
             match queued {
                 Queued::Stanza(delivery) => self.deliver(delivery),
@@ -429,10 +428,10 @@ impl Session {
 
     /// Handles all commands, even after one that ends the session, so that a stream waiting to resume gets its answer.
     fn handle_controls(&mut self, controls: Vec<Control>) -> Progress {
-        let obeyed = controls
+        let results = controls
             .into_iter()
             .map(|control| self.handle_control(control));
-        obeyed.fold(Progress::Some, |first, next| match first {
+        results.fold(Progress::Some, |first, next| match first {
             Progress::End(_) => first,
             _ => next,
         })
@@ -453,14 +452,14 @@ impl Session {
                     tasks::spawn(bind::superseded(earlier.0));
                 }
             }
-            Control::Reconfigured if !self.is_served() => {
+            Control::Reconfigured if !self.is_host_configured() => {
                 return Progress::End(SessionEnd::HostGone);
             }
-            Control::Reconfigured => self.follow_config(),
+            Control::Reconfigured => self.apply_config(),
             Control::CatchUp => self.restart_catch_up(),
             Control::Drain => self.draining = true,
-            Control::Part(parting) => self.parting = Some(parting),
-            Control::Stay => self.parting = None,
+            Control::Part(pending_move) => self.pending_move = Some(pending_move),
+            Control::Stay => self.pending_move = None,
         }
         Progress::Some
     }

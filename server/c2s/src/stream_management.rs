@@ -110,7 +110,7 @@ pub struct StreamManagement {
     /// Whether the next request is due however little was sent.
     is_urgent: bool,
     /// Whether an `<r/>` is unanswered.
-    pub requested: bool,
+    pub is_request_pending: bool,
 }
 
 impl StreamManagement {
@@ -131,7 +131,7 @@ impl StreamManagement {
             unrequested: 0,
             unrequested_bytes: 0,
             is_urgent: false,
-            requested: false,
+            is_request_pending: false,
         }
     }
 
@@ -230,18 +230,18 @@ impl StreamManagement {
 
     /// Whether to send `<r/>` now: none is pending, and it is urgent, or `stanzas` stanzas or `bytes` bytes followed the last.
     pub(crate) fn request_due(&self, stanzas: u32, bytes: usize) -> bool {
-        !self.requested
+        !self.is_request_pending
             && (self.is_urgent || self.unrequested >= stanzas || self.unrequested_bytes >= bytes)
     }
 
     /// Whether no `<r/>` is pending, and stanzas were sent since the last one.
-    pub(crate) fn unrequested(&self) -> bool {
-        !self.requested && self.unrequested > 0
+    pub(crate) fn has_unrequested(&self) -> bool {
+        !self.is_request_pending && self.unrequested > 0
     }
 
     /// Records that `<r/>` was sent.
     pub(crate) fn note_request(&mut self) {
-        self.requested = true;
+        self.is_request_pending = true;
         self.is_urgent = false;
         self.unrequested = 0;
         self.unrequested_bytes = 0;
@@ -249,7 +249,7 @@ impl StreamManagement {
 
     /// Forgets a pending `<r/>`, because the session has a new stream.
     pub(crate) fn new_stream(&mut self) {
-        self.requested = false;
+        self.is_request_pending = false;
         self.unrequested = u32::try_from(self.queue.len()).unwrap_or(u32::MAX);
     }
 }

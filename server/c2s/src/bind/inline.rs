@@ -70,7 +70,7 @@ impl Binding {
             inline,
             failed,
         };
-        match self.hand_over(previd, resume) {
+        match self.pass_to_session(previd, resume) {
             Some(Outcome::HandedOver) => match returned.await {
                 Ok(stream) => self.stream = Some(stream),
                 Err(_) => return Some(Outcome::HandedOver),
@@ -78,7 +78,7 @@ impl Binding {
             Some(outcome) => return Some(outcome),
             None => {}
         }
-        self.not_resumed(previd)
+        self.on_resume_failed(previd)
     }
 
     /// Binds `tag/id` (XEP-0386 §3.2.1). A session that has this resource belongs to the same client, and is replaced.
@@ -100,7 +100,7 @@ impl Binding {
             .with_resource(tagged.as_deref().unwrap_or(&id));
         let full = full.map_err(|_| StanzaError::new(StanzaCondition::BadRequest))?;
         self.refresh_watermark().await;
-        let handle = self.enter(full, config).await?;
+        let handle = self.register_session(full, config).await?;
         handle.set_carbons(request.carbons && host.has(Feature::Carbons));
         if self.account.is_some() && host.has(Feature::Archive) {
             handle.set_fetches_owed();
@@ -174,7 +174,7 @@ impl Binding {
     }
 
     /// Whether a session is an earlier one of the SASL2 client that is binding, which may always replace it.
-    pub(super) fn is_own(&self, session: &SessionHandle) -> bool {
+    pub(super) fn is_same_client_session(&self, session: &SessionHandle) -> bool {
         let client = self.login_basis.client.as_ref();
         client.is_some_and(|client| is_session_of(session, &client.resource))
     }

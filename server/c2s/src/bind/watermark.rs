@@ -12,7 +12,7 @@ impl Binding {
         if let Some(account) = self.account.filter(|_| sessions.is_empty())
             && let Ok(watermark) = self.parts.storage.archive_watermark(account).await
         {
-            self.stored.add(acknowledged(&watermark));
+            self.watermark.add(acknowledged(&watermark));
         }
     }
 }

@@ -13,7 +13,7 @@ use eider_xmpp::jid::Jid;
 use eider_xmpp::payload::privacy::{Traffic, denied};
 use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
 
-use super::{Router, Step, read_first, refuse};
+use super::{Router, Step, load_and_reroute, refuse};
 
 impl Router {
     /// Refuses a stanza that would cross a barrier, and returns whether it did. An occupant can always leave a room.
@@ -49,7 +49,7 @@ impl Router {
             && from.mailbox.home().is_none();
         if applies && !from.privacy.is_loaded() {
             let (presence, session) = (self.presence.clone(), from.clone());
-            return Some(read_first(from, stanza, move || {
+            return Some(load_and_reroute(from, stanza, move || {
                 let (presence, session) = (presence.clone(), session.clone());
                 async move { presence.load_privacy(&session).await }
             }));

@@ -41,14 +41,14 @@ fn lineage(doubt: &Doubt) -> Lineage {
 impl Router {
     /// Returns a `Doubt` if the client may have sent this message before. The recipient's home must check for a duplicate itself:
     /// the recipient's side is committed first, so it can exist although the sender's archive has nothing.
-    fn doubt(&self, from: &SessionHandle, own: &Message) -> Option<Doubt> {
-        let failed = self.resend_suspects(from, own)?;
+    fn doubt(&self, from: &SessionHandle, sender_side: &Message) -> Option<Doubt> {
+        let failed = self.resend_suspects(from, sender_side)?;
         let began = Timestamp::from_system(from.since).minus_seconds(RESEND_WINDOW_SECONDS);
         let since = failed.iter().map(|session| session.since).min();
         Some(Doubt {
             by: from.key,
             since: since.unwrap_or(began).minus_seconds(SKEW_SECONDS).0,
-            failed: failed.iter().map(|one| (one.jid, one.since.0)).collect(),
+            failed: failed.iter().map(|s| (s.jid, s.since.0)).collect(),
         })
     }
 
@@ -81,29 +81,29 @@ impl Router {
         Some(sender.id)
     }
 
-    /// Sends a message to its recipient's home. `own` is the sender's side, which is stored once the recipient's is accepted.
+    /// Sends a message to its recipient's home. The sender's side is stored once the recipient's is accepted.
     pub(super) fn send_to_home(
         &self,
         from: &Arc<SessionHandle>,
         stanza: &Stanza,
         slot: Slot,
-        own: Message,
+        sender_side: Message,
         turn: Turn,
     ) -> Step {
-        if let Some(step) = self.check_duplicate(from, stanza, &own) {
+        if let Some(step) = self.check_duplicate(from, stanza, &sender_side) {
             return step;
         }
         let request = messages::Message {
-            stanza: own.stanza.clone(),
+            stanza: sender_side.stanza.clone(),
             weight: from.weight(),
             is_behind: turn == Turn::AfterCommits,
-            doubt: self.doubt(from, &own),
+            doubt: self.doubt(from, &sender_side),
         };
         let (done, handled) = oneshot::channel();
         let (writer, from) = (self.writer.weak(), from.clone());
         let on_reply = move |reply| match (reply, writer.upgrade()) {
             (Some(Verdict::Accepted), Some(writer)) => {
-                store_sender_side(&writer, own, from.weight(), done)
+                store_sender_side(&writer, sender_side, from.weight(), done)
             }
             (Some(Verdict::Refused(reply)), _) => {
                 answer(&from, reply);
@@ -131,25 +131,25 @@ impl Router {
             return;
         };
         let doubts = &self.resends.federation;
-        let is_doubtful = doubts.tell(from, run, doubt.as_ref());
+        let may_be_duplicate = doubts.tell(from, run, doubt.as_ref());
         let mut message = match self.post.staged(&stanza, to, Sides::Recipient).await {
             Ok(Next::Deliver(message) | Next::Commit(message)) => message,
             Ok(Next::End(reply)) => return receipt.answer(Verdict::Refused(reply)),
             Ok(_) | Err(_) => return,
         };
         let owner = self.duplicate_check_account(&mut message).await;
-        if let Some(owner) = owner.filter(|_| is_doubtful) {
-            let check_seen = || doubts.look(&message.stanza, owner, true, |seen| seen);
-            let (mut seen, max_in_flight) = (check_seen(), self.config.borrow().limits.under_way());
-            while seen == DuplicateCheck::Unknown {
+        if let Some(owner) = owner.filter(|_| may_be_duplicate) {
+            let run_check = || doubts.look(&message.stanza, owner, true, |check| check);
+            let (mut check, max_in_flight) = (run_check(), self.config.borrow().limits.under_way());
+            while check == DuplicateCheck::Unknown {
                 let read = Box::pin(doubts.load(from, to, owner, max_in_flight));
                 if !self.writer.settled().await || self.history_reads.received(read).await.is_err()
                 {
                     return;
                 }
-                seen = check_seen();
+                check = run_check();
             }
-            if seen == DuplicateCheck::Again {
+            if check == DuplicateCheck::Again {
                 self.metrics.resends_recognised.inc();
                 return receipt.answer(Verdict::Accepted);
             }
@@ -170,15 +170,17 @@ impl Router {
         &self,
         from: &Arc<SessionHandle>,
         slot: Slot,
-        own: &Message,
+        sender_side: &Message,
     ) -> Step {
-        let is_groupchat = own.stanza.message_type() == MessageType::Groupchat;
-        let doubt = is_groupchat.then(|| self.doubt(from, own)).flatten();
+        let is_groupchat = sender_side.stanza.message_type() == MessageType::Groupchat;
+        let doubt = is_groupchat
+            .then(|| self.doubt(from, sender_side))
+            .flatten();
         let who = self.sessions.who(from);
         let request = messages::RoomMessage {
             who,
-            stanza: own.stanza.clone(),
-            kept: kept(own),
+            stanza: sender_side.stanza.clone(),
+            kept: kept(sender_side),
             doubt,
         };
         let (done, handled) = oneshot::channel();
@@ -248,7 +250,7 @@ impl Router {
     ) {
         let (this, is_read) = (self.clone(), stanza.type_attr().as_deref() == Some("get"));
         // A read does not hold the slot, so it may continue after the slot has moved, however slow its client is.
-        let stay = Some(receipt.begun()).filter(|_| !is_read);
+        let slot_guard = Some(receipt.begun()).filter(|_| !is_read);
         let to = stanza.to().cloned().unwrap_or_else(|| from.bare.to_jid());
         // A request to a full JID is only forwarded, so it changes nothing on the server.
         let is_change = !is_read && to.resource().is_none();
@@ -267,7 +269,7 @@ impl Router {
                 && run.await == StepOutcome::Reroute
             {}
             receipt.done();
-            drop(stay);
+            drop(slot_guard);
         });
     }
 }

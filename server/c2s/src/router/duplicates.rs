@@ -21,7 +21,7 @@ use tokio::time::Instant;
 
 use super::filters::refusal;
 use super::history_reads::HistoryReads;
-use super::{Router, Step, StepOutcome, answer, read_first};
+use super::{Router, Step, StepOutcome, answer, load_and_reroute};
 
 impl Router {
     /// Checks whether the account has sent this message before. Returns `None` if it is new. Otherwise returns a step that drops
@@ -91,12 +91,12 @@ impl Router {
                 let reads = self.history_reads.clone();
                 let (sender, to) = (message.from, message.to);
                 let max_in_flight = self.config.borrow().limits.under_way();
-                read_first(from, stanza, move || {
+                load_and_reroute(from, stanza, move || {
                     let (resends, writer) = (resends.clone(), writer.clone());
                     let (sender, to) = (sender.clone(), to.clone());
                     let reads = reads.clone();
                     async move {
-                        settled(&writer).await?;
+                        wait_for_commits(&writer).await?;
                         let read = resends
                             .federation
                             .load(&sender, &to, account, max_in_flight);
@@ -142,20 +142,25 @@ impl Router {
     }
 
     /// Loads the account's recent messages for duplicate detection, and has the stanza routed again.
-    fn load_resends(&self, from: &Arc<SessionHandle>, stanza: &Stanza, why: Suspicion) -> Step {
+    fn load_resends(
+        &self,
+        from: &Arc<SessionHandle>,
+        stanza: &Stanza,
+        suspicion: Suspicion,
+    ) -> Step {
         let (resends, writer, session) = (self.resends.clone(), self.writer.clone(), from.clone());
         let reads = self.history_reads.clone();
-        read_first(from, stanza, move || {
+        load_and_reroute(from, stanza, move || {
             let (resends, writer, session) = (resends.clone(), writer.clone(), session.clone());
-            let why = why.clone();
+            let suspicion = suspicion.clone();
             let reads = reads.clone();
             async move {
                 let Some(account) = session.account else {
                     *session.resends.lock() = Watch::No;
                     return Ok(());
                 };
-                settled(&writer).await?;
-                let window = reads.sent(resends.load(account, why)).await?;
+                wait_for_commits(&writer).await?;
+                let window = reads.sent(resends.load(account, suspicion)).await?;
                 *session.resends.lock() = window;
                 Ok(())
             }
@@ -175,9 +180,9 @@ async fn is_stored(
         Watch::Suspect(suspicion) => Some(suspicion.as_ref().clone()),
         Watch::No | Watch::Window(_) => None,
     };
-    if let Some((account, why)) = from.account.zip(not_loaded)
+    if let Some((account, suspicion)) = from.account.zip(not_loaded)
         && writer.settled().await
-        && let Ok(window) = reads.sent(resends.load(account, why)).await
+        && let Ok(window) = reads.sent(resends.load(account, suspicion)).await
     {
         *from.resends.lock() = window;
     }
@@ -188,7 +193,7 @@ async fn is_stored(
 }
 
 /// Waits for pending commits, because the last messages of a broken stream may not be stored yet.
-async fn settled(writer: &Writer) -> Result<(), eider_storage::Error> {
+async fn wait_for_commits(writer: &Writer) -> Result<(), eider_storage::Error> {
     if writer.settled().await {
         Ok(())
     } else {

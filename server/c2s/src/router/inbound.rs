@@ -85,11 +85,11 @@ impl InboundRoute for Router {
         })
     }
 
-    fn stream(&self, remote_domain: &str, local_domain: &str, news: InboundStreamEvent) {
+    fn stream(&self, remote_domain: &str, local_domain: &str, event: InboundStreamEvent) {
         self.resends
             .federation
-            .stream(remote_domain, local_domain, news);
-        if news == InboundStreamEvent::Began {
+            .stream(remote_domain, local_domain, event);
+        if event == InboundStreamEvent::Began {
             self.presence.on_stream_opened(remote_domain);
             let domain = remote_domain.to_owned();
             (self.sessions.peers).tell_all(|| Some(messages::Met { domain }));
@@ -109,12 +109,12 @@ impl Router {
         let Some((from, to)) = stanza.from().zip(stanza.to()) else {
             return;
         };
-        let (is_for_account, new) = {
+        let (is_for_account, new_account) = {
             let config = self.config.borrow();
-            let new = self.unknown_recipient(&config, &stanza);
-            (wraps_message(&config, &stanza), new)
+            let new_account = self.unknown_recipient(&config, &stanza);
+            (wraps_message(&config, &stanza), new_account)
         };
-        if let Some(account) = new
+        if let Some(account) = new_account
             && !Box::pin(self.create_for_arrival(&stanza, account)).await
         {
             return;
@@ -123,25 +123,25 @@ impl Router {
         let wrapped = is_for_account
             .then(|| privilege::message(&stanza))
             .flatten();
-        let name = wrapped.as_ref().and_then(Stanza::from).unwrap_or(to);
+        let addressee = wrapped.as_ref().and_then(Stanza::from).unwrap_or(to);
         let peers = &self.sessions.peers;
         // Ban lists are handled by the keeper, the member that runs the cluster's singleton services.
-        let entered = if self.rooms.ban_lists().is_notice(to, &stanza) {
+        let slot_guard = if self.rooms.ban_lists().is_notice(to, &stanza) {
             peers.enter_slot(Slot::KEEPER)
         } else {
-            peers.enter(name)
+            peers.enter(addressee)
         };
-        match entered {
+        match slot_guard {
             // Keep the addressee on this member, and handle one message of this sender at a time, because a stream on another
             // member may carry the same message.
-            Ok(_stay) if may_be_stored(&stanza) => {
+            Ok(_slot_guard) if may_be_stored(&stanza) => {
                 let _lane = peers.hold_inbound_lane(from).await;
                 self.resends.federation.forget_reported_doubt(from);
-                self.arrive_locally(stanza, Turn::Admitted).await;
+                self.handle_locally(stanza, Turn::Admitted).await;
             }
-            Ok(stay) => {
-                drop(stay);
-                self.arrive_locally(stanza, Turn::Now).await;
+            Ok(slot_guard) => {
+                drop(slot_guard);
+                self.handle_locally(stanza, Turn::Now).await;
             }
             Err(slot) => {
                 let doubt = self.resends.federation.doubt_to_report(from, to);
@@ -163,19 +163,19 @@ impl Router {
     /// Handles a stanza forwarded by `run`, the process that received it. `doubt` is set if the stanza may be a duplicate. The
     /// addressee cannot move to another member meanwhile.
     pub async fn arrive_from_member(&self, stanza: Stanza, run: Run, doubt: Option<Doubt>) {
-        let sides = stanza.from().zip(stanza.to());
-        let Some((from, to)) = sides.filter(|_| may_be_stored(&stanza)) else {
-            return self.arrive_locally(stanza, Turn::Admitted).await;
+        let addresses = stanza.from().zip(stanza.to());
+        let Some((from, to)) = addresses.filter(|_| may_be_stored(&stanza)) else {
+            return self.handle_locally(stanza, Turn::Admitted).await;
         };
         let doubts = &self.resends.federation;
         if self.sessions.peers.is_own(run) && !doubt.as_ref().is_some_and(Doubt::is_repeated) {
             doubts.forget_reported_doubt(from);
-            return self.arrive_locally(stanza, Turn::Admitted).await;
+            return self.handle_locally(stanza, Turn::Admitted).await;
         }
         doubts.tell(from, run, doubt.as_ref());
         // A local stream may carry the same message, before or after this one.
         doubts.forget_of_streams(from, to);
-        self.arrive_locally(stanza.clone(), Turn::Admitted).await;
+        self.handle_locally(stanza.clone(), Turn::Admitted).await;
         doubts.forget_of_streams(from, to);
     }
 
@@ -185,7 +185,7 @@ impl Router {
     }
 
     /// Handles a stanza on this member. The rarer branches are boxed, because every message allocates and copies this future.
-    async fn arrive_locally(&self, stanza: Stanza, turn: Turn) {
+    async fn handle_locally(&self, stanza: Stanza, turn: Turn) {
         let (Some(from), Some(to)) = (stanza.from(), stanza.to()) else {
             return;
         };
@@ -232,7 +232,7 @@ impl Router {
                     refused => refused,
                 }
             }
-            _ => self.limit_strangers(&config, from, to, &stanza).await,
+            _ => self.limit_non_contacts(&config, from, to, &stanza).await,
         };
         if let Err(error) = checked {
             self.metrics.stanza_error(&error);
@@ -270,7 +270,7 @@ impl Router {
     }
 
     /// Applies the rate limits for senders who are not the recipient's contacts. Only stanzas that a user would see count.
-    async fn limit_strangers(
+    async fn limit_non_contacts(
         &self,
         config: &Config,
         from: &Jid,
@@ -281,12 +281,12 @@ impl Router {
             Kind::Message => {
                 let kind = stanza.message_type();
                 // Pages of an archive, and headlines of pubsub nodes, come because the account has asked.
-                let is_asked_for = match kind {
+                let is_requested = match kind {
                     MessageType::Headline => true,
                     _ => to.resource().is_some() && stanza.has("result", ns::MAM),
                 };
                 !matches!(kind, MessageType::Groupchat | MessageType::Error)
-                    && (!is_asked_for || stanza.has("body", ns::CLIENT))
+                    && (!is_requested || stanza.has("body", ns::CLIENT))
             }
             Kind::Presence => stanza.presence_type() == Ok(PresenceType::Subscribe),
             Kind::Iq => false,
@@ -383,7 +383,7 @@ impl Router {
     async fn store_error_for_sender(&self, reply: &Stanza) -> Option<bool> {
         let peers = &self.sessions.peers;
         match peers.enter(reply.to()?) {
-            Ok(_stay) => self.keep_locally(reply).await,
+            Ok(_slot_guard) => self.keep_locally(reply).await,
             Err(slot) => {
                 let error = reply.clone();
                 peers.ask(slot, &messages::Returned { error }).get().await?

@@ -71,7 +71,7 @@ impl Router {
         let Some(to) = stanza.to() else {
             return false;
         };
-        let done = match (stanza.kind(), Destination::of(config, to)) {
+        let result = match (stanza.kind(), Destination::of(config, to)) {
             _ if wraps_message(config, stanza) => {
                 let action = "send messages for accounts";
                 let is_granted = component.privileges.messages;
@@ -84,7 +84,7 @@ impl Router {
                     action,
                 );
                 match privilege::message(stanza).filter(|_| is_allowed) {
-                    Some(message) => self.message_for(to, &message).await,
+                    Some(message) => self.send_message_as(to, &message).await,
                     None => Err(forbidden()),
                 }
             }
@@ -99,16 +99,16 @@ impl Router {
                 if payload.is("privileged_iq", ns::PRIVILEGE) {
                     let request = privilege::request(&payload);
                     let request = request.filter(|iq| {
-                        request_kind(iq) == Some(set) && may_ask(config, component, iq, to)
+                        request_kind(iq) == Some(set) && may_request_for(config, component, iq, to)
                     });
                     match request {
-                        Some(request) => self.request_for(&to.bare(), stanza, &request).await,
+                        Some(request) => self.send_request_as(&to.bare(), stanza, &request).await,
                         None => Err(forbidden()),
                     }
                 } else if payload.is("query", ns::ROSTER)
                     && may_use_roster(config, component, to, set)
                 {
-                    self.roster_for(&to.bare(), stanza, payload).await
+                    self.request_roster_as(&to.bare(), stanza, payload).await
                 } else {
                     return false;
                 }
@@ -116,14 +116,14 @@ impl Router {
             (Kind::Iq, Destination::Component(Component::Upload, host))
                 if request_kind(stanza).is_some() && stanza.has("request", ns::UPLOAD) =>
             {
-                self.upload_for(component, &host.name, stanza).await
+                self.request_upload_as(component, &host.name, stanza).await
             }
             (Kind::Presence, Destination::Account(_)) if stanza.is_error() => {
                 return self.answers_forwarded_presence(component, stanza, to).await;
             }
             _ => return false,
         };
-        if let Err(error) = done {
+        if let Err(error) = result {
             self.metrics.stanza_error(&error);
             if let Some(reply) = error_reply(stanza, &error) {
                 self.remote_domains.tell(reply);
@@ -169,7 +169,7 @@ impl Router {
     }
 
     /// §5.3: sends a message on behalf of the host `to` or one of its accounts.
-    async fn message_for(&self, to: &Jid, message: &Stanza) -> Result<(), StanzaError> {
+    async fn send_message_as(&self, to: &Jid, message: &Stanza) -> Result<(), StanzaError> {
         let from = message.from().and_then(Jid::to_bare);
         let from = from.filter(|from| from.domain() == to.domain());
         let captured = Arc::<CapturedReply>::default();
@@ -185,7 +185,7 @@ impl Router {
     }
 
     /// Requests an upload slot for a component. Every file needs an owner, so the request is made as its `upload_account`.
-    async fn upload_for(
+    async fn request_upload_as(
         &self,
         component: &ExternalComponent,
         host: &str,
@@ -215,7 +215,7 @@ impl Router {
     }
 
     /// §4.3: makes a roster request on behalf of the account.
-    async fn roster_for(
+    async fn request_roster_as(
         &self,
         account: &BareJid,
         original: &Stanza,
@@ -246,7 +246,7 @@ impl Router {
 
     /// §6.3: sends a request on behalf of an account. The answer may come from a remote server, so it is awaited in the
     /// background.
-    async fn request_for(
+    async fn send_request_as(
         &self,
         account: &BareJid,
         original: &Stanza,
@@ -320,8 +320,9 @@ impl Actor for Router {
                 let error = StanzaError::new(StanzaCondition::ResourceConstraint);
                 error.kind(ErrorType::Wait).text(text)
             };
-            let stay = self.sessions.peers.enter(&sender.to_jid());
-            let stay = stay.map_err(|_| busy("the account is moving to another member"))?;
+            let slot_guard = self.sessions.peers.enter(&sender.to_jid());
+            let slot_guard =
+                slot_guard.map_err(|_| busy("the account is moving to another member"))?;
             let captured = Arc::<CapturedReply>::default();
             let acting = self.acting_handle(sender, &captured).await?;
             if let Some(since) = repeated {
@@ -338,7 +339,7 @@ impl Actor for Router {
                 self.route_and_wait(&acting, stanza, Turn::Now).await;
                 None
             };
-            drop(stay);
+            drop(slot_guard);
             let immediate_reply = captured.0.lock().take();
             let reply = match (immediate_reply, answered) {
                 (None, Some(answered)) => {
@@ -371,7 +372,12 @@ fn may_use_roster(config: &Config, component: &ExternalComponent, to: &Jid, set:
 }
 
 /// §6.3: whether the component may make this request in the name of the account `to`.
-fn may_ask(config: &Config, component: &ExternalComponent, request: &Stanza, to: &Jid) -> bool {
+fn may_request_for(
+    config: &Config,
+    component: &ExternalComponent,
+    request: &Stanza,
+    to: &Jid,
+) -> bool {
     let Some(payload) = request.children().next() else {
         return false;
     };

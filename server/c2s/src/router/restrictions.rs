@@ -22,7 +22,7 @@ use eider_xmpp::stanza::{Kind, Stanza};
 use futures_util::future::BoxFuture;
 use smallvec::SmallVec;
 
-use super::{Router, read_for};
+use super::{Router, read_with_retry};
 
 /// Whether the account's contact policy stops a stanza. An occupant can always leave a room.
 fn is_excluded(account: &CachedAccount, stanza: &Stanza, to: &Jid) -> bool {
@@ -73,7 +73,7 @@ impl Router {
         let (rosters, metrics) = (self.post.rosters.clone(), self.metrics.clone());
         let (from, stanza, to) = (from.clone(), stanza.clone(), to.clone());
         Some(Box::pin(async move {
-            let account = match read_for(&from, &stanza, || cache.load(&from.bare)).await {
+            let account = match read_with_retry(&from, &stanza, || cache.load(&from.bare)).await {
                 Ok(Some(account)) => account,
                 Ok(None) => return Ok(()),
                 Err(_) if is_farewell(&stanza) => return Ok(()),

@@ -8,7 +8,7 @@ use eider_core::messages::retraction::Retraction;
 use eider_core::sessions::SessionHandle;
 use eider_xmpp::stanza::Stanza;
 
-use super::{Router, Step, read_first};
+use super::{Router, Step, load_and_reroute};
 
 impl Router {
     /// Adds a retraction's tombstones to `message`. If they are not loaded yet, returns a step that loads them and has the stanza
@@ -33,7 +33,7 @@ impl Router {
             from.clone(),
             stanza.clone(),
         );
-        Some(read_first(from, stanza, move || {
+        Some(load_and_reroute(from, stanza, move || {
             let (retraction, cache, writer, session, stanza) = parts.clone();
             async move {
                 let tombstones = retraction.tombstones(&cache, &writer).await?;

@@ -2,9 +2,8 @@
 //! message is *owed* to the account (a *debt*) until it is *paid*: acknowledged by the client or, without stream management,
 //! written to its socket.
 //!
-//! Owed messages are read from storage in a *catch-up*, while live stanzas wait in `behind_owed`. `request_at` is when the next
-//! `<r/>` is due, and `requested_at` is when the unanswered one was sent. The session's *mirror* is its backup on another
-//! cluster member.
+//! Owed messages are read from storage in a *catch-up*, while live stanzas wait. The session's *mirror* is its backup on
+//! another cluster member.
 
 use std::future::poll_fn;
 use std::sync::atomic::Ordering;
@@ -55,8 +54,8 @@ impl Session {
             // The stanza may be a reaction to initial presence that is still being broadcast. Owed messages must go first.
             self.after_presence();
         }
-        if self.catch_up.is_some() && self.comes_after_owed(&delivery) {
-            self.put_behind_owed(delivery);
+        if self.catch_up.is_some() && self.must_wait_for_catch_up(&delivery) {
+            self.queue_behind_catch_up(delivery);
         } else {
             self.send_or_hold(delivery);
         }
@@ -64,7 +63,7 @@ impl Session {
 
     /// Whether a stanza must wait until the owed messages are sent (RFC 6120 §10.1). A direct stanza or a copy of an owed message
     /// must, because its sender may also have sent owed messages. Other stanzas wait only behind one from the same sender.
-    fn comes_after_owed(&self, delivery: &Delivery) -> bool {
+    fn must_wait_for_catch_up(&self, delivery: &Delivery) -> bool {
         let Some(sender) = delivery.stanza.from() else {
             return false;
         };
@@ -79,8 +78,8 @@ impl Session {
             Origin::Direct => true,
             // The catch-up may be waiting for the client's archive query.
             Origin::Answer if self.waits_for_fetch() => false,
-            Origin::Answer => self.behind_owed.iter().any(has_same_sender),
-            _ => delivery.debt.is_some() || self.behind_owed.iter().any(has_same_sender),
+            Origin::Answer => self.behind_catch_up.iter().any(has_same_sender),
+            _ => delivery.debt.is_some() || self.behind_catch_up.iter().any(has_same_sender),
         }
     }
 
@@ -141,8 +140,8 @@ impl Session {
         if let Some(stream) = self.stream.as_mut() {
             write(stream, &self.handle, &delivery.stanza);
         }
-        if self.is_new && delivery.debt.is_some() {
-            self.request_early();
+        if self.is_recent_login && delivery.debt.is_some() {
+            self.request_ack_early();
         }
         match (self.sm.as_mut(), delivery.debt) {
             (Some(sm), _) => sm.push(delivery),
@@ -155,8 +154,8 @@ impl Session {
     /// Whether a stanza that has been held back since this time needs a `<delay/>`.
     fn is_late(&self, since: Timestamp) -> bool {
         // A session that is moving to another member has no stream for a moment, but its client is still connected.
-        let is_away = self.stream.is_none() && self.parting.is_none();
-        let seconds = if is_away { 1 } else { LATE_SECONDS };
+        let is_disconnected = self.stream.is_none() && self.pending_move.is_none();
+        let seconds = if is_disconnected { 1 } else { LATE_SECONDS };
         self.sm.as_ref().is_some_and(|sm| since < sm.resumed_at)
             || since <= eider_base::clock::timestamp().minus_seconds(seconds)
     }
@@ -173,9 +172,9 @@ impl Session {
 
     /// Skips the delay of the next `<r/>` during a short visit. Some clients acknowledge only on request, so if they logged out
     /// before it, they would get the same messages at each login.
-    fn request_early(&mut self) {
-        self.is_new = self.bound_at.elapsed() < SHORT_VISIT;
-        if self.is_new
+    fn request_ack_early(&mut self) {
+        self.is_recent_login = self.bound_at.elapsed() < SHORT_VISIT;
+        if self.is_recent_login
             && let Some(sm) = self.sm.as_mut()
         {
             sm.request_urgently();
@@ -188,26 +187,26 @@ impl Session {
             return;
         };
         if sm.request_due(self.limits.request_stanzas, self.limits.request_bytes) {
-            self.request_now();
-        } else if sm.unrequested() {
+            self.request_ack_now();
+        } else if sm.has_unrequested() {
             let at = *self
-                .request_at
+                .next_ack_request_at
                 .get_or_insert_with(|| Instant::now() + ticks::round_up(REQUEST_AFTER));
             self.wake_at(at);
         }
     }
 
     /// Sends `<r/>` now, if there are stanzas that no request covers yet.
-    pub(super) fn request_now(&mut self) {
-        self.request_at = None;
+    pub(super) fn request_ack_now(&mut self) {
+        self.next_ack_request_at = None;
         let (Some(sm), Some(stream)) = (self.sm.as_mut(), self.stream.as_mut()) else {
             return;
         };
-        if sm.unrequested() {
+        if sm.has_unrequested() {
             stream.send(format!("<r xmlns='{}'/>", ns::SM).as_bytes());
             sm.note_request();
             let now = Instant::now();
-            self.requested_at = Some(now);
+            self.ack_requested_at = Some(now);
             self.wake_at(now + self.write_timeout());
         }
     }
@@ -277,7 +276,7 @@ impl Session {
             }
             Poll::Ready(Ok(())) => {
                 fault::reached(Point::Written);
-                if std::mem::take(&mut self.acknowledging) {
+                if std::mem::take(&mut self.has_unwritten_ack) {
                     fault::reached(Point::AcknowledgementSent);
                 }
                 self.pay_all_written();
@@ -305,18 +304,18 @@ impl Session {
 
     /// Pays the debts whose messages are known to have reached the client's socket.
     pub(super) fn pay_confirmed(&mut self) {
-        let Some(byte) = self.stream.as_ref().map(|stream| stream.confirmed()) else {
+        let Some(confirmed_offset) = self.stream.as_ref().map(|stream| stream.confirmed()) else {
             return;
         };
-        let owed = &mut self.paid_when_written;
-        let paid = owed.partition_point(|(end, _)| *end <= byte);
-        let paid: Vec<i64> = owed.drain(..paid).map(|(_, debt)| debt).collect();
+        let unpaid = &mut self.paid_when_written;
+        let paid = unpaid.partition_point(|(end, _)| *end <= confirmed_offset);
+        let paid: Vec<i64> = unpaid.drain(..paid).map(|(_, debt)| debt).collect();
         self.pay(paid.into_iter());
     }
 
     /// All bytes that the session holds for its client. They count against the mailbox's limit too.
     pub(super) fn all_held_bytes(&self) -> usize {
-        let behind: usize = self.behind_owed.iter().map(Queued::cost_bytes).sum();
+        let behind: usize = self.behind_catch_up.iter().map(Queued::cost_bytes).sum();
         self.held_bytes() + behind + self.client_state.held_bytes()
     }
 

@@ -2,9 +2,8 @@
 //! instead: the server is shutting down, or the account's slot is moving to another cluster member, its next *home*. See
 //! docs/develop/invariants.md, "When a session ends".
 //!
-//! `parting` is set for a move, and `parts.draining` is cancelled for a shutdown. A stored message is *owed* (a *debt*) until a
-//! client acknowledges it, which *pays* it. A *gap* records that the session has missed stanzas. The session's *mirror* is its
-//! backup on another member.
+//! A stored message is *owed* (a *debt*) until a client acknowledges it, which *pays* it. A *gap* records that the session has
+//! missed stanzas. The session's *mirror* is its backup on another member.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -103,17 +102,16 @@ impl SessionEnd {
 impl Session {
     /// Ends the session. In a drain it is saved if possible; otherwise it ends permanently.
     pub(super) async fn finish(mut self: Box<Self>, end: SessionEnd) {
-        // An `<r/>` is unanswered (`acknowledge_by`), but waits for no more stanzas (`acknowledge_at`). Its answer was delayed
-        // only to be batched with other work.
-        if self.acknowledge_by.is_some() && self.acknowledge_at.is_none() {
+        // An `<r/>` is unanswered, but waits for no more stanzas. Its answer was delayed only to be batched with other work.
+        if self.ack_deadline.is_some() && self.ack_at_count.is_none() {
             self.send_acknowledgement();
         }
         let is_drained = matches!(end, SessionEnd::Drained);
-        let moves = is_drained && self.parting.is_some() && self.can_move();
-        note_end(
+        let is_moving = is_drained && self.pending_move.is_some() && self.can_move();
+        log_end(
             &self.parts,
             &self.handle,
-            if moves { "moved" } else { end.reason() },
+            if is_moving { "moved" } else { end.reason() },
         );
         if is_drained && self.suspend().await {
             return;
@@ -141,7 +139,7 @@ impl Session {
         self.pay_confirmed();
         let saving = self.save_delivered();
         let stream = self.stream.take();
-        self.leave().await;
+        self.unregister().await;
         if let Some(saving) = saving {
             saving.await;
         }
@@ -180,7 +178,7 @@ impl Session {
     }
 
     /// Removes the session from its account, and passes on the stanzas that its client never acknowledged.
-    async fn leave(&mut self) {
+    async fn unregister(&mut self) {
         if let Some(id) = self.sm.as_ref().and_then(|sm| sm.id.as_deref()) {
             self.parts.resumables.remove(id);
         }
@@ -190,9 +188,9 @@ impl Session {
             undelivered.extend(queue.filter_map(Sent::into_delivery));
         }
         undelivered.extend(self.client_state.release());
-        let behind_owed = std::mem::take(&mut self.behind_owed);
-        undelivered.extend(behind_owed.into_iter().filter_map(Queued::into_stanza));
-        leave(&self.parts, &self.handle, undelivered).await;
+        let behind_catch_up = std::mem::take(&mut self.behind_catch_up);
+        undelivered.extend(behind_catch_up.into_iter().filter_map(Queued::into_stanza));
+        unregister_handle(&self.parts, &self.handle, undelivered).await;
     }
 
     /// Saves the session with all its queued stanzas. Returns false if that failed.
@@ -200,7 +198,7 @@ impl Session {
         for delivery in self.client_state.release() {
             self.queue_output(delivery);
         }
-        let behind_owed = std::mem::take(&mut self.behind_owed);
+        let behind_catch_up = std::mem::take(&mut self.behind_catch_up);
         if self.gaps.check.is_some() {
             self.handle.mailbox.add_gap(Gap::State);
         }
@@ -212,10 +210,10 @@ impl Session {
         self.handle_controls(mail.controls);
         // A debt that follows unread owed messages stays in storage, so that the restored session reads all in order.
         let mut catching_up = self.catch_up.is_some();
-        for queued in behind_owed.into_iter().chain(mail.stanzas) {
+        for queued in behind_catch_up.into_iter().chain(mail.stanzas) {
             match queued {
                 Queued::Owed(_) => catching_up = true,
-                Queued::Stanza(delivery) if catching_up && self.leave_owed(&delivery) => {}
+                Queued::Stanza(delivery) if catching_up && self.leave_in_storage(&delivery) => {}
                 Queued::Stanza(delivery) => self.queue_output(delivery),
             }
         }
@@ -255,12 +253,12 @@ impl Session {
                 .send_to_all_confirmed(&messages::Anonymous { session: moving })
                 .await;
         };
-        let (moves, until) = (self.parting.is_some(), Instant::now() + SAVE_TIMEOUT);
+        let (is_moving, deadline) = (self.pending_move.is_some(), Instant::now() + SAVE_TIMEOUT);
         while let Some(stored) = saved.stored(id.clone(), account) {
             if parts.saver.save(stored).await {
                 return true;
             }
-            if !moves || parts.draining.is_cancelled() || until < Instant::now() {
+            if !is_moving || parts.draining.is_cancelled() || deadline < Instant::now() {
                 break;
             }
         }
@@ -289,13 +287,13 @@ impl Session {
     /// Sends a last `<a/>`, then close_notify and FIN. There is no closing tag, so that the client keeps its session.
     async fn close_unfinished(&mut self) {
         self.send_acknowledgement();
-        let late = self.pending_resume.take().map(|resume| resume.0);
+        let resuming = self.pending_resume.take().map(|resume| resume.0);
         for stream in self
             .stream
             .take()
             .map(|stream| *stream)
             .into_iter()
-            .chain(late)
+            .chain(resuming)
         {
             bind::flush_and_close(stream).await;
         }
@@ -303,7 +301,7 @@ impl Session {
 }
 
 /// Logs the end of a session and updates the metrics.
-fn note_end(parts: &SessionParts, handle: &SessionHandle, reason: &'static str) {
+fn log_end(parts: &SessionParts, handle: &SessionHandle, reason: &'static str) {
     parts.metrics.session_ended(reason);
     parts.metrics.sessions.dec();
     parts.metrics.host(handle.bare.domain()).sessions.dec();
@@ -321,13 +319,13 @@ fn note_end(parts: &SessionParts, handle: &SessionHandle, reason: &'static str) 
 /// Cleans up after a session whose task panicked. Other sessions are not affected.
 pub async fn after_panic(parts: &SessionParts, handle: &Arc<SessionHandle>) {
     parts.metrics.panics.inc();
-    note_end(parts, handle, "panic");
+    log_end(parts, handle, "panic");
     parts.sessions.hooks.logout(&handle.full, "panic");
     let session = parts.resumables.remove_session(handle.key);
     if let Some(account) = handle.account {
         parts.resends.lost(account, session, Instant::now());
     }
-    leave(parts, handle, Vec::new()).await;
+    unregister_handle(parts, handle, Vec::new()).await;
     handle.ended().cancel();
 }
 
@@ -341,7 +339,11 @@ fn write_paid(parts: &SessionParts, handle: &SessionHandle) -> impl FnOnce(Ackno
 }
 
 /// Sends unavailable presence, removes the session from its account, and then handles each undelivered stanza.
-async fn leave(parts: &SessionParts, handle: &Arc<SessionHandle>, mut undelivered: Vec<Delivery>) {
+async fn unregister_handle(
+    parts: &SessionParts,
+    handle: &Arc<SessionHandle>,
+    mut undelivered: Vec<Delivery>,
+) {
     if !handle.has_stream() {
         parts.metrics.sessions_waiting.dec();
     }

@@ -1,9 +1,8 @@
 //! Input from the client: stanzas go into the inbox, and other elements (nonzas) are handled at once.
 //!
 //! With stream management (`sm`, XEP-0198), the client sends `<r/>` to ask how many of its stanzas are handled, and the server
-//! answers with `<a/>`. The answer first waits until that count reaches `acknowledge_at`, but no longer than the deadline
-//! `acknowledge_by`. It is then counted in `acknowledgements_due` until it enters the write buffer, and `acknowledging` is set
-//! until the buffer is written. `is_acknowledgement_urgent` means that it covers more than chat states.
+//! answers with `<a/>`. The answer first waits until that count reaches `ack_at_count`, but no longer than `ack_deadline`. It is
+//! then counted in `acks_due` until it enters the write buffer.
 //!
 //! A receipt or read marker can be *held*: it stays in the inbox, unrouted, until the next *tick* or until another kind of
 //! stanza follows. Ticks are times, at most 80 ms apart, at which all sessions start such work, so that it shares commits.
@@ -99,7 +98,7 @@ impl Session {
         };
         let now = Instant::now();
         stream.last_read = now;
-        let was_probed = self.probed_at.take().is_some();
+        let was_probed = self.ping_sent_at.take().is_some();
         self.parts.metrics.bytes_in.inc_by(bytes);
         let seconds = now.duration_since(self.bound_at).as_secs();
         self.handle
@@ -131,7 +130,7 @@ impl Session {
         let is_paused = self
             .paused_until
             .is_some_and(|until| Instant::now() < until);
-        is_paused || self.draining || self.parting.is_some() || self.is_inbox_full()
+        is_paused || self.draining || self.pending_move.is_some() || self.is_inbox_full()
     }
 
     fn is_paused(&mut self) -> bool {
@@ -183,7 +182,7 @@ impl Session {
         self.trace(Direction::In, &stanza);
         self.host_counters.stanzas_in.of(stanza.kind()).inc();
         // The number of stanzas of this kind that the server has read before this one.
-        let earlier = self.parts.metrics.stanzas_in.of(stanza.kind()).inc();
+        let earlier_count = self.parts.metrics.stanzas_in.of(stanza.kind()).inc();
         // Without stream management, a client could not tell whether a held stanza was lost in a crash.
         if self.sm.is_some()
             && is_only_marker(&stanza)
@@ -193,7 +192,7 @@ impl Session {
             self.wake_at(Instant::now() + delay);
             return Progress::Some;
         }
-        let read_at = earlier
+        let read_at = earlier_count
             .is_multiple_of(TIMED_EVERY)
             .then(std::time::Instant::now);
         self.inbox.push(stanza, self.sm.is_some(), read_at);
@@ -206,7 +205,7 @@ impl Session {
             &bytes[..],
             b"<r xmlns='urn:xmpp:sm:3'/>" | b"<r xmlns=\"urn:xmpp:sm:3\"/>"
         ) {
-            return self.on_request();
+            return self.on_ack_request();
         }
         let Some(stream) = self.stream.as_ref() else {
             return Progress::None;
@@ -222,7 +221,7 @@ impl Session {
             }
         };
         match (element.ns(), element.name()) {
-            (ns::SM, "r") => self.on_request(),
+            (ns::SM, "r") => self.on_ack_request(),
             (ns::SM, "a") => self.on_acknowledgement(&element),
             (ns::SM, "enable") => {
                 let answer = self.enable(SmRequest::of(&element));
@@ -276,14 +275,14 @@ impl Session {
 
     /// XEP-0198 §4: answers `<r/>`. Clients send it right behind a message, so the answer waits for the pending stanzas, until a
     /// timeout or the next request. After a timeout, another `<a/>` follows for them.
-    fn on_request(&mut self) -> Progress {
+    fn on_ack_request(&mut self) -> Progress {
         let Some(sm) = &self.sm else {
             return self.unsupported();
         };
         let pending = self.inbox.counted();
-        self.acknowledge_at = (pending > 0).then(|| sm.handled.wrapping_add(pending));
+        self.ack_at_count = (pending > 0).then(|| sm.handled.wrapping_add(pending));
         // An earlier `<r/>` is still waiting. Each request gets its own answer, so send that one now.
-        if self.acknowledge_by.is_some() {
+        if self.ack_deadline.is_some() {
             self.send_acknowledgement();
         }
         if pending == 0 {
@@ -297,7 +296,7 @@ impl Session {
     /// Answers the pending `<r/>` after this delay, or at the next request.
     pub(super) fn acknowledge_within(&mut self, delay: Duration) {
         let deadline = Instant::now() + delay;
-        self.acknowledge_by = Some(deadline);
+        self.ack_deadline = Some(deadline);
         self.wake_at(deadline);
     }
 
@@ -308,22 +307,22 @@ impl Session {
     /// Sends `<a/>`, but not ahead of the error for a message that it counts. A client that disconnects after the `<a/>` would
     /// take that message for stored.
     pub(super) fn send_acknowledgement(&mut self) {
-        self.acknowledge_by = None;
-        self.is_acknowledgement_urgent = false;
-        self.acknowledgements_due = self.acknowledgements_due.saturating_add(1);
+        self.ack_deadline = None;
+        self.is_ack_urgent = false;
+        self.acks_due = self.acks_due.saturating_add(1);
         self.write_acknowledgements();
     }
 
     /// Writes the acknowledgements that are due, unless an error is still in the mailbox.
     pub(super) fn write_acknowledgements(&mut self) -> Progress {
-        if self.acknowledgements_due == 0 || self.handle.mailbox.has_message_error() {
+        if self.acks_due == 0 || self.handle.mailbox.has_message_error() {
             return Progress::None;
         }
-        let due = std::mem::take(&mut self.acknowledgements_due);
+        let due = std::mem::take(&mut self.acks_due);
         if let (Some(sm), Some(stream)) = (&self.sm, self.stream.as_mut()) {
             let acknowledgement = format!("<a xmlns='{}' h='{}'/>", ns::SM, sm.handled);
             (0..due).for_each(|_| stream.send(acknowledgement.as_bytes()));
-            self.acknowledging = true;
+            self.has_unwritten_ack = true;
         }
         Progress::Some
     }
@@ -339,8 +338,8 @@ impl Session {
         };
         fault::reached(Point::AcknowledgementRead);
         // The server's own `<r/>` is answered.
-        sm.requested = false;
-        self.requested_at = None;
+        sm.is_request_pending = false;
+        self.ack_requested_at = None;
         match sm.acknowledge(h) {
             Ok(paid) => {
                 self.started_over_limit = 0;

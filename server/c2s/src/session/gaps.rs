@@ -105,7 +105,7 @@ impl Session {
         };
         self.gaps.check.is_some()
             || (self.gaps.holds_back && self.client_state.held_bytes() > 0)
-            || self.behind_owed.iter().any(is_lost)
+            || self.behind_catch_up.iter().any(is_lost)
     }
 }
 

@@ -1,8 +1,8 @@
 //! How long a disconnected session waits for its client. The session of a device with push notifications *hibernates*: it waits
 //! for days, so that the device stays in its rooms and can resume when it is woken.
 //!
-//! `detached_at` is when the session lost its stream or was restored, and `waited` is how long it had been disconnected before
-//! it was restored. `wake_at` sets the session's own timer; it does not wake the device.
+//! `detached_at` is when the session lost its stream or was restored, and `prior_wait` is how long it had been disconnected
+//! before it was restored. `wake_at` sets the session's own timer; it does not wake the device.
 
 use std::time::Duration;
 
@@ -24,11 +24,11 @@ impl Session {
     /// the queue is half full, stanzas were missed, or the session is about to expire.
     pub(super) fn watch_sleep(&mut self) {
         let detached_at = self.detached_at.filter(|_| self.handle.can_hibernate());
-        if detached_at.is_some() != self.sleep.is_some() {
+        if detached_at.is_some() != self.wake_reasons.is_some() {
             self.handle.mailbox.set_asleep(detached_at.is_some());
-            self.sleep = detached_at.map(|_| WakeReasons::default());
+            self.wake_reasons = detached_at.map(|_| WakeReasons::default());
         }
-        let Some((detached_at, before)) = detached_at.zip(self.sleep) else {
+        let Some((detached_at, before)) = detached_at.zip(self.wake_reasons) else {
             return;
         };
         let reminder_at = self.reminder_at(detached_at);
@@ -42,14 +42,14 @@ impl Session {
             self.wake_at(reminder_at);
         }
         if woken != before && self.pending_resume.is_none() {
-            self.sleep = Some(woken);
+            self.wake_reasons = Some(woken);
             self.parts.presence.push.wake_silently(&self.handle);
         }
     }
 
     /// When three quarters of the resumption time have passed.
     fn reminder_at(&self, detached_at: Instant) -> Instant {
-        detached_at + (self.resume_time() / 4 * 3).saturating_sub(self.waited)
+        detached_at + (self.resume_time() / 4 * 3).saturating_sub(self.prior_wait)
     }
 
     /// The time from the disconnection until the session expires.
@@ -63,14 +63,14 @@ impl Session {
 
     /// When a disconnected session expires. The time that it waited before a restart or a move counts.
     pub(super) fn expires_at(&self, detached_at: Instant) -> Instant {
-        detached_at + self.resume_time().saturating_sub(self.waited)
+        detached_at + self.resume_time().saturating_sub(self.prior_wait)
     }
 
     /// When a disconnected session starts to hibernate: at the end of its ordinary resumption time. It then holds back presence as
     /// for an inactive client, so that days of presence do not fill its queue. `None` if it is holding back already.
     pub(super) fn hibernates_at(&self, detached_at: Instant) -> Option<Instant> {
         let ordinary = self.sm.as_ref()?.resume;
-        let at = detached_at + ordinary.saturating_sub(self.waited);
+        let at = detached_at + ordinary.saturating_sub(self.prior_wait);
         (!self.client_state.is_inactive()).then_some(at)
     }
 
@@ -94,8 +94,9 @@ impl Session {
                 .privacy
                 .get()
                 .is_none_or(|state| !state.appears_offline);
-        is_due
-            .then(|| detached_at + Duration::from_secs(seconds.into()).saturating_sub(self.waited))
+        is_due.then(|| {
+            detached_at + Duration::from_secs(seconds.into()).saturating_sub(self.prior_wait)
+        })
     }
 
     /// Queues the presence that was held back during hibernation, so that a new stream gets it with the other stanzas.

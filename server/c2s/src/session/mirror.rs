@@ -40,7 +40,7 @@ pub(super) struct Mirrored {
     /// Whether the successor has confirmed this state.
     is_confirmed: bool,
     /// The pending confirmation, if the session is waiting for it.
-    awaited: Option<BoxFuture<'static, bool>>,
+    confirmation: Option<BoxFuture<'static, bool>>,
 }
 
 impl Session {
@@ -59,7 +59,7 @@ impl Session {
                 handled: 0,
                 is_inactive: false,
                 is_confirmed: false,
-                awaited: None,
+                confirmation: None,
             })
         });
     }
@@ -119,11 +119,12 @@ impl Session {
         let Some(mirrored) = self.mirrored.as_mut() else {
             return Poll::Ready(false);
         };
-        let Some(awaited) = mirrored.awaited.as_mut() else {
+        let Some(confirmation) = mirrored.confirmation.as_mut() else {
             return Poll::Ready(false);
         };
-        let is_confirmed = std::task::ready!(awaited.as_mut().poll(cx));
-        (mirrored.awaited, mirrored.is_confirmed) = (None, true);
+        let is_confirmed = std::task::ready!(confirmation.as_mut().poll(cx));
+        mirrored.confirmation = None;
+        mirrored.is_confirmed = true;
         if !is_confirmed {
             // The successor does not have this mirror, so start again with a full copy.
             self.end_mirror();
@@ -139,14 +140,14 @@ impl Session {
         };
         let peers = &self.parts.sessions.peers;
         let successor = peers.heir(mirrored.slot);
-        let heir = match successor {
+        let successor_run = match successor {
             Heir::Prompt(run) | Heir::Slow(run) => run,
             Heir::Nobody | Heir::Unreached => NOBODY,
         };
         // A new successor needs the whole session, and the previous one drops its mirror.
-        let is_whole = heir != mirrored.run;
+        let is_whole = successor_run != mirrored.run;
         if is_whole {
-            let before = std::mem::replace(&mut mirrored.run, heir);
+            let before = std::mem::replace(&mut mirrored.run, successor_run);
             let key = self.handle.key;
             peers.tell_run(before, &messages::Unmirror { key });
         }
@@ -160,7 +161,7 @@ impl Session {
             || sm.handled.wrapping_sub(mirrored.handled) as usize >= self.limits.inbox_stanzas
             || mirrored.version != self.handle.version();
         // Do not keep the client waiting for a slow successor. The mirror catches up, unless this home fails first.
-        let must_wait = has_output && successor == Heir::Prompt(heir);
+        let must_wait = has_output && successor == Heir::Prompt(successor_run);
         // Output needs a confirmed mirror with the current count of handled stanzas, because it may contain an `<a/>`.
         let is_needed_for_write =
             has_output && ((must_wait && !mirrored.is_confirmed) || mirrored.handled != sm.handled);
@@ -168,16 +169,16 @@ impl Session {
         if successor == Heir::Unreached {
             self.wake_at(Instant::now() + RETRY_INTERVAL);
         }
-        if heir == NOBODY {
+        if successor_run == NOBODY {
             return false;
         }
         if !(has_changed || is_needed_for_write) {
             if has_acknowledged {
-                self.mirror_acknowledgement(heir);
+                self.mirror_acknowledgement(successor_run);
             }
             return false;
         }
-        let Some(news) = self.build_mirror_update(is_whole) else {
+        let Some(update) = self.build_mirror_update(is_whole) else {
             return false;
         };
         let urgency = if must_wait {
@@ -185,24 +186,25 @@ impl Session {
         } else {
             MirrorUrgency::Now
         };
-        let awaited = self.parts.sessions.peers.update_mirror(heir, news, urgency);
+        let peers = &self.parts.sessions.peers;
+        let confirmation = peers.update_mirror(successor_run, update, urgency);
         if let Some(mirrored) = self.mirrored.as_mut() {
-            mirrored.awaited = awaited;
+            mirrored.confirmation = confirmation;
         }
         must_wait
     }
 
     /// Tells the mirror which stanzas the client has acknowledged, so that it can drop them. Nothing waits for this update, because
     /// a client that resumes repeats its count.
-    fn mirror_acknowledgement(&mut self, heir: Run) -> Option<()> {
+    fn mirror_acknowledgement(&mut self, successor_run: Run) -> Option<()> {
         let (mirrored, sm) = (self.mirrored.as_ref()?, self.sm.as_ref()?);
         let (was_confirmed, version) = (mirrored.is_confirmed, mirrored.version);
         let is_counted = mirrored.handled == sm.handled;
-        let news = self.build_mirror_update(false)?;
+        let update = self.build_mirror_update(false)?;
         let mirrored = self.mirrored.as_mut()?;
         mirrored.is_confirmed = was_confirmed && is_counted && mirrored.version == version;
         let peers = &self.parts.sessions.peers;
-        peers.update_mirror(heir, news, MirrorUrgency::Soon);
+        peers.update_mirror(successor_run, update, MirrorUrgency::Soon);
         Some(())
     }
 
@@ -210,7 +212,7 @@ impl Session {
     fn build_mirror_update(&mut self, is_whole: bool) -> Option<MirrorUpdate> {
         let (mirrored, sm, handle) = (self.mirrored.as_mut()?, self.sm.as_ref()?, &self.handle);
         let queue = sm.unacknowledged();
-        let new = if is_whole {
+        let new_count = if is_whole {
             queue.len()
         } else {
             queue
@@ -218,11 +220,11 @@ impl Session {
                 .min(sm.sent.wrapping_sub(mirrored.sent) as usize)
         };
         // The mirror timestamps each stanza on arrival. The stanzas of a full copy are older, so they carry their own time.
-        let sent = queue.iter().skip(queue.len() - new).map(|one| {
+        let sent = queue.iter().skip(queue.len() - new_count).map(|stanza| {
             if is_whole {
-                saved::delayed_delivery(one, handle.bare.domain())
+                saved::delayed_delivery(stanza, handle.bare.domain())
             } else {
-                saved::delivery(one)
+                saved::delivery(stanza)
             }
         });
         // For each room whose record (*seat*) has changed, the position of the last message received from it.
@@ -258,7 +260,7 @@ impl Session {
             is_inactive: mirrored.is_inactive,
             handled: sm.handled,
             acknowledged: sm.acknowledged,
-            sent: sent.map(|one| (one.stanza, one.debt, one.copy)).collect(),
+            sent: sent.map(|s| (s.stanza, s.debt, s.copy)).collect(),
             heard,
             paid: (paid.up_to, paid.above),
         })

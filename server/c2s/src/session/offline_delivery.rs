@@ -2,7 +2,7 @@
 //! them. A stored message is *owed* (a *debt*) until a client acknowledges it, which *pays* it. The account's *ledger* tracks in
 //! memory which sessions *hold* each debt, that is, have the message in their queues.
 //!
-//! Live stanzas wait in `behind_owed` meanwhile. A message that a session has no room for is *left* in storage, and a
+//! Live stanzas wait in `behind_catch_up` meanwhile. A message that a session has no room for is *left* in storage, and a
 //! `Queued::Owed` marks its place in the queue.
 
 use std::sync::atomic::Ordering;
@@ -27,8 +27,8 @@ impl Session {
     /// its subscribed rooms. Called after each of the client's presences, and before each message to it.
     pub(super) fn after_presence(&mut self) {
         if self.handle.takes_messages() {
-            if !self.took_messages {
-                self.took_messages = true;
+            if !self.was_taking_messages {
+                self.was_taking_messages = true;
                 // A catch-up that is still running lacks the messages from the time in which the resource was unavailable.
                 self.restart_catch_up();
                 self.await_fetch();
@@ -37,7 +37,7 @@ impl Session {
                     .rooms()
                     .follow(&self.handle, Follow::Available);
             }
-        } else if std::mem::take(&mut self.took_messages) {
+        } else if std::mem::take(&mut self.was_taking_messages) {
             self.parts.router.rooms().unfollow(&self.handle);
         }
     }
@@ -57,16 +57,16 @@ impl Session {
     /// Reads owed messages again, because a running catch-up may have missed some, such as those of an ended session.
     pub(super) fn restart_catch_up(&mut self) {
         match self.catch_up.as_mut() {
-            Some(catch_up) => catch_up.again = true,
+            Some(catch_up) => catch_up.must_restart = true,
             None => drop(self.start_catch_up()),
         }
     }
 
     /// Queues a live stanza that must not overtake the owed messages.
-    pub(super) fn put_behind_owed(&mut self, mut delivery: Delivery) {
+    pub(super) fn queue_behind_catch_up(&mut self, mut delivery: Delivery) {
         delivery.held_since = Some(eider_base::clock::timestamp());
         if self.stream.is_some() || self.catch_up.as_deref().is_none_or(CatchUp::has_begun) {
-            return self.behind_owed.push_back(Queued::Stanza(delivery));
+            return self.behind_catch_up.push_back(Queued::Stanza(delivery));
         }
         // A disconnected session reads no owed messages, perhaps for a long time, and this queue is not mirrored.
         let read_ledger = |entry: Option<&mut Entry>| {
@@ -76,35 +76,35 @@ impl Session {
                 ledger.has_unserved(|_| true),
             ))
         };
-        let found = self
+        let ledger_state = self
             .parts
             .sessions
             .with(self.handle.bare.as_str(), read_ledger);
         let is_left = |queued: &Queued| matches!(queued, Queued::Owed(_));
-        // `found` is (whether messages were left in storage for this session, whether some debt may have no holder).
-        match (found, delivery.debt) {
-            (Some((true, _)), Some(debt)) if self.leave_owed(&delivery) => {
+        // The pair is (whether messages were left in storage for this session, whether some debt may have no holder).
+        match (ledger_state, delivery.debt) {
+            (Some((true, _)), Some(debt)) if self.leave_in_storage(&delivery) => {
                 self.on_left_in_storage(debt)
             }
             // Another session of the account has read all owed messages.
-            (Some((false, false)), _) if !self.behind_owed.iter().any(is_left) => {
-                (self.catch_up, self.owed_retry_at) = (None, None);
-                self.send_all_behind_owed();
+            (Some((false, false)), _) if !self.behind_catch_up.iter().any(is_left) => {
+                (self.catch_up, self.catch_up_retry_at) = (None, None);
+                self.send_all_behind_catch_up();
                 self.send_or_hold(delivery);
             }
-            _ => self.behind_owed.push_back(Queued::Stanza(delivery)),
+            _ => self.behind_catch_up.push_back(Queued::Stanza(delivery)),
         }
     }
 
-    fn send_all_behind_owed(&mut self) {
-        let behind = std::mem::take(&mut self.behind_owed);
+    fn send_all_behind_catch_up(&mut self) {
+        let behind = std::mem::take(&mut self.behind_catch_up);
         for delivery in behind.into_iter().filter_map(Queued::into_stanza) {
             self.send_or_hold(delivery);
         }
     }
 
     /// Leaves a message in storage, to be read in order later. Returns false if a catch-up would not find it there.
-    pub(super) fn leave_owed(&self, delivery: &Delivery) -> bool {
+    pub(super) fn leave_in_storage(&self, delivery: &Delivery) -> bool {
         let debt = delivery.debt.filter(|_| delivery.origin == Origin::Direct);
         let leave = |entry: Option<&mut Entry>| Some(entry?.ledger.leave(debt?, self.handle.key));
         self.parts.sessions.with(self.handle.bare.as_str(), leave) == Some(true)
@@ -142,21 +142,21 @@ impl Session {
             // This resource does not take its account's messages, so the message stays owed to the account.
             self.handle.mailbox.begin_owed_read();
             self.handle.mailbox.finish_owed_read();
-        } else if !matches!(self.behind_owed.back(), Some(Queued::Owed(_))) {
-            self.behind_owed.push_back(Queued::Owed(position));
+        } else if !matches!(self.behind_catch_up.back(), Some(Queued::Owed(_))) {
+            self.behind_catch_up.push_back(Queued::Owed(position));
         }
     }
 
     /// Takes the next step of a catch-up: finishes the current read, delivers its page, or starts to read the next page.
-    pub(super) fn poll_owed(&mut self, cx: &mut Context<'_>) -> Progress {
+    pub(super) fn poll_catch_up(&mut self, cx: &mut Context<'_>) -> Progress {
         if self.catch_up.is_none() {
             return Progress::None;
         }
         let Some(owner) = self.account() else {
             return Progress::None;
         };
-        let has_room = self.has_room_for_owed();
-        let waits = self.owed_retry_at.is_some_and(|at| Instant::now() < at);
+        let has_room = self.has_room_for_page();
+        let awaits_retry = self.catch_up_retry_at.is_some_and(|at| Instant::now() < at);
         let Some(catch_up) = self.catch_up.as_mut() else {
             return Progress::None;
         };
@@ -170,7 +170,7 @@ impl Session {
             catch_up.page = Some(page);
             return Progress::Some;
         }
-        if waits || !has_room {
+        if awaits_retry || !has_room {
             return Progress::None;
         }
         if let Some(page) = catch_up.page.take() {
@@ -186,7 +186,7 @@ impl Session {
     }
 
     /// Whether the next page may be read: the client is connected and reading, and less than half of the queue limit is in use.
-    fn has_room_for_owed(&self) -> bool {
+    fn has_room_for_page(&self) -> bool {
         self.stream.is_some()
             && !self.is_congested()
             && self.held_bytes() < self.limits.queue_bytes / 2
@@ -200,14 +200,14 @@ impl Session {
                     catch_up.cursor = page.up_to;
                 }
                 self.deliver_owed(page.messages);
-                if page.ends {
+                if page.is_last {
                     self.after_last_page();
                 }
             }
             Err(error) => {
                 tracing::warn!(jid = %self.handle.full, %error, "cannot read offline messages, retrying");
                 let at = Instant::now() + RETRY_AFTER;
-                self.owed_retry_at = Some(at);
+                self.catch_up_retry_at = Some(at);
                 self.wake_at(at);
             }
         }
@@ -225,10 +225,11 @@ impl Session {
                     return Vec::new();
                 };
                 // A message that the session's active list denies stays owed to the account.
-                let is_left =
-                    |one: &mut Owed| has_active_list && self.handle.denies_message(&one.stanza);
-                for left in owed.extract_if(.., is_left) {
-                    entry.ledger.add(left.position, Holders::new());
+                let is_denied = |message: &mut Owed| {
+                    has_active_list && self.handle.denies_message(&message.stanza)
+                };
+                for denied in owed.extract_if(.., is_denied) {
+                    entry.ledger.add(denied.position, Holders::new());
                     has_denied = true;
                 }
                 owed.into_iter()
@@ -245,7 +246,7 @@ impl Session {
         });
         // Withdrawn and expired messages, and those that the default list now denies, are paid without being delivered.
         self.pay(expired.iter().map(|owed| owed.position));
-        self.take_mail();
+        self.drain_mailbox();
         let fetched = self.fetched();
         for owed in claimed {
             self.send_waiting_before(owed.position);
@@ -261,9 +262,9 @@ impl Session {
         self.request_acknowledgement();
     }
 
-    /// Moves stanzas that arrived before the page was claimed from the mailbox to `behind_owed`. In the mailbox, they could not
-    /// be ordered against the owed messages.
-    fn take_mail(&mut self) {
+    /// Moves stanzas that arrived before the page was claimed from the mailbox to `behind_catch_up`. In the mailbox, they could
+    /// not be ordered against the owed messages.
+    fn drain_mailbox(&mut self) {
         for queued in self.handle.mailbox.take_stanzas() {
             match queued {
                 Queued::Stanza(delivery) => self.deliver(delivery),
@@ -279,10 +280,10 @@ impl Session {
             Queued::Owed(left) => *left <= position,
             Queued::Stanza(delivery) => delivery.debt.is_some_and(|debt| debt < position),
         };
-        let Some(last) = self.behind_owed.iter().rposition(is_before) else {
+        let Some(last) = self.behind_catch_up.iter().rposition(is_before) else {
             return;
         };
-        let before: Vec<Queued> = self.behind_owed.drain(..=last).collect();
+        let before: Vec<Queued> = self.behind_catch_up.drain(..=last).collect();
         for delivery in before.into_iter().filter_map(Queued::into_stanza) {
             self.send_or_hold(delivery);
         }
@@ -290,18 +291,18 @@ impl Session {
 
     /// Called after the last page. Ends the catch-up, unless more messages were left in storage meanwhile.
     fn after_last_page(&mut self) {
-        self.take_mail();
+        self.drain_mailbox();
         if self.handle.mailbox.finish_owed_read() {
-            self.caught_up();
+            self.finish_catch_up();
         }
     }
 
     /// Ends the catch-up and sends the live stanzas that waited for it. If more debts may have appeared, those are read first.
-    fn caught_up(&mut self) {
+    fn finish_catch_up(&mut self) {
         let Some(catch_up) = self.catch_up.take() else {
             return;
         };
-        self.owed_retry_at = None;
+        self.catch_up_retry_at = None;
         let record_progress = |entry: Option<&mut Entry>| match entry.map(|entry| &mut entry.ledger)
         {
             Some(ledger) => {
@@ -315,10 +316,10 @@ impl Session {
             .sessions
             .with(self.handle.bare.as_str(), record_progress);
         self.write_paid(paid);
-        if catch_up.again && self.start_catch_up() {
+        if catch_up.must_restart && self.start_catch_up() {
             return;
         }
-        self.send_all_behind_owed();
+        self.send_all_behind_catch_up();
         self.request_acknowledgement();
         // A full ledger forgets debts, which must then be read again. That can go on for long, so live stanzas do not wait.
         if !is_complete && !catch_up.has_denied {

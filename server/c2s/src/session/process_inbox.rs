@@ -23,7 +23,7 @@ impl Session {
         }
         let mut progressed = false;
         loop {
-            progressed |= self.begin();
+            progressed |= self.start_items();
             // The client keeps sending, although it does not take the answers.
             if self.started_over_limit > self.limits.inbox_stanzas {
                 return Progress::End(SessionEnd::Overflow);
@@ -48,9 +48,9 @@ impl Session {
             }
             progressed = true;
         }
-        // `parting` is set if the account is about to move to another cluster member. The move waits for an empty inbox.
-        let parting = self.parting.as_mut().filter(|_| self.inbox.is_empty());
-        if let Some(done) = parting.and_then(|parting| parting.done.take()) {
+        // A move to another cluster member waits for an empty inbox.
+        let pending_move = self.pending_move.as_mut().filter(|_| self.inbox.is_empty());
+        if let Some(done) = pending_move.and_then(|pending| pending.done.take()) {
             let _ = done.send(self.can_move());
         }
         if self.inbox.is_empty() && self.draining {
@@ -82,7 +82,7 @@ impl Session {
 
     /// Whether new items may start. They wait while the client has not read or acknowledged earlier answers. They start anyway if
     /// the inbox must be emptied, or if it is so full that the client's acknowledgement could not be read.
-    fn may_begin(&self) -> bool {
+    fn may_start_items(&self) -> bool {
         let waits = self.is_congested() || (self.is_answer_queue_full() && !self.is_inbox_full());
         self.must_finish_inbox() || !waits
     }
@@ -90,22 +90,22 @@ impl Session {
     /// Whether the stream is gone or about to go, so that the inbox must empty even if the client reads nothing.
     pub(super) fn must_finish_inbox(&self) -> bool {
         self.draining
-            || self.parting.is_some()
+            || self.pending_move.is_some()
             || self.pending_resume.is_some()
             || self.stream.is_none()
     }
 
     /// Routes every item that may start. While unread answers exceed the limit, all stanzas except messages are refused.
-    fn begin(&mut self) -> bool {
-        let mut begun = false;
-        if !self.may_begin() {
-            return begun;
+    fn start_items(&mut self) -> bool {
+        let mut has_started = false;
+        if !self.may_start_items() {
+            return has_started;
         }
-        let refuses = self.is_answer_queue_full();
+        let is_over_limit = self.is_answer_queue_full();
         while let Some((entry, turn)) = self.inbox.startable() {
-            begun = true;
-            self.started_over_limit += usize::from(refuses);
-            if refuses && entry.stanza.kind() != Kind::Message {
+            has_started = true;
+            self.started_over_limit += usize::from(is_over_limit);
+            if is_over_limit && entry.stanza.kind() != Kind::Message {
                 self.parts.router.not_stored(&self.handle, &entry.stanza);
                 entry.state = State::Finished;
                 continue;
@@ -122,7 +122,7 @@ impl Session {
                 Step::Run(future) => State::Running(future),
             };
         }
-        begun
+        has_started
     }
 
     fn poll_head(&mut self, cx: &mut Context<'_>) -> Progress {
@@ -131,8 +131,8 @@ impl Session {
             Some(Item::End(end)) => Progress::End(end.clone()),
             Some(Item::Stanza(entry)) => match poll_entry(entry, cx) {
                 Poll::Pending => Progress::None,
-                Poll::Ready(Completion::Again) => {
-                    entry.state = State::Unread;
+                Poll::Ready(Completion::Reroute) => {
+                    entry.state = State::Unrouted;
                     Progress::Some
                 }
                 Poll::Ready(completion) => {
@@ -151,7 +151,7 @@ impl Session {
         match completion {
             Completion::NotStored => self.parts.router.not_stored(&self.handle, &entry.stanza),
             Completion::Unconfirmed => self.parts.router.unconfirmed(&self.handle, &entry.stanza),
-            Completion::Handled | Completion::Again => {}
+            Completion::Handled | Completion::Reroute => {}
         }
         if let Some(read_at) = entry.read_at {
             let histogram = self.parts.metrics.stanza_seconds.of(entry.stanza.kind());
@@ -162,23 +162,23 @@ impl Session {
             self.after_presence();
         }
         if entry.counted {
-            self.is_acknowledgement_urgent |= !only_chat_state(&entry.stanza);
+            self.is_ack_urgent |= !only_chat_state(&entry.stanza);
             self.count_handled();
         }
     }
 
-    /// Counts a stanza for stream management. At the count `acknowledge_at`, all stanzas before the client's `<r/>` are
+    /// Counts a stanza for stream management. At the count `ack_at_count`, all stanzas before the client's `<r/>` are
     /// handled, so the request is answered.
     fn count_handled(&mut self) {
         let Some(sm) = self.sm.as_mut() else { return };
         sm.handled = sm.handled.wrapping_add(1);
-        if self.acknowledge_at != Some(sm.handled) {
+        if self.ack_at_count != Some(sm.handled) {
             return;
         }
-        self.acknowledge_at = None;
+        self.ack_at_count = None;
         // In a cluster, an acknowledgement costs a round trip to the session's mirror, its backup on another member. One that
         // covers only chat states can therefore wait for a tick.
-        let can_wait = self.mirrored.is_some() && !self.is_acknowledgement_urgent;
+        let can_wait = self.mirrored.is_some() && !self.is_ack_urgent;
         if can_wait && let Some(delay) = self.parts.ticks.delay(clock::timestamp()) {
             self.acknowledge_within(delay);
         } else {
@@ -194,12 +194,12 @@ enum Completion {
     /// It is unknown whether the message was stored.
     Unconfirmed,
     /// The stanza must be routed again.
-    Again,
+    Reroute,
 }
 
 fn poll_entry(entry: &mut Entry, cx: &mut Context<'_>) -> Poll<Completion> {
     match &mut entry.state {
-        State::Unread | State::Held => Poll::Pending,
+        State::Unrouted | State::Held => Poll::Pending,
         State::Finished => Poll::Ready(Completion::Handled),
         // Without an answer, another member may have stored the message.
         State::Committing(answer) => Pin::new(answer).poll(cx).map(|answer| match answer {
@@ -210,7 +210,7 @@ fn poll_entry(entry: &mut Entry, cx: &mut Context<'_>) -> Poll<Completion> {
         State::Filtering(future) | State::Running(future) => {
             future.as_mut().poll(cx).map(|after| match after {
                 StepOutcome::Done => Completion::Handled,
-                StepOutcome::Reroute => Completion::Again,
+                StepOutcome::Reroute => Completion::Reroute,
             })
         }
     }

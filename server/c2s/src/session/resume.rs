@@ -32,10 +32,9 @@ impl Session {
         self.parts.metrics.sessions_waiting.inc();
         // XEP-0352 §5: a resumed client is active until it reports otherwise.
         self.handle.about.inactive.store(false, Ordering::Relaxed);
-        // Forget the unanswered ping, the scheduled `<r/>` and the unanswered `<r/>` of this stream.
-        self.probed_at = None;
-        self.request_at = None;
-        self.requested_at = None;
+        self.ping_sent_at = None;
+        self.next_ack_request_at = None;
+        self.ack_requested_at = None;
         // Stanzas held back by client state indication are resent with the unacknowledged ones.
         for delivery in self.client_state.activate() {
             self.queue_output(delivery);
@@ -51,7 +50,7 @@ impl Session {
             return;
         }
         let since = eider_base::clock::now().duration_since(UNIX_EPOCH);
-        let since = since.unwrap_or_default().saturating_sub(self.waited);
+        let since = since.unwrap_or_default().saturating_sub(self.prior_wait);
         self.set_waiting(since.as_secs(), (since + self.resume_time()).as_secs());
         self.note_waiting_changed();
         self.wake_at(self.waiting_deadline(now));
@@ -136,7 +135,7 @@ impl Session {
         self.parts.metrics.resumptions.inc();
         self.pay(paid.into_iter());
         self.reattach(stream, &previd);
-        self.request_now();
+        self.request_ack_now();
         self.parts.presence.awake(&self.handle);
         tracing::info!(jid = %self.handle.full, "session resumed");
     }
@@ -151,10 +150,11 @@ impl Session {
         self.handle.set_weight(stream.weight());
         self.attach(stream);
         // Forget the pending answers to any `<r/>` that the client sent on its previous stream.
-        (self.acknowledge_at, self.acknowledge_by) = (None, None);
-        self.acknowledgements_due = 0;
+        self.ack_at_count = None;
+        self.ack_deadline = None;
+        self.acks_due = 0;
         self.parts.metrics.sessions_waiting.dec();
-        self.waited = Duration::ZERO;
+        self.prior_wait = Duration::ZERO;
         self.watch_sleep();
         self.set_waiting(0, 0);
         self.note_waiting_changed();

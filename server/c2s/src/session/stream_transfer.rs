@@ -51,7 +51,7 @@ impl Session {
 
     /// Returns the object that forwards the stream to the next home, if the slot is moving and the stream can be forwarded.
     fn onward(&self) -> Option<Arc<dyn StreamForwarder>> {
-        let (onward, stream) = (&self.parting.as_ref()?.onward, self.stream.as_ref()?);
+        let (onward, stream) = (&self.pending_move.as_ref()?.onward, self.stream.as_ref()?);
         onward.can_carry(stream).then(|| onward.clone())
     }
 

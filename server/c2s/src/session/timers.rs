@@ -1,8 +1,4 @@
 //! A session's timeouts and keepalives. They share one timer, which is set to the nearest deadline.
-//!
-//! Three fields are deadlines: `acknowledge_by` for answering the client's `<r/>`, `request_at` for sending the server's own,
-//! and `owed_retry_at` for reading offline messages again. Three are past times from which a timeout runs: `requested_at` for
-//! the server's unanswered `<r/>`, `probed_at` for an unanswered ping, and `detached_at` for the loss of the stream.
 
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -62,11 +58,11 @@ impl Session {
             }
             return Progress::None;
         }
-        if self.acknowledge_by.is_some_and(|at| now >= at) {
+        if self.ack_deadline.is_some_and(|at| now >= at) {
             self.send_acknowledgement();
         }
-        if self.request_at.is_some_and(|at| now >= at) {
-            self.request_now();
+        if self.next_ack_request_at.is_some_and(|at| now >= at) {
+            self.request_ack_now();
         }
         let config = self.parts.config.borrow().clone();
         let Some(stream) = &self.stream else {
@@ -80,32 +76,36 @@ impl Session {
             return self.on_connection_lost("client takes nothing");
         }
         if self
-            .requested_at
+            .ack_requested_at
             .is_some_and(|at| now >= at + write_timeout)
         {
             if self.waits_for_acknowledgement() {
                 return self.on_connection_lost("client acknowledges nothing");
             }
-            self.requested_at = Some(now);
+            self.ack_requested_at = Some(now);
         }
         // Do not probe a client that has not read its pending output.
         if self.is_congested() {
-            self.probed_at = None;
+            self.ping_sent_at = None;
             return Progress::None;
         }
         // While the socket is not read, the answer to a ping would go unnoticed.
         let kind = if self.holds_back_input() {
-            self.probed_at = None;
+            self.ping_sent_at = None;
             ProbeKind::Whitespace
         } else {
             config.keepalive.kind
         };
         let probe_timeout = Duration::from_secs(config.keepalive.timeout_seconds.into());
-        if self.probed_at.is_some_and(|at| now >= at + probe_timeout) {
+        if self
+            .ping_sent_at
+            .is_some_and(|at| now >= at + probe_timeout)
+        {
             return self.on_connection_lost("no answer to a probe");
         }
         let interval = Duration::from_secs(config.keepalive.interval_seconds.into());
-        if !interval.is_zero() && self.probed_at.is_none() && now >= stream.last_read + interval {
+        if !interval.is_zero() && self.ping_sent_at.is_none() && now >= stream.last_read + interval
+        {
             self.probe(kind, now);
         }
         Progress::None
@@ -119,10 +119,10 @@ impl Session {
         }
         let seconds = |seconds: u32| Duration::from_secs(seconds.into());
         for at in [
-            self.acknowledge_by,
-            self.request_at,
+            self.ack_deadline,
+            self.next_ack_request_at,
             self.paused_until,
-            self.owed_retry_at,
+            self.catch_up_retry_at,
         ]
         .into_iter()
         .flatten()
@@ -130,14 +130,14 @@ impl Session {
             next = next.min(at);
         }
         if let Some(stream) = &self.stream {
-            for since in [stream.blocked_since, self.requested_at]
+            for since in [stream.blocked_since, self.ack_requested_at]
                 .into_iter()
                 .flatten()
             {
                 next = next.min(since + seconds(config.limits.write_timeout_seconds));
             }
             if config.keepalive.interval_seconds > 0 {
-                next = next.min(match self.probed_at {
+                next = next.min(match self.ping_sent_at {
                     _ if self.is_congested() => now + seconds(config.keepalive.interval_seconds),
                     Some(at) => at + seconds(config.keepalive.timeout_seconds),
                     None => stream.last_read + seconds(config.keepalive.interval_seconds),
@@ -164,8 +164,8 @@ impl Session {
                 if let Some(sm) = self.sm.as_mut() {
                     sm.note_request();
                 }
-                self.requested_at = Some(now);
-                self.probed_at = Some(now);
+                self.ack_requested_at = Some(now);
+                self.ping_sent_at = Some(now);
             }
             ProbeKind::Ping => {
                 let ping = Element::new("iq", ns::CLIENT)
@@ -176,7 +176,7 @@ impl Session {
                     .with_child(Element::new("ping", ns::PING))
                     .to_xml();
                 stream.send(ping.as_bytes());
-                self.probed_at = Some(now);
+                self.ping_sent_at = Some(now);
             }
         }
     }
