@@ -212,11 +212,11 @@ impl Room {
     /// Checks that the sender of a request may enter. An occupant or subscriber need not give the password again.
     pub(crate) fn admits(
         &self,
-        ask: &Incoming,
+        input: &Incoming,
         password: Option<&str>,
     ) -> Result<Affiliation, Refusal> {
-        let knows_password = self.config.password.as_deref() == password || self.is_inside(ask);
-        self.access().enter(&ask.from.bare, knows_password)
+        let knows_password = self.config.password.as_deref() == password || self.is_inside(input);
+        self.access().enter(&input.from.bare, knows_password)
     }
 
     /// Whether a user who is not an occupant may be notified of the room's messages.

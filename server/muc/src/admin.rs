@@ -11,7 +11,7 @@ use eider_xmpp::payload::muc::admin::{self, Entry as ListEntry, List};
 use eider_xmpp::payload::muc::{Affiliation, Role};
 
 use crate::affiliation::Entry;
-use crate::change::{Change, NewRole, RankChanges, Update};
+use crate::change::{Change, NO_LONGER_MEMBER, NewRole, RankChanges, Update};
 use crate::role::Rank;
 use crate::room::{Effect, Effects, Incoming, Room};
 use crate::{affiliation, nick, refuse, role};
@@ -26,10 +26,10 @@ fn malformed(error: admin::Error) -> StanzaError {
 
 impl Room {
     /// The requester's affiliation and role. Only occupants and subscribers have a role.
-    fn rank_of(&self, ask: &Incoming) -> Rank {
-        let occupant = self.participant(ask).ok();
+    fn rank_of(&self, input: &Incoming) -> Rank {
+        let occupant = self.participant(input).ok();
         Rank {
-            affiliation: self.affiliations.of(&ask.from.bare),
+            affiliation: self.affiliations.of(&input.from.bare),
             role: occupant.map_or(Role::None, |occupant| occupant.role),
         }
     }
@@ -44,11 +44,11 @@ impl Room {
     /// Handles a `muc#admin` get: replies with the users who have a given role or affiliation.
     pub(crate) fn show_list(
         &self,
-        ask: &Incoming,
+        input: &Incoming,
         query: &Element,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        let requester = self.rank_of(ask);
+        let requester = self.rank_of(input);
         match admin::list(query).map_err(malformed)? {
             List::Role(role) => {
                 if requester.role != Role::Moderator {
@@ -63,14 +63,14 @@ impl Room {
                     nick: Some(occupant.nick()),
                     reason: None,
                 }));
-                out.result(ask, Some(answer));
+                out.result(input, Some(answer));
             }
             List::Affiliation(affiliation) => {
                 if !self.may_see(requester, affiliation) {
                     return Err(refuse(StanzaCondition::Forbidden));
                 }
                 // A reserved nick would tie a real JID to messages that were sent anonymously.
-                let shows_nicks = self.visible_senders(ask) == Senders::All;
+                let shows_nicks = self.visible_senders(input) == Senders::All;
                 let shown = self.listed(affiliation);
                 let answer = admin::answer(shown.map(|(jid, entry)| ListEntry {
                     jid: Some(jid),
@@ -79,7 +79,7 @@ impl Room {
                     nick: entry.nick.as_deref().filter(|_| shows_nicks),
                     reason: entry.reason.as_deref(),
                 }));
-                out.result(ask, Some(answer));
+                out.result(input, Some(answer));
             }
         }
         Ok(())
@@ -102,13 +102,13 @@ impl Room {
     /// Handles a `muc#admin` set: changes roles and affiliations.
     pub(crate) fn change_list(
         &mut self,
-        ask: &Incoming,
+        input: &Incoming,
         query: &Element,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        let requester = self.rank_of(ask);
+        let requester = self.rank_of(input);
         let mut ranks = RankChanges {
-            by: Some(ask.clone()),
+            by: Some(input.clone()),
             ..RankChanges::default()
         };
         for change in admin::changes(query).map_err(malformed)? {
@@ -121,7 +121,7 @@ impl Room {
                     if ended.is_none() || self.occupants.get(&key).is_some() {
                         ranks
                             .roles
-                            .push(self.new_role(ask, requester, &nick, role, reason)?);
+                            .push(self.new_role(input, requester, &nick, role, reason)?);
                     }
                     // An affiliation in the same request takes precedence.
                     if let Some(ended) = ended {
@@ -134,14 +134,14 @@ impl Room {
                     nick,
                     reason,
                 } => {
-                    let own = jid.bare_str() == ask.from.bare.as_str();
+                    let own = jid.bare_str() == input.from.bare.as_str();
                     let (new, account) = self.new_entry(&jid, affiliation, nick, reason)?;
                     let current = self.affiliations.get(&new.jid);
                     let current = current.map_or(Affiliation::None, |entry| entry.affiliation);
                     affiliation::may_change(requester.affiliation, own, current, affiliation)
                         .map_err(refuse)?;
                     if current != affiliation {
-                        let notification = self.affiliation_notice(&account, affiliation, ask);
+                        let notification = self.affiliation_notice(&account, affiliation, input);
                         let post =
                             notification.map(|notification| Effect::Post(Box::new(notification)));
                         ranks.then.extend(post);
@@ -160,7 +160,7 @@ impl Room {
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
         if ranks.affiliations.is_empty() {
-            self.apply_ranks(ranks, 321, out);
+            self.apply_ranks(ranks, NO_LONGER_MEMBER, out);
             return Ok(());
         }
         if self.affiliations.would_lose_last_owner(&ranks.affiliations) {
@@ -177,7 +177,7 @@ impl Room {
     /// Checks that the requester may give an occupant this role.
     fn new_role(
         &self,
-        ask: &Incoming,
+        input: &Incoming,
         requester: Rank,
         nick: &str,
         role: Role,
@@ -190,7 +190,7 @@ impl Room {
         let target = self.occupants.get(&key);
         let target = target.ok_or_else(|| refuse(StanzaCondition::ItemNotFound))?;
         // §8.2: one may kick oneself.
-        let leaves = role == Role::None && target.account == ask.from.bare;
+        let leaves = role == Role::None && target.account == input.from.bare;
         if !leaves {
             role::may_change(requester, target.rank(), role).map_err(refuse)?;
         }

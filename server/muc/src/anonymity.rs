@@ -14,11 +14,14 @@ use crate::room::{Effect, Effects, Incoming, Room};
 
 impl Room {
     /// The archived messages whose real sender the requester may see.
-    pub(crate) fn visible_senders(&self, ask: &Incoming) -> Senders {
-        let occupant = self.occupants.of(ask.from.key);
+    pub(crate) fn visible_senders(&self, input: &Incoming) -> Senders {
+        let occupant = self.occupants.of(input.from.key);
         let is_moderator = occupant.is_some_and(|one| one.role == Role::Moderator)
-            || self.affiliations.of(&ask.from.bare) >= Affiliation::Admin;
-        let boundary = self.config.anonymous_up_to.min(self.now().position);
+            || self.affiliations.of(&input.from.bare) >= Affiliation::Admin;
+        let boundary = self
+            .config
+            .anonymous_up_to
+            .min(self.live_position().position);
         match (is_moderator, self.config.shows_jids) {
             (false, false) => Senders::Hidden,
             (false, true) if boundary > 0 => Senders::After(Position(boundary)),
@@ -63,7 +66,7 @@ impl Room {
         if !self.config.shows_jids || self.config.anonymous_up_to != UNTIL_NEXT_MESSAGE {
             return;
         }
-        let position = self.now().position;
+        let position = self.live_position().position;
         let config = RoomConfig {
             anonymous_up_to: position,
             ..self.config.clone()

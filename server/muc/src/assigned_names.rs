@@ -27,20 +27,20 @@ const TAKEN: &str =
 impl Room {
     /// The new nickname that a presence asks for. There is none if the room refuses the sender anyway, because an error about a
     /// nickname would tell a stranger who belongs to the room.
-    fn wanted_nick(&self, ask: &Incoming) -> Option<String> {
-        let stanza = &ask.stanza;
+    fn wanted_nick(&self, input: &Incoming) -> Option<String> {
+        let stanza = &input.stanza;
         if stanza.kind() != Kind::Presence || stanza.presence_type() != Ok(PresenceType::Available)
         {
             return None;
         }
         let wanted = stanza.to().and_then(Jid::resource).map(str::to_owned);
-        let nick = self.enforced_nick(ask).map(|(nick, _)| nick).or(wanted)?;
-        let current = self.occupants.key_of(ask.from.key);
+        let nick = self.enforced_nick(input).map(|(nick, _)| nick).or(wanted)?;
+        let current = self.occupants.key_of(input.from.key);
         if current.is_some() {
             return (nick::key(&nick).as_ref() != current).then_some(nick);
         }
         let join = Join::parse(&stanza.child("x", ns::MUC)?);
-        self.admits(ask, join.password.as_deref())
+        self.admits(input, join.password.as_deref())
             .is_ok()
             .then_some(nick)
     }
@@ -141,8 +141,8 @@ impl Job {
     /// The presence that this job handles, if it is one.
     pub(crate) fn presence(&self) -> Option<&Incoming> {
         match &self.work {
-            Work::Event(Event::Received(ask, _)) if ask.stanza.kind() == Kind::Presence => {
-                Some(ask)
+            Work::Event(Event::Received(input, _)) if input.stanza.kind() == Kind::Presence => {
+                Some(input)
             }
             _ => None,
         }
@@ -152,18 +152,18 @@ impl Job {
 impl Task {
     /// Handles a presence and those that are queued behind it, with one query for all their nicknames. If the room waited for the
     /// database at each join, every occupant would get each newcomer's presence in a write of its own.
-    pub(crate) async fn work_on_presences(&mut self, first: Job) {
+    pub(crate) async fn handle_presences(&mut self, first: Job) {
         let mut jobs = vec![first];
-        while jobs.len() < PRESENCES_MAX && self.held.is_none() {
+        while jobs.len() < PRESENCES_MAX && self.deferred_job.is_none() {
             match self.jobs.try_recv() {
                 Ok(job) if job.presence().is_some() => jobs.push(job),
-                Ok(other) => self.held = Some(other),
+                Ok(other) => self.deferred_job = Some(other),
                 Err(_) => break,
             }
         }
         if let (RoomState::Room(room), [_, _, ..]) = (&self.state, &*jobs) {
             let presences = jobs.iter().filter_map(Job::presence);
-            let nicks = Vec::from_iter(presences.filter_map(|ask| room.wanted_nick(ask)));
+            let nicks = Vec::from_iter(presences.filter_map(|input| room.wanted_nick(input)));
             if !nicks.is_empty() {
                 // After a failure, each join runs its own query and gets its own error.
                 let holders = holders_by_name(&*self.shared.storage, &nicks).await;
@@ -171,22 +171,22 @@ impl Task {
             }
         }
         for job in jobs {
-            self.work(job).await;
+            self.handle_job(job).await;
         }
         self.nick_holders = HashMap::new();
     }
 
     /// Checks the nickname of a join or a nickname change. Returns the reply if it is refused.
     pub(crate) async fn check_assigned_name(&mut self, event: &Event) -> Option<Effects> {
-        let (Event::Received(ask, _), RoomState::Room(room)) = (event, &self.state) else {
+        let (Event::Received(input, _), RoomState::Room(room)) = (event, &self.state) else {
             return None;
         };
-        let nick = room.wanted_nick(ask)?;
-        let error = Box::pin(self.claim_nick(&ask.from.bare, &nick))
+        let nick = room.wanted_nick(input)?;
+        let error = Box::pin(self.claim_nick(&input.from.bare, &nick))
             .await
             .err()?;
         let mut out = Effects::default();
-        out.refuse(ask, &error.by(self.jid.to_jid()));
+        out.refuse(input, &error.by(self.jid.to_jid()));
         Some(out)
     }
 

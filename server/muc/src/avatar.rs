@@ -28,18 +28,18 @@ impl Room {
     /// Handles a `vcard-temp` request. Anyone who may join can read the vCard, and owners can set it.
     pub(crate) fn card(
         &self,
-        ask: &Incoming,
+        input: &Incoming,
         card: &Element,
         set: bool,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
         let forbidden = || StanzaError::new(StanzaCondition::Forbidden);
         if !set {
-            self.admits(ask, None).map_err(|_| forbidden())?;
-            out.0.push(Effect::Card(ask.clone()));
+            self.admits(input, None).map_err(|_| forbidden())?;
+            out.0.push(Effect::Card(input.clone()));
             return Ok(());
         }
-        if self.affiliations.of(&ask.from.bare) != Affiliation::Owner {
+        if self.affiliations.of(&input.from.bare) != Affiliation::Owner {
             return Err(forbidden().text("only the room's owners can change its avatar"));
         }
         let config = RoomConfig {
@@ -50,7 +50,7 @@ impl Room {
         // §3.2: an empty vCard removes the avatar.
         let card = card.first_child().map(|_| card.to_xml());
         let ranks = RankChanges {
-            by: Some(ask.clone()),
+            by: Some(input.clone()),
             ..RankChanges::default()
         };
         let update = Update::Config(Box::new(config), ranks);
@@ -62,7 +62,7 @@ impl Room {
 
 impl Shared {
     /// Replies with a room's vCard.
-    pub(crate) async fn show_card(&self, ask: &Incoming, room: AccountId) {
+    pub(crate) async fn show_card(&self, input: &Incoming, room: AccountId) {
         let found = self.storage.room_vcard(room).await;
         let found = found.map_err(|error| storage_error(&error));
         // Clients keep their cached avatar after an error, and drop it for an empty card.
@@ -71,11 +71,11 @@ impl Shared {
             card.unwrap_or_else(vcard::empty)
         });
         let answer = match card {
-            Ok(card) => Some(iq_result(&ask.stanza, Some(card))),
-            Err(error) => error_reply(&ask.stanza, &error),
+            Ok(card) => Some(iq_result(&input.stanza, Some(card))),
+            Err(error) => error_reply(&input.stanza, &error),
         };
         if let Some(answer) = answer {
-            delivery::answer(&ask.from, answer);
+            delivery::answer(&input.from, answer);
         }
     }
 

@@ -12,7 +12,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt};
 
 use crate::access::{self, Refusal};
-use crate::change::{NewRole, RankChanges};
+use crate::change::{NO_LONGER_MEMBER, NewRole, RankChanges};
 use crate::delivery;
 use crate::room::{Effects, Event, Room};
 use crate::service::{Rooms, Shared};
@@ -104,23 +104,23 @@ impl Shared {
 impl Task {
     /// Refuses stanzas from banned users who are not in the room. [`Event::Banned`] removes those who are.
     pub(crate) fn refuse_banned(&self, work: &Work) -> Option<Effects> {
-        let (Work::Event(Event::Received(ask, _)) | Work::MaybeResent(ask, ..)) = work else {
+        let (Work::Event(Event::Received(input, _)) | Work::MaybeResent(input, ..)) = work else {
             return None;
         };
         let is_occupant = match &self.state {
-            RoomState::Room(room) => room.occupants().key_of(ask.from.key).is_some(),
+            RoomState::Room(room) => room.occupants().key_of(input.from.key).is_some(),
             RoomState::Unloaded(_) | RoomState::Nothing(_) => false,
         };
-        if is_occupant || delivery::is_farewell(&ask.stanza) {
+        if is_occupant || delivery::is_farewell(&input.stanza) {
             return None;
         }
         let refusal = self
             .shared
-            .check_ban_lists(&ask.from.bare, self.jid.domain())
+            .check_ban_lists(&input.from.bare, self.jid.domain())
             .err()?;
         let error = StanzaError::from(refusal);
         let mut out = Effects::default();
-        out.refuse(ask, &error.by(self.jid.to_jid()));
+        out.refuse(input, &error.by(self.jid.to_jid()));
         Some(out)
     }
 }
@@ -143,7 +143,7 @@ impl Room {
                 roles,
                 ..RankChanges::default()
             };
-            self.apply_ranks(ranks, 321, out);
+            self.apply_ranks(ranks, NO_LONGER_MEMBER, out);
         }
     }
 }

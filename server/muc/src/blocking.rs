@@ -66,20 +66,23 @@ impl Room {
 
     /// The parties of a stanza for a real JID, such as an invitation. The recipient's lists apply even to an anonymous sender,
     /// who could otherwise avoid any block by creating a room.
-    pub(crate) fn parties_by_jid(&self, ask: &Incoming, to: Jid) -> Parties {
+    pub(crate) fn parties_by_jid(&self, input: &Incoming, to: Jid) -> Parties {
         let sender = Party {
-            alias: self.occupants.of(ask.from.key).map(|one| one.jid.to_jid()),
-            ..Party::named(ask.from.full.clone())
+            alias: self
+                .occupants
+                .of(input.from.key)
+                .map(|one| one.jid.to_jid()),
+            ..Party::named(input.from.full.clone())
         };
         let recipient = Party::named(to);
         Parties { sender, recipient }
     }
 
     /// The parties of a stanza for the client `to` of an occupant. A sender who is not in the room is not anonymous.
-    pub(crate) fn parties_by_nick(&self, ask: &Incoming, target: &Occupant, to: Jid) -> Parties {
-        let role = self.occupants.of(ask.from.key).map(|one| one.role);
+    pub(crate) fn parties_by_nick(&self, input: &Incoming, target: &Occupant, to: Jid) -> Parties {
+        let role = self.occupants.of(input.from.key).map(|one| one.role);
         let sees_target = role.is_some_and(|role| self.sees_jids(role));
-        let mut parties = self.parties_by_jid(ask, to);
+        let mut parties = self.parties_by_jid(input, to);
         parties.sender.is_anonymous = role.is_some() && !self.sees_jids(target.role);
         parties.recipient.is_anonymous = !sees_target;
         parties.recipient.alias = Some(target.jid.to_jid());
@@ -121,18 +124,20 @@ impl Room {
 
     /// The parties of an IQ request to an occupant, or of an error in reply to a private message. The room sends these to the
     /// client itself, so they do not pass the recipient's pipeline.
-    pub(crate) fn parties_of_relayed(&self, ask: &Incoming) -> Option<(Parties, Traffic)> {
-        let stanza = &ask.stanza;
+    pub(crate) fn parties_of_relayed(&self, input: &Incoming) -> Option<(Parties, Traffic)> {
+        let stanza = &input.stanza;
         let traffic = match stanza.kind() {
             Kind::Iq if request_kind(stanza).is_some() => Traffic::Iq,
-            Kind::Message if stanza.is_error() && self.recent_private.has(ask.from.key, stanza) => {
+            Kind::Message
+                if stanza.is_error() && self.recent_private.has(input.from.key, stanza) =>
+            {
                 Traffic::Message
             }
             _ => return None,
         };
         let target = self.occupant_at(stanza.to())?;
-        self.occupants.key_of(ask.from.key)?;
-        let mut parties = self.parties_by_nick(ask, target, target.newest().handle.full.clone());
+        self.occupants.key_of(input.from.key)?;
+        let mut parties = self.parties_by_nick(input, target, target.newest().handle.full.clone());
         // A request cannot be dropped unnoticed, and a refusal would show which occupant blocks the sender's real JID.
         parties.sender.is_anonymous |= traffic == Traffic::Iq && parties.recipient.is_anonymous;
         Some((parties, traffic))
@@ -163,7 +168,7 @@ pub(crate) fn wake(
     sessions: &Sessions,
     parties: Option<&Parties>,
     message: &Stanza,
-    mut place: RoomPushContext,
+    mut context: RoomPushContext,
     at: Timestamp,
 ) -> Option<Wake> {
     match parties.map(|parties| {
@@ -178,11 +183,11 @@ pub(crate) fn wake(
         None | Some(Ok(())) => {}
         Some(Err(Refusal::ContactPolicy)) => return None,
         Some(Err(_)) => {
-            place.is_mentioned = false;
-            place.mentions = Mentions::of(&Stanza::empty(Kind::Message));
+            context.is_mentioned = false;
+            context.mentions = Mentions::of(&Stanza::empty(Kind::Message));
         }
     }
-    Wake::for_room(account, message, &place, at)
+    Wake::for_room(account, message, &context, at)
 }
 
 impl Shared {

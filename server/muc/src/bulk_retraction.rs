@@ -152,7 +152,7 @@ impl Task {
             }
             return;
         }
-        let (occupant_id, is_kept) = (room.occupant_id(&room.jid), room.may_archive());
+        let (occupant_id, to_archive) = (room.occupant_id(&room.jid), room.may_archive());
         let moderated = Moderated {
             by: room.jid.as_str(),
             occupant_id: &occupant_id,
@@ -187,7 +187,7 @@ impl Task {
         for (announcement, redaction) in retractions {
             let (done, committed) = oneshot::channel();
             let from = self.jid.to_jid();
-            self.commit(announcement, from, is_kept, redaction, Some(done))
+            self.commit(announcement, from, to_archive, redaction, Some(done))
                 .await;
             commits.push(committed);
         }

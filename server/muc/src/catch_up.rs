@@ -3,8 +3,8 @@
 //!
 //! A client is `Live` (up to date), `Inactive` (joins and leaves are held back) or `Behind` (catching up from the archive). Its
 //! read position has two parts: `position` in the archive, and `step`, the sequence number of the last broadcast that it got.
-//! `room.now()` is the read position of a live client. A *frame* is one broadcast, and a *note* is the in-memory copy of one that
-//! is not archived. `Event::Lost` removes a client that cannot catch up.
+//! A *frame* is one broadcast, and a *note* is the in-memory copy of one that is not archived. `Event::Lost` removes a client
+//! that cannot catch up.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -80,7 +80,7 @@ impl Task {
     /// Handles a client that did not get `frame` with the others. `before` is the position before that frame.
     pub(crate) async fn handle_undelivered(
         &mut self,
-        late: Undelivered,
+        undelivered: Undelivered,
         frame: &Frame,
         before: ReadPosition,
     ) -> Effects {
@@ -88,7 +88,7 @@ impl Task {
             to,
             stanza,
             refused,
-        } = late;
+        } = undelivered;
         let Some((room, delivery_state)) = self.room().and_then(|room| {
             let delivery_state = room.delivery_state(to.key)?;
             Some((room, delivery_state))
@@ -131,7 +131,7 @@ impl Task {
             Work::Read(client, missed) => self.send_missed_page(&client, missed).await,
             Work::Rejoin(client, address, position) => {
                 delivery::note_blocks(&self.shared.cache, &client).await;
-                self.come_back(&client, &address, position)
+                self.rejoin(&client, &address, position)
             }
             Work::Follower(job) => {
                 Box::pin(self.handle_follower_job(job)).await;
@@ -149,12 +149,12 @@ impl Task {
 
     /// Sends a client that is active again what was held back. If it wrongly assumes that it is in the room, it is told so.
     pub(crate) async fn wake(&mut self, client: &Arc<SessionHandle>) -> Effects {
-        let known = self
+        let state = self
             .room()
-            .map(|room| (room.delivery_state(client.key), room.now()));
-        match known {
-            Some((Some(DeliveryState::Inactive(step)), now)) => {
-                let read_position = ReadPosition { step, ..now };
+            .map(|room| (room.delivery_state(client.key), room.live_position()));
+        match state {
+            Some((Some(DeliveryState::Inactive(step)), live)) => {
+                let read_position = ReadPosition { step, ..live };
                 if self.send_missed_notes(client, read_position, None).await == CatchUp::Impossible
                 {
                     return self.apply(Event::Lost(client.clone()));
@@ -200,15 +200,18 @@ impl Task {
         mut read_position: ReadPosition,
         then: Option<(Stanza, i64)>,
     ) -> CatchUp {
-        let known = self
-            .room()
-            .map(|room| (room.news(to.key, read_position.step), room.now()));
-        let Some((Some(news), now)) = known else {
+        let state = self.room().map(|room| {
+            (
+                room.missed_broadcasts(to.key, read_position.step),
+                room.live_position(),
+            )
+        });
+        let Some((Some(missed), live)) = state else {
             return CatchUp::Impossible;
         };
-        let then = then.map(|stanza| (now.step, stanza));
-        let news = news.into_iter().map(|(step, stanza)| (step, (stanza, 0)));
-        for (step, stanza) in news.chain(then) {
+        let then = then.map(|stanza| (live.step, stanza));
+        let missed = missed.into_iter().map(|(step, stanza)| (step, (stanza, 0)));
+        for (step, stanza) in missed.chain(then) {
             if let Err(refused) = delivery::send_missed(to, stanza, &self.shared.cache).await {
                 self.fall_behind(to, read_position, refused);
                 return CatchUp::Partial;
@@ -226,7 +229,7 @@ impl Task {
         if let Some(room) = self.room()
             && room.delivery_state(to.key) == Some(DeliveryState::Live)
         {
-            let step = room.now().step;
+            let step = room.live_position().step;
             room.set_delivery_state(to.key, DeliveryState::Inactive(step));
         }
     }
@@ -236,8 +239,11 @@ impl Task {
         let read_position = self
             .room()
             .and_then(|room| match room.delivery_state(to.key)? {
-                DeliveryState::Live => Some(room.now()),
-                DeliveryState::Inactive(step) => Some(ReadPosition { step, ..room.now() }),
+                DeliveryState::Live => Some(room.live_position()),
+                DeliveryState::Inactive(step) => Some(ReadPosition {
+                    step,
+                    ..room.live_position()
+                }),
                 DeliveryState::Behind(_) => None,
             });
         if let Some(read_position) = read_position {
@@ -320,7 +326,7 @@ impl Task {
         if missed.floor.0 > start_position {
             return self.apply(Event::Lost(to.clone()));
         }
-        let (mut refused, announced) = (None, room.now().position);
+        let (mut refused, announced) = (None, room.live_position().position);
         for row in missed.rows.iter().filter(|row| row.pos.0 > start_position) {
             if row.pos.0 > announced {
                 read_position.position = read_position.position.max(announced);

@@ -25,6 +25,9 @@ use crate::role;
 use crate::room::{Effect, Effects, Incoming, Room};
 use crate::subscriptions::report_to;
 
+/// The status code for an occupant who is removed because the membership has ended.
+pub(crate) const NO_LONGER_MEMBER: u16 = 321;
+
 /// A write to the database.
 pub enum Change {
     /// Changes the settings, affiliations, or both.
@@ -110,7 +113,7 @@ impl Room {
             .end_lapsed(config, &mut ranks.affiliations);
         for new in &mut ranks.affiliations {
             let before = self.affiliations.row(&new.jid);
-            new.set_positions(before.as_ref(), Position(self.now().position));
+            new.set_positions(before.as_ref(), Position(self.live_position().position));
         }
         if let Change::Set(_, rows) = change {
             rows.clone_from(&ranks.affiliations);
@@ -118,9 +121,9 @@ impl Room {
     }
 
     /// Applies and announces a change that has been stored.
-    pub(crate) fn stored(&mut self, update: Update, out: &mut Effects) {
+    pub(crate) fn apply_update(&mut self, update: Update, out: &mut Effects) {
         match update {
-            Update::RankChanges(ranks) => self.apply_ranks(ranks, 321, out),
+            Update::RankChanges(ranks) => self.apply_ranks(ranks, NO_LONGER_MEMBER, out),
             Update::Config(config, ranks) => {
                 let before = std::mem::replace(&mut self.config, *config);
                 let has_new_ids = before.anonymity_changes != self.config.anonymity_changes;
@@ -157,17 +160,17 @@ impl Room {
         out: &mut Effects,
     ) {
         let by = ranks.by.as_ref();
-        let actor = by.and_then(|ask| self.occupants.of(ask.from.key));
+        let actor = by.and_then(|input| self.occupants.of(input.from.key));
         let actor = actor.map(|occupant| occupant.nick().to_owned());
-        let news = self.subscription_news(&ranks);
-        let unseen = self.set_affiliations(&ranks.affiliations);
+        let published = self.subscription_effects(&ranks);
+        let unannounced = self.set_affiliations(&ranks.affiliations);
         let mut removed = Vec::new();
-        let mut shown: Vec<(String, Role, Option<String>)> = Vec::new();
+        let mut to_announce: Vec<(String, Role, Option<String>)> = Vec::new();
         self.follow_affiliations(
             &ranks.affiliations,
             non_member_code,
             &mut removed,
-            &mut shown,
+            &mut to_announce,
         );
         for new in ranks.roles {
             if new.role == Role::None {
@@ -179,7 +182,7 @@ impl Room {
             } else if let Some(occupant) = self.occupants.get_mut(&new.key) {
                 let was = std::mem::replace(&mut occupant.role, new.role);
                 occupant.clear_cached_presence();
-                shown.push((new.key, was, new.reason));
+                to_announce.push((new.key, was, new.reason));
             }
         }
         self.occupants.reindex(&self.config);
@@ -188,15 +191,17 @@ impl Room {
             let details = removal.details(&codes, actor.as_deref());
             let unavailable = removal.occupant.unavailable_presence();
             for client in &removal.occupant.clients {
-                let own = removal
-                    .occupant
-                    .own(&unavailable, &client.handle.full, &details);
+                let own =
+                    removal
+                        .occupant
+                        .self_presence(&unavailable, &client.handle.full, &details);
                 out.send(&client.handle, own);
             }
         }
-        if let Some(ask) = by.filter(|ask| ask.stanza.kind() == Kind::Iq && !ranks.is_subscription)
+        if let Some(input) =
+            by.filter(|input| input.stanza.kind() == Kind::Iq && !ranks.is_subscription)
         {
-            out.result(ask, None);
+            out.result(input, None);
         }
         for removal in &removed {
             let codes = [removal.code];
@@ -208,13 +213,13 @@ impl Room {
                 out,
             );
         }
-        for (key, was, reason) in shown {
+        for (key, was, reason) in to_announce {
             self.announce_presence(&key, was, reason.as_deref(), out);
         }
-        for (jid, affiliation) in unseen {
+        for (jid, affiliation) in unannounced {
             self.announce_affiliation(jid, affiliation, out);
         }
-        out.0.extend(news.into_iter().chain(ranks.then));
+        out.0.extend(published.into_iter().chain(ranks.then));
         self.destroy_if_abandoned(out);
     }
 
@@ -230,7 +235,7 @@ impl Room {
         let occupants = self.occupants.iter().map(|(_, occupant)| occupant);
         let visible = occupants.filter(|occupant| self.config.broadcast.has(occupant.role));
         let visible: HashSet<&str> = visible.map(|occupant| occupant.account.as_str()).collect();
-        let mut unseen = Vec::new();
+        let mut unannounced = Vec::new();
         for new in changes {
             let before = self.affiliations.own(&new.jid);
             self.affiliations.set(new);
@@ -239,10 +244,10 @@ impl Room {
                 && !visible.contains(new.jid.as_str())
                 && new.jid != self.jid.as_str()
             {
-                unseen.push((new.jid.as_str(), after));
+                unannounced.push((new.jid.as_str(), after));
             }
         }
-        unseen
+        unannounced
     }
 
     /// The message that announces a new affiliation.
@@ -270,14 +275,14 @@ impl Room {
         }
     }
 
-    /// Updates the occupants' roles after a change of affiliations, and removes those who may no longer stay. Adds to `shown` the
-    /// occupants whose presence must be broadcast, each as its nickname's key, its previous role and the reason.
+    /// Updates the occupants' roles after a change of affiliations, and removes those who may no longer stay. `to_announce`
+    /// gets the occupants whose presence must be broadcast, each as its nickname's key, its previous role and the reason.
     fn follow_affiliations(
         &mut self,
         changes: &[RoomAffiliation],
         non_member_code: u16,
         removed: &mut Vec<Removal>,
-        shown: &mut Vec<(String, Role, Option<String>)>,
+        to_announce: &mut Vec<(String, Role, Option<String>)>,
     ) {
         let mut to_remove = Vec::new();
         let changes: HashMap<&str, _> = changes.iter().map(|new| (new.jid.as_str(), new)).collect();
@@ -302,7 +307,7 @@ impl Room {
                 let role = role::after(occupant.role, was, affiliation, &self.config);
                 let before = std::mem::replace(&mut occupant.role, role);
                 occupant.clear_cached_presence();
-                shown.push((key, before, reason));
+                to_announce.push((key, before, reason));
             }
         }
         for (key, code, reason) in to_remove {
@@ -338,11 +343,11 @@ impl Room {
         );
     }
 
-    /// Broadcasts an occupant's current presence. `was` is its previous role.
+    /// Broadcasts an occupant's current presence.
     pub(crate) fn announce_presence(
         &self,
         key: &str,
-        was: Role,
+        previous_role: Role,
         reason: Option<&str>,
         out: &mut Effects,
     ) {
@@ -357,11 +362,11 @@ impl Room {
         let newest = occupant.newest();
         if self.config.broadcast.has(occupant.role) {
             let forms = match reason {
-                None => occupant.both(),
+                None => occupant.both_forms(),
                 Some(_) => occupant.forms(&newest.last_presence(), &newest.handle.full, &details),
             };
             out.broadcast_presence(forms, occupant);
-        } else if self.config.broadcast.has(was) {
+        } else if self.config.broadcast.has(previous_role) {
             // The presence of the new role is not broadcast, so the occupant appears to leave.
             let unavailable = occupant.unavailable_presence();
             out.broadcast_presence(
@@ -382,7 +387,7 @@ impl Room {
         let presence = occupant.newest().last_presence();
         let others = occupant.clients.iter();
         for client in others.filter(|client| Some(client.handle.key) != except) {
-            let own = occupant.own(&presence, &client.handle.full, details);
+            let own = occupant.self_presence(&presence, &client.handle.full, details);
             out.send(&client.handle, own);
         }
     }
@@ -390,26 +395,26 @@ impl Room {
     /// §10.2.1: notifies the occupants of a configuration change, unless it only unlocks the room (`is_open`). The status codes
     /// are 104 (any change), 170 and 171 (public logging on and off), and 172 and 173 (real JIDs shown and hidden).
     fn announce_config(&self, before: &RoomConfig, out: &mut Effects) {
-        let now = &self.config;
+        let after = &self.config;
         let unlocked = RoomConfig {
-            is_open: now.is_open,
+            is_open: after.is_open,
             ..before.clone()
         };
-        if unlocked == *now {
+        if unlocked == *after {
             return;
         }
         // Status 104 is sent in addition to the specific codes, because many clients reload the room's features only on 104.
         let mut codes: Vec<u16> = vec![104];
         // A locked room has had no public log to disable, and clients show 171 as "messages are not stored".
-        let starts_private = !before.is_open && now.archived && !now.is_publicly_logged();
-        if before.is_publicly_logged() != now.is_publicly_logged()
-            && self.bounds.archives
+        let starts_private = !before.is_open && after.archived && !after.is_publicly_logged();
+        if before.is_publicly_logged() != after.is_publicly_logged()
+            && self.limits.archives
             && !starts_private
         {
-            codes.push(if now.is_publicly_logged() { 170 } else { 171 });
+            codes.push(if after.is_publicly_logged() { 170 } else { 171 });
         }
-        if before.shows_jids != now.shows_jids {
-            codes.push(if now.shows_jids { 172 } else { 173 });
+        if before.shows_jids != after.shows_jids {
+            codes.push(if after.shows_jids { 172 } else { 173 });
         }
         let message = Element::new("message", ns::CLIENT)
             .with_attr("from", self.jid.as_str())
@@ -421,7 +426,8 @@ impl Room {
 
     /// Removes all occupants because the service was disabled (status 332). The stored room is unchanged.
     pub(crate) fn switched_off(&mut self, out: &mut Effects) {
-        (self.bounds.subscriptions, self.followers_checked) = (false, false);
+        self.limits.subscriptions = false;
+        self.followers_checked = false;
         let details = PresenceDetails {
             codes: &[332],
             is_gone: true,
@@ -430,7 +436,7 @@ impl Room {
         for occupant in self.occupants.take() {
             let unavailable = occupant.unavailable_presence();
             for client in &occupant.clients {
-                let own = occupant.own(&unavailable, &client.handle.full, &details);
+                let own = occupant.self_presence(&unavailable, &client.handle.full, &details);
                 out.send(&client.handle, own);
             }
         }
@@ -456,12 +462,12 @@ impl Room {
             occupant.affiliation = Affiliation::None;
             let unavailable = occupant.unavailable_presence();
             for client in &occupant.clients {
-                let own = occupant.own(&unavailable, &client.handle.full, &details);
+                let own = occupant.self_presence(&unavailable, &client.handle.full, &details);
                 out.send(&client.handle, own);
             }
         }
-        if let Some(ask) = by {
-            out.result(ask, None);
+        if let Some(input) = by {
+            out.result(input, None);
         }
     }
 
@@ -474,7 +480,7 @@ impl Room {
                 affiliations,
                 ..RankChanges::default()
             };
-            self.apply_ranks(ranks, 321, out);
+            self.apply_ranks(ranks, NO_LONGER_MEMBER, out);
         }
     }
 }

@@ -163,6 +163,7 @@ const ARCHIVE: [&str; 3] = [
     "mam",
 ];
 
+/// A field of the configuration form: its name, its label, and the setting that it edits.
 type Switch = (&'static str, &'static str, fn(&mut RoomConfig) -> &mut bool);
 type Text = (
     &'static str,
@@ -344,14 +345,14 @@ impl RoomConfig {
     }
 
     fn whois(&self) -> Field {
-        let now = if self.shows_jids {
+        let current = if self.shows_jids {
             "anyone"
         } else {
             "moderators"
         };
         Field::new(WHOIS, FieldKind::ListSingle)
             .label("Who may see occupants' real addresses (JIDs)")
-            .value(now)
+            .value(current)
             .option("moderators")
             .option("anyone")
     }
@@ -517,35 +518,35 @@ fn bare_jids(values: &[String]) -> Result<Vec<BareJid>, StanzaError> {
     Ok(jids)
 }
 
-fn roles(var: &'static str, label: &str, now: Roles) -> Field {
+fn roles(var: &'static str, label: &str, current: Roles) -> Field {
     let field = Field::new(var, FieldKind::ListMulti)
         .label(label)
-        .values(now.names());
+        .values(current.names());
     let all = Roles::default().names();
     all.fold(field, |field, name| field.option(name))
 }
 
 /// The field is a list, as in §16.5.3. Strict clients reject the form if it has another type.
-fn occupants(now: Option<u32>) -> Field {
+fn occupants(current: Option<u32>) -> Field {
     let mut numbers = vec![10, 20, 50, 100, 200, 500, 1_000, 5_000];
-    numbers.extend(now.filter(|now| !numbers.contains(now)));
-    let mut field = number(MAX_USERS, "Maximum number of occupants", now);
+    numbers.extend(current.filter(|current| !numbers.contains(current)));
+    let mut field = number(MAX_USERS, "Maximum number of occupants", current);
     field.kind = Some(FieldKind::ListSingle);
     let options = numbers.iter().map(u32::to_string);
     let field = options.fold(field, |field, number| field.option(number));
     field.option("none")
 }
 
-fn number(var: &'static str, label: &str, now: Option<u32>) -> Field {
-    let value = now.map_or_else(|| "none".to_owned(), |number| number.to_string());
+fn number(var: &'static str, label: &str, current: Option<u32>) -> Field {
+    let value = current.map_or_else(|| "none".to_owned(), |number| number.to_string());
     Field::new(var, FieldKind::TextSingle)
         .label(label)
         .value(value)
 }
 
-fn jids(var: &'static str, label: &str, now: &[&str]) -> Field {
+fn jids(var: &'static str, label: &str, current: &[&str]) -> Field {
     let field = Field::new(var, FieldKind::JidMulti).label(label);
-    field.values(now.iter().copied())
+    field.values(current.iter().copied())
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ use eider_xmpp::payload::muc::{Affiliation, Join, Role};
 use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
 use tokio::time::Instant;
 
-use crate::change::{NewRole, RankChanges};
+use crate::change::{NO_LONGER_MEMBER, NewRole, RankChanges};
 use crate::occupant::Occupant;
 use crate::refuse;
 use crate::room::{Effect, Effects, Event, Incoming, Room};
@@ -69,15 +69,15 @@ impl Shared {
 
     /// Checks a stanza from a user who is not in the room. Returns the keys of the occupants who must leave for this user to
     /// join, or `None` if the user is refused. An occupant cannot lock out an admin or owner of a higher rank.
-    async fn admit(&self, room: &Room, ask: &Incoming) -> Result<Option<Vec<String>>, Error> {
-        let (user, stanza) = (&ask.from, &ask.stanza);
+    async fn admit(&self, room: &Room, input: &Incoming) -> Result<Option<Vec<String>>, Error> {
+        let (user, stanza) = (&input.from, &input.stanza);
         let x = stanza.child("x", ns::MUC).filter(|_| is_join(stanza));
         let mut leaving = Vec::new();
         // A subscriber may write only while it could join.
-        let is_writing = stanza.kind() == Kind::Message && room.is_inside(ask);
+        let is_writing = stanza.kind() == Kind::Message && room.is_inside(input);
         let x = x.or_else(|| is_writing.then(|| Element::new("x", ns::MUC)));
         let x = x.filter(|_| room.occupants.may_differ_from(user.bare.domain()));
-        let Some(Ok(rank)) = x.map(|x| room.admits(ask, Join::parse(&x).password.as_deref()))
+        let Some(Ok(rank)) = x.map(|x| room.admits(input, Join::parse(&x).password.as_deref()))
         else {
             return Ok(Some(leaving));
         };
@@ -148,13 +148,13 @@ impl Task {
         if self.is_recheck_due(event) {
             Box::pin(self.recheck_policies()).await;
         }
-        let (Event::Received(ask, _), RoomState::Room(room)) = (event, &self.state) else {
+        let (Event::Received(input, _), RoomState::Room(room)) = (event, &self.state) else {
             return None;
         };
-        let error = if room.occupants.key_of(ask.from.key).is_none() {
-            Box::pin(self.check_admission(ask)).await.err()?
+        let error = if room.occupants.key_of(input.from.key).is_none() {
+            Box::pin(self.check_admission(input)).await.err()?
         } else {
-            let (parties, traffic) = room.parties_of_relayed(ask)?;
+            let (parties, traffic) = room.parties_of_relayed(input)?;
             let accepted = Box::pin(self.shared.is_accepted(&parties, traffic)).await;
             match accepted {
                 Ok(true) => return None,
@@ -163,23 +163,23 @@ impl Task {
             }
         };
         let mut out = Effects::default();
-        out.refuse(ask, &error.by(self.jid.to_jid()));
+        out.refuse(input, &error.by(self.jid.to_jid()));
         Some(out)
     }
 
-    async fn check_admission(&mut self, ask: &Incoming) -> Result<(), StanzaError> {
+    async fn check_admission(&mut self, input: &Incoming) -> Result<(), StanzaError> {
         let RoomState::Room(room) = &mut self.state else {
             return Ok(());
         };
-        if ask.stanza.kind() != Kind::Presence || is_join(&ask.stanza) {
+        if input.stanza.kind() != Kind::Presence || is_join(&input.stanza) {
             let config = self.shared.config.borrow().clone();
-            room.check_outer_rules(&self.shared.cache, &config, &ask.from.bare)
+            room.check_outer_rules(&self.shared.cache, &config, &input.from.bare)
                 .await?;
         }
-        let leaving = self.shared.admit(room, ask).await;
+        let leaving = self.shared.admit(room, input).await;
         let leaving = leaving.map_err(|error| storage_error(&error))?;
         let leaving = leaving.ok_or_else(|| refuse(StanzaCondition::NotAllowed).text(REASON))?;
-        let own = self.shared.cache.cached(ask.from.bare.as_str()).flatten();
+        let own = self.shared.cache.cached(input.from.bare.as_str()).flatten();
         if !room.occupants.is_mixed() || own.is_some_and(|own| own.has_policy()) {
             room.policies_checked = None;
         }
@@ -193,7 +193,7 @@ impl Task {
             _ => return false,
         };
         let is_message = match event {
-            Event::Received(ask, _) => ask.stanza.kind() == Kind::Message,
+            Event::Received(input, _) => input.stanza.kind() == Kind::Message,
             Event::Tick => false,
             _ => return false,
         };
@@ -232,7 +232,7 @@ impl Task {
             role: Role::None,
             reason: Some(REASON.to_owned()),
         }));
-        room.apply_ranks(ranks, 321, &mut out);
+        room.apply_ranks(ranks, NO_LONGER_MEMBER, &mut out);
         room.fail_orphaned_requests(&mut out);
         // A temporary room must not be destroyed while somebody is joining it. If it stays empty, the next tick does that.
         out.0.retain(|effect| !matches!(effect, Effect::Store(..)));

@@ -119,7 +119,7 @@ pub async fn broadcast(
     cache: &AccountCache,
     metrics: &Metrics,
 ) -> Vec<Undelivered> {
-    let (mut late, mut delivered, mut batch) = (Vec::new(), 0, Batch::default());
+    let (mut undelivered, mut delivered, mut batch) = (Vec::new(), 0, Batch::default());
     let (wakes, cannot_be_replayed) = (wakes(frame), cannot_be_replayed(frame));
     for (client, stanza) in room.audience(frame) {
         // A client that can wait gets this frame later, when it catches up.
@@ -135,7 +135,7 @@ pub async fn broadcast(
         if may_block(cache, handle) {
             let is_shown = is_shown(handle, stanza, cache).await;
             // The client catches up once its account can be read, as if its mailbox had been full.
-            late.extend(is_shown.is_err().then(|| Undelivered {
+            undelivered.extend(is_shown.is_err().then(|| Undelivered {
                 to: handle.clone(),
                 stanza: stanza.clone(),
                 refused: Some(Refused::Full),
@@ -152,14 +152,14 @@ pub async fn broadcast(
             fault::reached(Point::RoomHalfTold);
             continue;
         }
-        late.push(Undelivered {
+        undelivered.push(Undelivered {
             to: handle.clone(),
             stanza: stanza.clone(),
             refused: pushed.and_then(Result::err),
         });
     }
     metrics.room_deliveries.inc_by(delivered);
-    late
+    undelivered
 }
 
 /// Sends a missed broadcast to one client, unless it blocks the sender.

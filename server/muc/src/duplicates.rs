@@ -69,8 +69,8 @@ fn origin_hash(stanza: &Stanza) -> Option<u64> {
 pub type SenderKey = (u64, Option<Resumable>);
 
 /// The key under which the earlier messages of a stanza's sender are remembered.
-pub fn sender_key(ask: &Incoming, failed: &[Resumable]) -> SenderKey {
-    (ask.from.key, failed.first().copied())
+pub fn sender_key(input: &Incoming, failed: &[Resumable]) -> SenderKey {
+    (input.from.key, failed.first().copied())
 }
 
 /// Cuts the lists to an equal share of `limit` if together they exceed it. No list is dropped, because the room would have to
@@ -89,25 +89,25 @@ impl Task {
     /// The archive position of the original, if this message is a duplicate. Each original is recognised once.
     pub(crate) async fn find_original(
         &mut self,
-        ask: &Incoming,
+        input: &Incoming,
         failed: &[Resumable],
     ) -> Result<Option<Position>, Error> {
-        let session = sender_key(ask, failed);
-        if !self.earlier.contains_key(&session) {
-            let earlier = self.read_earlier(ask, failed).await?;
-            if self.earlier.len() == CLIENTS_MAX {
-                self.earlier.clear();
+        let session = sender_key(input, failed);
+        if !self.recent_messages.contains_key(&session) {
+            let earlier = self.read_earlier(input, failed).await?;
+            if self.recent_messages.len() == CLIENTS_MAX {
+                self.recent_messages.clear();
             }
-            self.earlier.insert(session, earlier);
-            share_limit(&mut self.earlier, REMEMBERED_MAX);
+            self.recent_messages.insert(session, earlier);
+            share_limit(&mut self.recent_messages, REMEMBERED_MAX);
         }
-        let earlier = self.earlier.entry(session).or_default();
+        let earlier = self.recent_messages.entry(session).or_default();
         if earlier.is_empty() {
             return Ok(None);
         }
         let (new, origin) = (
-            Fingerprint::new(&ask.stanza, failed),
-            origin_hash(&ask.stanza),
+            Fingerprint::new(&input.stanza, failed),
+            origin_hash(&input.stanza),
         );
         let is_original = |one: &ArchivedDigests| {
             new.is(&one.sent) || (origin.is_some() && one.retracted == origin)
@@ -119,14 +119,14 @@ impl Task {
     /// The sender's recent messages, newest first.
     async fn read_earlier(
         &self,
-        ask: &Incoming,
+        input: &Incoming,
         failed: &[Resumable],
     ) -> Result<Vec<ArchivedDigests>, Error> {
         let RoomState::Room(room) = &self.state else {
             return Ok(Vec::new());
         };
         let own = ArchiveFilter {
-            with: Some((ask.from.bare.as_str().to_owned(), None)),
+            with: Some((input.from.bare.as_str().to_owned(), None)),
             start: Some(clock::timestamp().minus_seconds(MAX_AGE_SECONDS)),
             ..ArchiveFilter::default()
         };
@@ -146,18 +146,18 @@ impl Task {
     /// Answers the sender of a duplicate, or of a message that could not be compared.
     pub(crate) async fn answer_duplicate(
         &self,
-        ask: &Incoming,
+        input: &Incoming,
         first: Result<Option<Position>, Error>,
     ) -> Effects {
         let mut out = Effects::default();
         let (Ok(Some(position)), RoomState::Room(room)) = (first, &self.state) else {
-            out.refuse(ask, &unconfirmed());
+            out.refuse(input, &unconfirmed());
             return out;
         };
         self.shared.metrics.resends_recognised.inc();
         // A subscriber, or a session that has rejoined, gets the original in its place among the other messages.
-        let is_subscriber = room.occupants.of(ask.from.key).is_none() && room.is_inside(ask);
-        if is_subscriber || self.has_rejoined(&ask.from) {
+        let is_subscriber = room.occupants.of(input.from.key).is_none() && room.is_inside(input);
+        if is_subscriber || self.has_rejoined(&input.from) {
             return out;
         }
         let original = ArchiveFilter {
@@ -170,8 +170,8 @@ impl Task {
             .ok()
             .and_then(|page| room.for_late_delivery(page.rows.first()?))
         {
-            Some(reflection) => _ = delivery::answer(&ask.from, reflection),
-            None => out.refuse(ask, &unconfirmed()),
+            Some(reflection) => _ = delivery::answer(&input.from, reflection),
+            None => out.refuse(input, &unconfirmed()),
         }
         out
     }

@@ -74,24 +74,25 @@ impl Task {
             Effect::Commit(stanza, from, false) if self.committing.is_empty() => {
                 return self.broadcast_unstored(stanza, &from);
             }
-            Effect::Commit(stanza, from, is_kept) => {
-                self.commit(stanza, from, is_kept, Redaction::default(), done.take())
+            Effect::Commit(stanza, from, to_archive) => {
+                self.commit(stanza, from, to_archive, Redaction::default(), done.take())
                     .await;
             }
             Effect::Store(change, update) => return self.store(change, update).await,
             Effect::Post(notification) => self.post_all(*notification, queue, done.take()),
-            Effect::Account(ask, account, from) => {
+            Effect::Account(input, account, from) => {
                 let shared = self.shared.clone();
-                let work = async move { shared.ask_account(&ask, account, from).await };
+                let work = async move { shared.ask_account(&input, account, from).await };
                 spawn_job(work, done.take());
             }
-            Effect::Archive(ask, senders) => self.query_archive(ask, senders, done.take()),
+            Effect::Archive(input, senders) => self.query_archive(input, senders, done.take()),
             Effect::Publish(publication) => Box::pin(self.publish(&publication)).await,
             Effect::Subscribed(accounts, reply) => self.report_subscriptions(accounts, reply, done),
-            Effect::Card(ask) => {
+            Effect::Card(input) => {
                 if let RoomState::Room(room) = &self.state {
                     let (shared, id) = (self.shared.clone(), room.id());
-                    spawn_job(async move { shared.show_card(&ask, id).await }, done.take());
+                    let work = async move { shared.show_card(&input, id).await };
+                    spawn_job(work, done.take());
                 }
             }
             Effect::Retract(retraction) => return self.retract(*retraction, done).await,
@@ -104,14 +105,14 @@ impl Task {
 
     fn query_archive(
         &self,
-        ask: Incoming,
+        input: Incoming,
         senders: Senders,
         done: Option<oneshot::Sender<Stored>>,
     ) {
         if let RoomState::Room(room) = &self.state {
             let (shared, id) = (self.shared.clone(), room.id());
-            let hidden = room.hidden_up_to(&ask.from.bare);
-            let work = async move { shared.read_archive(&ask, id, senders, hidden).await };
+            let hidden = room.hidden_up_to(&input.from.bare);
+            let work = async move { shared.read_archive(&input, id, senders, hidden).await };
             spawn_job(work, done);
         }
     }
@@ -122,7 +123,7 @@ impl Task {
         let RoomState::Room(room) = &mut self.state else {
             return Effects::default();
         };
-        let before = room.note(frame);
+        let before = room.record_broadcast(frame);
         self.broadcast_start = Some(before);
         let late = delivery::broadcast(room, frame, &self.shared.cache, &self.shared.metrics).await;
         let mut out = Effects::default();

@@ -145,18 +145,18 @@ fn table(title: &str, columns: &[&str], rows: Vec<Vec<Field>>) -> Form {
 }
 
 impl Room {
-    fn may_use(&self, ask: &Incoming, command: &str) -> bool {
+    fn may_use(&self, input: &Incoming, command: &str) -> bool {
         match command {
             // Anyone who joins sees the hats anyway.
-            LIST => self.admits(ask, None).is_ok(),
-            _ => self.affiliations.of(&ask.from.bare) >= Affiliation::Admin,
+            LIST => self.admits(input, None).is_ok(),
+            _ => self.affiliations.of(&input.from.bare) >= Affiliation::Admin,
         }
     }
 
     /// XEP-0050 §2.2: the commands that somebody may use.
-    pub(crate) fn commands(&self, ask: &Incoming) -> impl Iterator<Item = Item> {
+    pub(crate) fn commands(&self, input: &Incoming) -> impl Iterator<Item = Item> {
         let all = COMMANDS.into_iter();
-        let usable = all.filter(|(node, _)| self.may_use(ask, node));
+        let usable = all.filter(|(node, _)| self.may_use(input, node));
         usable.map(|(node, name)| Item {
             node: Some(node.to_owned()),
             name: Some(name.to_owned()),
@@ -165,12 +165,12 @@ impl Room {
     }
 
     /// XEP-0050 §2.2: describes the command list or one command. Returns `None` for other nodes.
-    pub(crate) fn command_info(&self, ask: &Incoming, node: &str) -> Option<Info> {
+    pub(crate) fn command_info(&self, input: &Incoming, node: &str) -> Option<Info> {
         let identity = if node == ns::COMMANDS {
             Identity::new("automation", "command-list")
         } else {
             let command = self
-                .commands(ask)
+                .commands(input)
                 .find(|item| item.node.as_deref() == Some(node))?;
             let name = command.name.unwrap_or_default();
             Identity::new("automation", "command-node").named(name)
@@ -186,7 +186,7 @@ impl Room {
     /// Executes a command. No state is kept between its steps, so a client can submit the form without requesting it (§3.3).
     pub(crate) fn command(
         &self,
-        ask: &Incoming,
+        input: &Incoming,
         command: &Element,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
@@ -194,12 +194,12 @@ impl Room {
         let mut all = COMMANDS.into_iter();
         let found = all.find(|(node, _)| *node == request.node);
         let (node, name) = found.ok_or_else(|| Error::NoSuchCommand.to_error())?;
-        if !self.may_use(ask, node) {
+        if !self.may_use(input, node) {
             return Err(Error::Forbidden.to_error());
         }
         let form = request.form.as_ref().map(Form::parse).transpose();
         let form = form.map_err(|_| Error::BadPayload.to_error())?;
-        let id = request.session_id.map(Cow::Owned).or(ask.stanza.id());
+        let id = request.session_id.map(Cow::Owned).or(input.stanza.id());
         let reply = |status, actions, form: Option<Form>| {
             Reply {
                 node,
@@ -227,7 +227,7 @@ impl Room {
                 let hat_change = HatChange {
                     config,
                     affiliations,
-                    by: ask.clone(),
+                    by: input.clone(),
                     answer: reply("completed", &[], None),
                 };
                 let update = Update::Hats(Box::new(hat_change));
@@ -235,7 +235,7 @@ impl Room {
                 return Ok(());
             }
         };
-        out.result(ask, Some(answer));
+        out.result(input, Some(answer));
         Ok(())
     }
 

@@ -14,7 +14,7 @@ impl Room {
         match self.access().history(account) {
             History::All => None,
             History::After(start) => Some(start),
-            History::Hidden => Some(Position(self.now().position)),
+            History::Hidden => Some(Position(self.live_position().position)),
         }
     }
 

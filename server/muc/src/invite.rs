@@ -40,12 +40,16 @@ impl Room {
     }
 
     /// Handles a message to the room that is not a groupchat message: an invitation, a decline or a form.
-    pub(crate) fn request(&mut self, ask: &Incoming, out: &mut Effects) -> Result<(), StanzaError> {
-        if let Some(form) = ask.stanza.child("x", ns::DATA_FORMS) {
+    pub(crate) fn request(
+        &mut self,
+        input: &Incoming,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
+        if let Some(form) = input.stanza.child("x", ns::DATA_FORMS) {
             let form = Form::parse(&form).map_err(|_| refuse(StanzaCondition::BadRequest))?;
-            return self.submitted(ask, &form, out);
+            return self.submitted(input, &form, out);
         }
-        let x = ask.stanza.child("x", ns::MUC_USER);
+        let x = input.stanza.child("x", ns::MUC_USER);
         let request = x.as_ref().map(Request::parse).transpose();
         let request = request
             .map_err(|error| refuse(StanzaCondition::JidMalformed).text(error.to_string()))?;
@@ -57,8 +61,8 @@ impl Room {
                 );
                 Err(refuse(StanzaCondition::NotAcceptable).text(text))
             }
-            Some(Request::Invite(invites)) => self.invite(ask, &invites, out),
-            Some(Request::Decline(declined)) => self.decline(ask, &declined, out),
+            Some(Request::Invite(invites)) => self.invite(input, &invites, out),
+            Some(Request::Decline(declined)) => self.decline(input, &declined, out),
             None => {
                 let text = "messages to the whole room must have the type groupchat";
                 Err(refuse(StanzaCondition::BadRequest).text(text))
@@ -69,11 +73,11 @@ impl Room {
     /// Forwards invitations. §9.5: in a members-only room, the invitees also become members.
     fn invite(
         &self,
-        ask: &Incoming,
+        input: &Incoming,
         invites: &[user::InviteContent],
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        let inviter = self.participant(ask)?;
+        let inviter = self.participant(input)?;
         let min_affiliation = match (self.config.members_only, self.config.open_invitations) {
             (true, false) => Affiliation::Admin,
             (true, true) => Affiliation::Member,
@@ -83,10 +87,10 @@ impl Room {
             return Err(refuse(StanzaCondition::Forbidden));
         }
         let mut ranks = RankChanges {
-            by: Some(ask.clone()),
+            by: Some(input.clone()),
             ..RankChanges::default()
         };
-        let from = self.inviter(ask);
+        let from = self.inviter(input);
         for invite in invites {
             let account = invite.jid.bare();
             let affiliation = self.affiliations.of(&account);
@@ -107,10 +111,10 @@ impl Room {
             }
             let x = invite.to_element("invite", from, self.config.password.as_deref());
             let invitation =
-                self.notification(invite.jid.clone(), ask.stanza.id().as_deref(), &x.into());
+                self.notification(invite.jid.clone(), input.stanza.id().as_deref(), &x.into());
             ranks.then.push(Effect::Post(Box::new(Notification {
-                by: Some(ask.clone()),
-                parties: Some(self.parties_by_jid(ask, invite.jid.clone())),
+                by: Some(input.clone()),
+                parties: Some(self.parties_by_jid(input, invite.jid.clone())),
                 ..invitation
             })));
         }
@@ -138,11 +142,11 @@ impl Room {
     /// gets no reply either way, because that would reveal who belongs to the room.
     fn decline(
         &self,
-        ask: &Incoming,
+        input: &Incoming,
         declined: &user::InviteContent,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        if self.affiliations.of(&ask.from.bare) == Affiliation::Outcast {
+        if self.affiliations.of(&input.from.bare) == Affiliation::Outcast {
             return Err(refuse(StanzaCondition::Forbidden));
         }
         let inviter = declined.jid.bare();
@@ -157,14 +161,14 @@ impl Room {
             None if self.is_member_or_occupant(&inviter) => inviter.to_jid(),
             None => return Ok(()),
         };
-        let x = declined.to_element("decline", ask.from.bare.as_str(), None);
-        let mut answer = self.notification(to.clone(), ask.stanza.id().as_deref(), &x.into());
+        let x = declined.to_element("decline", input.from.bare.as_str(), None);
+        let mut answer = self.notification(to.clone(), input.stanza.id().as_deref(), &x.into());
         let mut parties = match occupant {
-            Some(occupant) => self.parties_by_nick(ask, occupant, to),
-            None => self.parties_by_jid(ask, to),
+            Some(occupant) => self.parties_by_nick(input, occupant, to),
+            None => self.parties_by_jid(input, to),
         };
         // The reply shows its sender's real JID.
-        parties.sender = Party::named(ask.from.full.clone());
+        parties.sender = Party::named(input.from.full.clone());
         answer.parties = Some(parties);
         out.0.push(Effect::Post(Box::new(answer)));
         Ok(())

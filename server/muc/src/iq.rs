@@ -45,60 +45,60 @@ impl Room {
     /// Handles an IQ to the room or to an occupant.
     pub(crate) fn iq(
         &mut self,
-        ask: &Incoming,
+        input: &Incoming,
         now: Timestamp,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        let set = match ask.stanza.iq_type() {
+        let set = match input.stanza.iq_type() {
             Ok(IqType::Get) => false,
             Ok(IqType::Set) => true,
             _ => {
-                self.forward_response(ask, out);
+                self.forward_response(input, out);
                 return Ok(());
             }
         };
-        let payload = ask.stanza.children().next().map(|child| child.element());
+        let payload = input.stanza.children().next().map(|child| child.element());
         let query = payload.ok_or_else(|| refuse(StanzaCondition::BadRequest))?;
-        if let Some(nick) = ask.stanza.to().and_then(Jid::resource) {
-            return self.forward_request(ask, &query, nick, out);
+        if let Some(nick) = input.stanza.to().and_then(Jid::resource) {
+            return self.forward_request(input, &query, nick, out);
         }
         match (query.ns(), set) {
             (ns::DISCO_INFO, false) => {
-                out.result(ask, Some(self.info(ask, query.attr("node"))?));
+                out.result(input, Some(self.info(input, query.attr("node"))?));
                 Ok(())
             }
             (ns::DISCO_ITEMS, false) => {
                 let node = query.attr("node");
                 let shown: Vec<Item> = match node {
-                    Some(ns::COMMANDS) => self.commands(ask).collect(),
+                    Some(ns::COMMANDS) => self.commands(input).collect(),
                     Some(_) => Vec::new(),
-                    None => self.occupant_items(ask).collect(),
+                    None => self.occupant_items(input).collect(),
                 };
-                out.result(ask, Some(items(node, shown)));
+                out.result(input, Some(items(node, shown)));
                 Ok(())
             }
             (ns::PING, false) => {
-                out.result(ask, None);
+                out.result(input, None);
                 Ok(())
             }
-            (ns::MUC_ADMIN, false) => self.show_list(ask, &query, out),
-            (ns::MUC_ADMIN, true) => self.change_list(ask, &query, out),
-            (ns::MUC_OWNER, set) => self.owner_request(ask, &query, set, now, out),
-            (ns::REGISTER, set) => self.register(ask, &query, set, out),
-            (ns::MUC_SUB, set) if self.bounds.subscriptions => {
-                self.subscription_request(ask, &query, set, out)
+            (ns::MUC_ADMIN, false) => self.show_list(input, &query, out),
+            (ns::MUC_ADMIN, true) => self.change_list(input, &query, out),
+            (ns::MUC_OWNER, set) => self.owner_request(input, &query, set, now, out),
+            (ns::REGISTER, set) => self.register(input, &query, set, out),
+            (ns::MUC_SUB, set) if self.limits.subscriptions => {
+                self.subscription_request(input, &query, set, out)
             }
-            (ns::MAM, _) => self.query_archive(ask, out),
-            (ns::COMMANDS, true) => self.command(ask, &query, out),
-            (ns::MODERATION | ns::FASTENING, true) => self.moderate(ask, &query, now, out),
-            (ns::VCARD, set) => self.card(ask, &query, set, out),
+            (ns::MAM, _) => self.query_archive(input, out),
+            (ns::COMMANDS, true) => self.command(input, &query, out),
+            (ns::MODERATION | ns::FASTENING, true) => self.moderate(input, &query, now, out),
+            (ns::VCARD, set) => self.card(input, &query, set, out),
             _ => Err(refuse(StanzaCondition::ServiceUnavailable)),
         }
     }
 
     /// §6.5: lists the occupants, but only to an occupant.
-    fn occupant_items(&self, ask: &Incoming) -> impl Iterator<Item = Item> {
-        let is_occupant = self.occupants.key_of(ask.from.key).is_some();
+    fn occupant_items(&self, input: &Incoming) -> impl Iterator<Item = Item> {
+        let is_occupant = self.occupants.key_of(input.from.key).is_some();
         let all = self.occupants.iter().map(|(_, occupant)| occupant);
         let shown = all.filter(move |one| is_occupant && self.config.broadcast.has(one.role));
         shown.map(|one| Item {
@@ -108,29 +108,29 @@ impl Room {
     }
 
     /// Handles an archive query. XEP-0313 knows only the error `forbidden`.
-    fn query_archive(&self, ask: &Incoming, out: &mut Effects) -> Result<(), StanzaError> {
+    fn query_archive(&self, input: &Incoming, out: &mut Effects) -> Result<(), StanzaError> {
         if !self.is_archived() {
             return Err(refuse(StanzaCondition::ServiceUnavailable));
         }
-        match self.access().read(&ask.from.bare, self.is_inside(ask)) {
+        match self.access().read(&input.from.bare, self.is_inside(input)) {
             Ok(()) => {}
             Err(Refusal::NoPublicLog) => return Err(Refusal::NoPublicLog.into()),
             Err(_) => return Err(refuse(StanzaCondition::Forbidden)),
         }
         out.0
-            .push(Effect::Archive(ask.clone(), self.visible_senders(ask)));
+            .push(Effect::Archive(input.clone(), self.visible_senders(input)));
         Ok(())
     }
 
     /// §17.4: forwards a request to an occupant's client, or to its account for avatars and keys. Neither side learns a real JID.
     fn forward_request(
         &mut self,
-        ask: &Incoming,
+        input: &Incoming,
         query: &Element,
         nick: &str,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        let Some(requester) = self.occupants.of(ask.from.key) else {
+        let Some(requester) = self.occupants.of(input.from.key) else {
             let is_disco = matches!(query.ns(), ns::DISCO_INFO | ns::DISCO_ITEMS);
             return Err(refuse(if is_disco {
                 StanzaCondition::BadRequest
@@ -141,13 +141,13 @@ impl Room {
         let target = nick::key(nick).and_then(|key| self.occupants.get(&key));
         let target = target.ok_or_else(|| refuse(StanzaCondition::ItemNotFound))?;
         // XEP-0410 §3.3: the room answers a self-ping itself.
-        if query.is("ping", ns::PING) && target.account == ask.from.bare {
-            out.result(ask, None);
+        if query.is("ping", ns::PING) && target.account == input.from.bare {
+            out.result(input, None);
             return Ok(());
         }
         if matches!(query.ns(), ns::VCARD | ns::PUBSUB) {
             let (account, from) = (target.account.clone(), requester.jid.to_jid());
-            out.0.push(Effect::Account(ask.clone(), account, from));
+            out.0.push(Effect::Account(input.clone(), account, from));
             return Ok(());
         }
         let clients = target.clients.iter().rev();
@@ -155,7 +155,7 @@ impl Room {
         let client = connected.unwrap_or_else(|| target.newest());
         self.forwarded.last_id += 1;
         let id = self.forwarded.last_id;
-        let forwarded = ask.stanza.rewrite().from(requester.jid.clone());
+        let forwarded = input.stanza.rewrite().from(requester.jid.clone());
         let forwarded = forwarded
             .to(client.handle.full.clone())
             .id(&id.to_string())
@@ -169,7 +169,7 @@ impl Room {
         self.forwarded.requests.push_back(Request {
             id,
             recipient: client.handle.key,
-            by: ask.clone(),
+            by: input.clone(),
         });
         Ok(())
     }
@@ -187,11 +187,11 @@ impl Room {
     }
 
     /// Forwards a client's response to the requester.
-    fn forward_response(&mut self, ask: &Incoming, out: &mut Effects) {
-        let id = ask.stanza.id().and_then(|id| id.parse::<u64>().ok());
+    fn forward_response(&mut self, input: &Incoming, out: &mut Effects) {
+        let id = input.stanza.id().and_then(|id| id.parse::<u64>().ok());
         let mut requests = self.forwarded.requests.iter();
         let answers =
-            |request: &Request| Some(request.id) == id && request.recipient == ask.from.key;
+            |request: &Request| Some(request.id) == id && request.recipient == input.from.key;
         let Some(at) = requests.position(answers) else {
             return;
         };
@@ -199,7 +199,7 @@ impl Room {
             return;
         };
         let id = by.stanza.id().map(|id| id.into_owned()).unwrap_or_default();
-        let mut answer: Stanza = ask
+        let mut answer: Stanza = input
             .stanza
             .rewrite()
             .id(&id)
@@ -212,11 +212,11 @@ impl Room {
     }
 
     /// §6.4, §7.12: answers `disco#info` about the room, the requester's reserved nickname, or a command.
-    fn info(&self, ask: &Incoming, node: Option<&str>) -> Result<Element, StanzaError> {
+    fn info(&self, input: &Incoming, node: Option<&str>) -> Result<Element, StanzaError> {
         match node {
             None => Ok(self.disco_info()),
             Some("x-roomuser-item") => {
-                let entry = self.affiliations.get(ask.from.bare.as_str());
+                let entry = self.affiliations.get(input.from.bare.as_str());
                 let nick = entry.and_then(Entry::reserved_nick);
                 let identity = nick.map(|nick| Identity::new("conference", "text").named(nick));
                 Ok(Info {
@@ -229,7 +229,7 @@ impl Room {
             // §18.1.1: the room allows all namespaces.
             Some(ns::MUC_TRAFFIC) => Err(refuse(StanzaCondition::ServiceUnavailable)),
             Some(node) => {
-                let command = self.command_info(ask, node);
+                let command = self.command_info(input, node);
                 let command = command.ok_or_else(|| refuse(StanzaCondition::ItemNotFound))?;
                 Ok(command.to_element())
             }
@@ -275,7 +275,7 @@ impl Room {
             features.extend([ns::MAM, ns::MAM_EXTENDED]);
         }
         features.extend(
-            (self.bounds.subscriptions && config.open_subscriptions).then_some(ns::MUC_SUB),
+            (self.limits.subscriptions && config.open_subscriptions).then_some(ns::MUC_SUB),
         );
         features.extend(config.registration.then_some(ns::REGISTER));
         features.extend(config.forwards_mentions.then_some(ns::MENTIONS));

@@ -1,7 +1,7 @@
 //! Loads a room from the database and readmits its stored occupants, or creates the room on the first join (XEP-0045 §10.1).
 //!
-//! `inside` is the occupant list in its stored form. In a cluster, an *absent* occupant has a placeholder instead of a session
-//! (`lost_since` is set), until the session rejoins or a grace period expires. A *step* is the sequence number of a broadcast.
+//! In a cluster, an *absent* occupant has a placeholder instead of a session (`lost_since` is set), until the session rejoins or
+//! a grace period expires. A *step* is the sequence number of a broadcast.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -71,7 +71,7 @@ async fn read_history(storage: &dyn Storage, room: &mut Room) -> Result<(), eide
         .iter()
         .rev()
         .flatten()
-        .for_each(|row| room.remember(row));
+        .for_each(|row| room.restore_to_history(row));
     Ok(())
 }
 
@@ -84,21 +84,21 @@ impl Task {
     ) -> Result<Effects, eider_storage::Error> {
         let (service, name) = (self.jid.domain(), self.jid.localpart().unwrap_or_default());
         let storage = self.shared.storage.clone();
-        if let RoomState::Unloaded(Some(inside)) = &self.state {
+        if let RoomState::Unloaded(Some(kept)) = &self.state {
             // The occupants are in memory, so the stored list can be cleared. Once this write has succeeded, an earlier write
             // with an unknown outcome can no longer change what is read below.
-            storage.room_occupants_set(inside.room, &[]).await?;
+            storage.room_occupants_set(kept.room, &[]).await?;
         }
         let found = storage.room_find(service, name, clock::timestamp()).await?;
         let (record, affiliations, mut occupants) = match found {
-            Some(RoomFound::Room(room, affiliations, inside)) => (room, affiliations, inside),
+            Some(RoomFound::Room(room, affiliations, stored)) => (room, affiliations, stored),
             Some(RoomFound::Gone(gone)) => return Ok(self.mark_nonexistent(Some(gone))),
             None => return Ok(self.mark_nonexistent(None)),
         };
         let last = storage.archive_last_position(record.id).await?;
-        let bounds = self.shared.bounds(service);
+        let limits = self.shared.limits(service);
         let (jid, ids) = (self.jid.clone(), self.shared.ids.clone());
-        let mut room = Room::new(jid, &record, &affiliations, last, bounds, ids);
+        let mut room = Room::new(jid, &record, &affiliations, last, limits, ids);
         read_history(&*storage, &mut room).await?;
         // Occupants that a failed cluster member had announced but not yet stored.
         let unstored = self.take_unstored(&occupants);
@@ -110,9 +110,9 @@ impl Task {
             self.state = RoomState::Unloaded(Some(StoredOccupants { room, occupants }));
             storage.room_occupants_set(room, &to_store).await?;
         }
-        let inside = self.take_kept_occupants();
-        let effects = self.readmit(&mut room, &inside, leaver);
-        room.load_granted(&inside, clock::timestamp());
+        let stored = self.take_kept_occupants();
+        let effects = self.readmit(&mut room, &stored, leaver);
+        room.load_granted(&stored, clock::timestamp());
         self.stored_roles.clear();
         let clients = room.occupants().clients();
         let clients: Vec<_> = clients.map(|(_, client)| client.handle.clone()).collect();
@@ -137,9 +137,9 @@ impl Task {
 
     /// The occupants that stay in the database after loading: all in a cluster, where this server may fail too, and otherwise
     /// none.
-    fn occupants_to_keep_stored(&self, inside: &[RoomOccupant]) -> Vec<RoomOccupant> {
+    fn occupants_to_keep_stored(&self, stored_list: &[RoomOccupant]) -> Vec<RoomOccupant> {
         let mut all = if self.shared.sessions.peers.is_member() {
-            inside.to_vec()
+            stored_list.to_vec()
         } else {
             Vec::new()
         };
@@ -158,18 +158,18 @@ impl Task {
 
     /// Takes the occupants that were kept when the room's state was discarded.
     fn take_kept_occupants(&mut self) -> Vec<RoomOccupant> {
-        let inside = match &mut self.state {
-            RoomState::Unloaded(inside) => inside.take(),
+        let kept = match &mut self.state {
+            RoomState::Unloaded(kept) => kept.take(),
             RoomState::Nothing(_) | RoomState::Room(_) => None,
         };
-        inside.map(|inside| inside.occupants).unwrap_or_default()
+        kept.map(|kept| kept.occupants).unwrap_or_default()
     }
 
     /// Records that the room does not exist, and notifies its former occupants.
     fn mark_nonexistent(&mut self, gone: Option<RoomGone>) -> Effects {
         let mut effects = Effects::default();
         for stored in self.take_kept_occupants() {
-            if let Some(handle) = self.session(&stored, None) {
+            if let Some(handle) = self.find_session(&stored, None) {
                 self.notify_removed(&handle, &stored, &mut effects);
             }
         }
@@ -178,14 +178,19 @@ impl Task {
     }
 
     /// Readmits each stored client whose session still exists, has not left, and may still join. Announces the others as gone.
-    fn readmit(&self, room: &mut Room, inside: &[RoomOccupant], leaver: Option<u64>) -> Effects {
+    fn readmit(
+        &self,
+        room: &mut Room,
+        stored_list: &[RoomOccupant],
+        leaver: Option<u64>,
+    ) -> Effects {
         let (mut effects, mut missing) = (Effects::default(), BTreeMap::new());
         let mut readmitted = Vec::new();
-        for stored in inside {
+        for stored in stored_list {
             let Some(key) = nick::key(&stored.nick) else {
                 continue;
             };
-            let Some(from) = self.session(stored, leaver) else {
+            let Some(from) = self.find_session(stored, leaver) else {
                 missing.insert(key, stored);
                 continue;
             };
@@ -197,37 +202,41 @@ impl Task {
                     .is_ok();
             if let Some(stanza) = presence.filter(|_| may_enter) {
                 let role = Role::from_name(&stored.role);
-                let ask = Incoming { from, stanza };
-                room.add_client(&ask, &stored.nick, &key, role);
+                let input = Incoming { from, stanza };
+                room.add_client(&input, &stored.nick, &key, role);
                 room.mark_changed(&key);
-                readmitted.push((ask.from, stored));
+                readmitted.push((input.from, stored));
             } else {
                 self.notify_removed(&from, stored, &mut effects);
                 missing.insert(key, stored);
             }
         }
-        // Record the subject and anonymity for clients that are behind. Then move both checkpoints (`mark`) to the current step,
+        // Record the subject and anonymity for clients that are behind. Then move both checkpoints to the current step,
         // so that a rejoining session does not take the steps so far for broadcasts lost in transit.
         room.note_room_state();
-        room.notes.mark();
-        room.notes.mark();
-        let now = room.now();
+        room.notes.checkpoint();
+        room.notes.checkpoint();
+        let live = room.live_position();
         for (client, stored) in readmitted {
             // `stored.heard` is the last message sent to the client, and `stored.live` is true if it was also sent all joins and
             // leaves. Otherwise it needs all steps: at once if it is active (XEP-0352), or else later.
-            let heard = ReadPosition {
+            let read_position = ReadPosition {
                 position: stored.heard.0,
-                step: if stored.live { now.step } else { 0 },
+                step: if stored.live { live.step } else { 0 },
             };
             let is_waiting = !stored.live && client.is_awake();
-            if let Some(address) = room.occupants.of(client.key).map(|one| one.jid.to_jid()) {
-                self.seat(&client, &address, heard.position);
+            if let Some(address) = room
+                .occupants
+                .of(client.key)
+                .map(|occupant| occupant.jid.to_jid())
+            {
+                self.seat(&client, &address, read_position.position);
             }
             if client.mailbox.lost_since().is_some() {
-                room.set_delivery_state(client.key, DeliveryState::Behind(heard));
-            } else if heard.position < now.position || is_waiting {
-                room.set_delivery_state(client.key, DeliveryState::Behind(heard));
-                effects.0.push(Effect::Read(client, heard));
+                room.set_delivery_state(client.key, DeliveryState::Behind(read_position));
+            } else if read_position.position < live.position || is_waiting {
+                room.set_delivery_state(client.key, DeliveryState::Behind(read_position));
+                effects.0.push(Effect::Read(client, read_position));
             } else if !stored.live {
                 room.set_delivery_state(client.key, DeliveryState::Inactive(0));
             }
@@ -241,17 +250,21 @@ impl Task {
 
     /// The session of a stored occupant, if it still considers itself in the room. A closing session (`leaver`) withdraws its
     /// directed presence before the room is notified.
-    fn session(&self, stored: &RoomOccupant, leaver: Option<u64>) -> Option<Arc<SessionHandle>> {
+    fn find_session(
+        &self,
+        stored: &RoomOccupant,
+        leaver: Option<u64>,
+    ) -> Option<Arc<SessionHandle>> {
         let full = FullJid::parse(&stored.jid).ok()?;
         // A federated user has no local session, so it is assumed to be still there.
         if self.shared.remote_domains.has(&full.to_jid()) {
             return Some(self.shared.remote_domains.visitor(&full.to_jid()));
         }
         let (sessions, room) = (&self.shared.sessions, self.jid.as_str());
-        let known = self
+        let remote = self
             .sessions_to_readmit
             .get(&full.to_jid())
-            .filter(|one| one.mailbox.home().is_some());
+            .filter(|handle| handle.mailbox.home().is_some());
         let local = sessions.find(&full).filter(|handle| {
             // If the room has moved here from another cluster member, a session that has recorded its place in the room rejoins
             // by itself (see `rejoin.rs`).
@@ -261,7 +274,7 @@ impl Task {
         let may_rejoin = sessions.peers.is_member() && !stored.presence.is_empty();
         let absent = || may_rejoin.then(|| Arc::new(absent(full.to_jid())));
         // In order of preference: a session on another member that was kept over a reload, a local session, a placeholder.
-        known.cloned().or(local).or_else(absent)
+        remote.cloned().or(local).or_else(absent)
     }
 
     fn notify_removed(
@@ -278,43 +291,46 @@ impl Task {
     /// Handles an event for a room that does not exist. A join creates the room (§7.2.11).
     pub(crate) async fn without_room(&mut self, event: Event) -> Effects {
         let mut out = Effects::default();
-        let (ask, own) = match event {
-            Event::Received(ask, own) => (ask, own),
-            Event::Posted(ask) => {
+        let (input, own) = match event {
+            Event::Received(input, own) => (input, own),
+            Event::Posted(input) => {
                 let missing = StanzaError::new(StanzaCondition::ItemNotFound);
-                out.refuse(&ask, &missing.text("the room does not exist"));
+                out.refuse(&input, &missing.text("the room does not exist"));
                 return out;
             }
             _ => return out,
         };
         // As in ejabberd, subscribing creates the room too.
-        if self.shared.bounds(self.jid.domain()).subscriptions
-            && subscribing_nick(&ask.stanza).is_some()
+        if self.shared.limits(self.jid.domain()).subscriptions
+            && subscribing_nick(&input.stanza).is_some()
         {
-            return self.create_for(ask, own).await;
+            return self.create_for(input, own).await;
         }
-        if ask.stanza.kind() != Kind::Presence {
+        if input.stanza.kind() != Kind::Presence {
             let missing = || StanzaError::new(StanzaCondition::ItemNotFound);
-            out.refuse(&ask, &self.reserved(&ask).unwrap_or_else(missing));
+            out.refuse(
+                &input,
+                &self.reserved_name_error(&input).unwrap_or_else(missing),
+            );
             return out;
         }
-        if ask.stanza.presence_type() != Ok(PresenceType::Available) {
+        if input.stanza.presence_type() != Ok(PresenceType::Available) {
             return out;
         }
-        if !ask.stanza.has("x", ns::MUC) {
-            out.send(&ask.from, not_joined_presence(ask.stanza.to()));
+        if !input.stanza.has("x", ns::MUC) {
+            out.send(&input.from, not_joined_presence(input.stanza.to()));
             return out;
         }
-        self.create_for(ask, own).await
+        self.create_for(input, own).await
     }
 
     /// Creates the room, and lets it handle the request.
-    async fn create_for(&mut self, ask: Incoming, own: Option<Box<Message>>) -> Effects {
+    async fn create_for(&mut self, input: Incoming, own: Option<Box<Message>>) -> Effects {
         let mut out = Effects::default();
-        match self.create(&ask).await {
-            Ok(()) => self.apply(Event::Received(ask, own)),
+        match self.create(&input).await {
+            Ok(()) => self.apply(Event::Received(input, own)),
             Err(error) => {
-                out.refuse(&ask, &error.by(self.jid.to_jid()));
+                out.refuse(&input, &error.by(self.jid.to_jid()));
                 out
             }
         }
@@ -322,11 +338,11 @@ impl Task {
 
     /// The `gone` error if the name of a destroyed room is still reserved for somebody else. It names the replacement room, if
     /// any.
-    fn reserved(&self, ask: &Incoming) -> Option<StanzaError> {
+    fn reserved_name_error(&self, input: &Incoming) -> Option<StanzaError> {
         let RoomState::Nothing(Some(gone)) = &self.state else {
             return None;
         };
-        if gone.owner.as_deref() == Some(ask.from.bare.as_str()) {
+        if gone.owner.as_deref() == Some(input.from.bare.as_str()) {
             return None;
         }
         let mut error = StanzaError::new(StanzaCondition::Gone);
@@ -336,12 +352,12 @@ impl Task {
     }
 
     /// §10.1: creates the room. With `rooms.lock_new`, it is locked until its owner has configured it.
-    async fn create(&mut self, ask: &Incoming) -> Result<(), StanzaError> {
-        if let Some(error) = self.reserved(ask) {
+    async fn create(&mut self, input: &Incoming) -> Result<(), StanzaError> {
+        if let Some(error) = self.reserved_name_error(input) {
             return Err(error);
         }
-        let subscriber = subscribing_nick(&ask.stanza);
-        let nick = ask
+        let subscriber = subscribing_nick(&input.stanza);
+        let nick = input
             .stanza
             .to()
             .and_then(Jid::resource)
@@ -360,24 +376,24 @@ impl Task {
         let (service, name) = (self.jid.domain(), self.jid.localpart().unwrap_or_default());
         let is_creator = self
             .shared
-            .with_host(service, |host| may_create(host, &ask.from));
-        let domain = ask.from.bare.domain();
+            .with_host(service, |host| may_create(host, &input.from));
+        let domain = input.from.bare.domain();
         if !is_creator && !may_create_rooms(&self.shared.config.borrow(), domain, service) {
             let text = "this room does not exist, and you may not create rooms here (option rooms.creators)";
             return Err(StanzaError::new(StanzaCondition::NotAllowed).text(text));
         }
-        let bounds = self.shared.bounds(service);
+        let limits = self.shared.limits(service);
         let now = clock::timestamp();
         let limiter = &self.shared.limiter;
         limiter
             .lock()
-            .count(&ask.from.bare, 1, bounds.changes, now)?;
+            .count(&input.from.bare, 1, limits.changes, now)?;
         let (rooms_max, config) = self.shared.with_host(service, |host| {
             let mut config = initial_config(host);
             config.is_open = !host.rooms.lock_new || subscriber.is_some();
             (host.rooms.per_account, config)
         });
-        let (owner, settings) = (ask.from.bare.as_str(), config.stored(None));
+        let (owner, settings) = (input.from.bare.as_str(), config.stored(None));
         let storage = self.shared.storage.clone();
         let server = self.shared.config.borrow().clone();
         let events = room_members::created(&*storage, &server, &self.jid, owner, &[]).await;

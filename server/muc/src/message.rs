@@ -56,29 +56,29 @@ impl Room {
     /// Handles a message to the room or to an occupant. `own` is the copy of a private message for the sender's own archive.
     pub(crate) fn message(
         &mut self,
-        ask: &Incoming,
+        input: &Incoming,
         own: Option<Box<Message>>,
         now: Timestamp,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        let stanza = &ask.stanza;
+        let stanza = &input.stanza;
         let nick = stanza.to().and_then(Jid::resource);
         match (nick, stanza.message_type()) {
             (_, MessageType::Error) => {
-                self.error_from_client(ask, out);
+                self.error_from_client(input, out);
                 Ok(())
             }
             (Some(_), MessageType::Groupchat) => Err(refuse(StanzaCondition::BadRequest)),
-            (Some(nick), _) => self.private_message(ask, own, nick, out),
-            (None, MessageType::Groupchat) => self.groupchat_message(ask, now, out),
-            (None, _) => self.request(ask, out),
+            (Some(nick), _) => self.private_message(input, own, nick, out),
+            (None, MessageType::Groupchat) => self.groupchat_message(input, now, out),
+            (None, _) => self.request(input, out),
         }
     }
 
     /// The occupant who sent a request, or an error if the sender is not in the room.
-    pub(crate) fn speaker(&self, ask: &Incoming) -> Result<&Occupant, StanzaError> {
+    pub(crate) fn speaker(&self, input: &Incoming) -> Result<&Occupant, StanzaError> {
         let text = "you are not in the room";
-        let speaker = self.occupants.of(ask.from.key);
+        let speaker = self.occupants.of(input.from.key);
         speaker.ok_or_else(|| refuse(StanzaCondition::NotAcceptable).text(text))
     }
 
@@ -99,26 +99,26 @@ impl Room {
 
     /// Whether messages may be added to the archive. If the host disables archives, the existing rows stay (see `Task::trim`).
     pub(crate) fn may_archive(&self) -> bool {
-        self.bounds.archives || !self.config.archived
+        self.limits.archives || !self.config.archived
     }
 
     fn groupchat_message(
         &mut self,
-        ask: &Incoming,
+        input: &Incoming,
         now: Timestamp,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        let speaker = self.participant(ask)?;
-        if is_subject(&ask.stanza) {
-            return self.set_subject(ask, &speaker, now, out);
+        let speaker = self.participant(input)?;
+        if is_subject(&input.stanza) {
+            return self.set_subject(input, &speaker, now, out);
         }
         if speaker.role < Role::Participant {
             let text = "this room is moderated; ask a moderator for permission to speak (voice)";
             return Err(refuse(StanzaCondition::Forbidden).text(text));
         }
-        let message = self.reflected(&speaker, &ask.stanza);
+        let message = self.reflected(&speaker, &input.stanza);
         drop(speaker);
-        if let Some(retraction) = self.retraction(ask, &message, now) {
+        if let Some(retraction) = self.retraction(input, &message, now) {
             if message.id().is_none() {
                 return Err(
                     refuse(StanzaCondition::BadRequest).text("a retraction must have an id")
@@ -127,23 +127,23 @@ impl Room {
             out.0.push(Effect::Retract(Box::new(retraction)));
             return Ok(());
         }
-        self.check_slow_mode(ask, now)?;
+        self.check_slow_mode(input, now)?;
         if message.has("body", ns::CLIENT) {
-            self.limiter.note_message(&ask.from.bare);
+            self.limiter.note_message(&input.from.bare);
         }
-        let is_kept = self.may_archive() && hints::is_kept(&message);
-        if is_kept {
+        let to_archive = self.may_archive() && hints::is_kept(&message);
+        if to_archive {
             self.end_anonymous_period(out);
         }
-        let real = ask.from.full.clone();
-        out.0.push(Effect::Commit(message, real, is_kept));
+        let real = input.from.full.clone();
+        out.0.push(Effect::Commit(message, real, to_archive));
         Ok(())
     }
 
     /// An operator's message. Roles, affiliations and rate limits do not apply, but it cannot use somebody else's nickname.
-    pub(crate) fn posted(
+    pub(crate) fn operator_message(
         &self,
-        ask: &Incoming,
+        input: &Incoming,
         now: Timestamp,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
@@ -151,35 +151,35 @@ impl Room {
             let text = "the room's owner has not configured it yet";
             return Err(refuse(StanzaCondition::ItemNotFound).text(text));
         }
-        if is_subject(&ask.stanza) {
+        if is_subject(&input.stanza) {
             return Err(
                 refuse(StanzaCondition::NotAllowed).text("only an occupant can change the subject")
             );
         }
-        let address = ask.stanza.to();
+        let address = input.stanza.to();
         let key = address.and_then(Jid::resource).and_then(nick::key);
         let invisible = || refuse(StanzaCondition::JidMalformed).text("the nickname is invisible");
         let (address, key) = address.zip(key).ok_or_else(invisible)?;
-        self.check_nick(ask, &key)?;
-        let id = self.occupant_id(&ask.from.bare);
-        let message = ask.stanza.rewrite().from(address.clone()).no_to();
+        self.check_nick(input, &key)?;
+        let id = self.occupant_id(&input.from.bare);
+        let message = input.stanza.rewrite().from(address.clone()).no_to();
         let message = message.append(&id).build();
-        if let Some(retraction) = self.retraction(ask, &message, now) {
+        if let Some(retraction) = self.retraction(input, &message, now) {
             out.0.push(Effect::Retract(Box::new(retraction)));
             return Ok(());
         }
-        let is_kept = self.may_archive() && hints::is_kept(&message);
-        if is_kept {
+        let to_archive = self.may_archive() && hints::is_kept(&message);
+        if to_archive {
             self.end_anonymous_period(out);
         }
         out.0
-            .push(Effect::Commit(message, ask.from.full.clone(), is_kept));
+            .push(Effect::Commit(message, input.from.full.clone(), to_archive));
         Ok(())
     }
 
     fn set_subject(
         &self,
-        ask: &Incoming,
+        input: &Incoming,
         speaker: &Occupant,
         now: Timestamp,
         out: &mut Effects,
@@ -192,11 +192,11 @@ impl Room {
         if speaker.role < min_role {
             return Err(refuse(StanzaCondition::Forbidden));
         }
-        let message = self.reflected(speaker, &ask.stanza);
+        let message = self.reflected(speaker, &input.stanza);
         let with_delay = delayed(&message, &self.jid, now);
         let settings = self.config.stored(Some(&with_delay));
         let change = Change::Set(Some(settings), Vec::new());
-        let update = Update::Subject(message, with_delay, ask.clone());
+        let update = Update::Subject(message, with_delay, input.clone());
         out.0.push(Effect::Store(change, Box::new(update)));
         Ok(())
     }
@@ -204,12 +204,12 @@ impl Room {
     /// §7.5: sends a private message to every client of another occupant.
     fn private_message(
         &mut self,
-        ask: &Incoming,
+        input: &Incoming,
         own: Option<Box<Message>>,
         nick: &str,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        let speaker = self.speaker(ask)?;
+        let speaker = self.speaker(input)?;
         let target = nick::key(nick).and_then(|key| self.occupants.get(&key));
         let target = target.ok_or_else(|| refuse(StanzaCondition::ItemNotFound))?;
         if !self.config.private_messages.has(speaker.role) {
@@ -217,22 +217,22 @@ impl Room {
         }
         // Clients and carbons recognise a private message by this element.
         let x = user::x(None, &[], None);
-        let message = self.reflected(speaker, &ask.stanza);
+        let message = self.reflected(speaker, &input.stanza);
         let message = message.rewrite().append(&x).build();
         let mut clients: SmallVec<[_; 1]> =
             target.clients.iter().map(|c| c.handle.clone()).collect();
         clients.sort_by_key(|handle| !handle.has_stream());
         for client in &clients {
-            self.recent_private.note(client.key, &ask.stanza);
+            self.recent_private.note(client.key, &input.stanza);
         }
         let first = clients.remove(0);
         let notification = Notification {
             stanza: message,
             to: first.full.clone(),
             copies: clients,
-            by: Some(ask.clone()),
+            by: Some(input.clone()),
             own,
-            parties: Some(self.parties_by_nick(ask, target, first.full.clone())),
+            parties: Some(self.parties_by_nick(input, target, first.full.clone())),
         };
         out.0.push(Effect::Post(Box::new(notification)));
         Ok(())
@@ -240,19 +240,23 @@ impl Room {
 
     /// Handles an error from a client. A reply to a private message is forwarded to that message's sender. Any other error
     /// removes the client from the room if it says that the client is unreachable.
-    fn error_from_client(&mut self, ask: &Incoming, out: &mut Effects) {
-        let Some(speaker) = self.occupants.of(ask.from.key) else {
+    fn error_from_client(&mut self, input: &Incoming, out: &mut Effects) {
+        let Some(speaker) = self.occupants.of(input.from.key) else {
             return;
         };
-        if !self.recent_private.has(ask.from.key, &ask.stanza) {
-            if is_unreachable(&ask.stanza) {
-                self.lost(&ask.from, out);
+        if !self.recent_private.has(input.from.key, &input.stanza) {
+            if is_unreachable(&input.stanza) {
+                self.remove_unreachable(&input.from, out);
             }
             return;
         }
-        let nick = ask.stanza.to().and_then(Jid::resource).and_then(nick::key);
+        let nick = input
+            .stanza
+            .to()
+            .and_then(Jid::resource)
+            .and_then(nick::key);
         let target = nick.and_then(|key| self.occupants.get(&key));
-        let message = self.reflected(speaker, &ask.stanza);
+        let message = self.reflected(speaker, &input.stanza);
         for client in target.iter().flat_map(|target| &target.clients) {
             out.send(&client.handle, message.clone());
         }

@@ -26,7 +26,7 @@ const CORRECTED_WITHIN_BYTES: u64 = 1 << 20;
 
 /// A request to retract a message.
 pub struct Retraction {
-    ask: Incoming,
+    input: Incoming,
     /// The stanza-id of the message to retract.
     id: String,
     /// The announcement for the occupants.
@@ -36,7 +36,7 @@ pub struct Retraction {
     /// Whether a moderator retracts the message, rather than its sender.
     is_moderated: bool,
     /// Whether the announcement is archived.
-    is_kept: bool,
+    to_archive: bool,
 }
 
 fn refuse(condition: StanzaCondition, text: &str) -> StanzaError {
@@ -107,18 +107,18 @@ impl Room {
     /// Returns the retraction that an occupant's message contains, if any.
     pub(crate) fn retraction(
         &self,
-        ask: &Incoming,
+        input: &Incoming,
         message: &Stanza,
         now: Timestamp,
     ) -> Option<Retraction> {
         let retracted = retraction::retracted(message.id().as_deref(), now.0, None);
         Some(Retraction {
-            ask: ask.clone(),
+            input: input.clone(),
             id: retraction::target(message)?,
             message: message.clone(),
             retracted: vec![retracted.into()],
             is_moderated: false,
-            is_kept: self.may_archive(),
+            to_archive: self.may_archive(),
         })
     }
 
@@ -150,12 +150,12 @@ impl Room {
     /// XEP-0425 §3: handles a moderator's request to retract a message.
     pub(crate) fn moderate(
         &self,
-        ask: &Incoming,
+        input: &Incoming,
         moderate: &Element,
         now: Timestamp,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        let moderator = self.participant(ask).ok();
+        let moderator = self.participant(input).ok();
         let moderator = moderator.filter(|occupant| occupant.role == Role::Moderator);
         let moderator = moderator.ok_or_else(|| {
             let text = "only moderators can retract other users' messages";
@@ -173,12 +173,12 @@ impl Room {
         };
         let (message, retracted) = self.moderation(&moderated, &asked.id, now);
         let retraction = Retraction {
-            ask: ask.clone(),
+            input: input.clone(),
             message,
             retracted,
             id: asked.id,
             is_moderated: true,
-            is_kept: self.may_archive(),
+            to_archive: self.may_archive(),
         };
         out.0.push(Effect::Retract(Box::new(retraction)));
         Ok(())
@@ -196,27 +196,27 @@ impl Task {
         let redaction = match self.redaction_for(&retraction).await {
             Ok(redaction) => redaction,
             Err(error) => {
-                out.refuse(&retraction.ask, &error);
+                out.refuse(&retraction.input, &error);
                 return out;
             }
         };
-        let from = retraction.ask.from.full.clone();
+        let from = retraction.input.from.full.clone();
         if retraction.is_moderated {
             let (committed, answer) = oneshot::channel();
             let handled = done.replace(committed);
-            tasks::spawn(answer_moderator(retraction.ask, answer, handled));
+            tasks::spawn(answer_moderator(retraction.input, answer, handled));
         }
-        let (message, is_kept) = (retraction.message, retraction.is_kept);
-        self.commit(message, from, is_kept, redaction, done.take())
+        let (message, to_archive) = (retraction.message, retraction.to_archive);
+        self.commit(message, from, to_archive, redaction, done.take())
             .await;
         out
     }
 
     /// Updates the room after a commit has succeeded or failed.
-    pub(crate) fn settle(&mut self, next: &Committing, is_stored: bool) {
+    pub(crate) fn after_commit(&mut self, committing: &Committing, is_stored: bool) {
         match self.room() {
-            Some(room) if is_stored => room.replace_in_history(&next.redaction),
-            Some(room) => room.reset_slow_mode(&next.stanza),
+            Some(room) if is_stored => room.replace_in_history(&committing.redaction),
+            Some(room) => room.reset_slow_mode(&committing.stanza),
             None => {}
         }
     }
@@ -252,7 +252,7 @@ impl Task {
         let Some(message) = message else {
             return Ok(Redaction::default());
         };
-        let account = &retraction.ask.from.bare;
+        let account = &retraction.input.from.bare;
         let own = room.occupant_id(account);
         // The archive row is checked first, because the sender's occupant id may have changed since the message was sent.
         let is_own = row.as_ref().is_some_and(|row| row.peer == account.as_str())
@@ -303,7 +303,7 @@ impl Task {
             let is_correction = corrected.is_some_and(|id| {
                 versions
                     .iter()
-                    .any(|(_, one)| one.id().as_deref() == Some(&*id))
+                    .any(|(_, version)| version.id().as_deref() == Some(&*id))
             });
             if is_correction {
                 versions.push((row.pos, message));
@@ -336,19 +336,19 @@ impl Task {
 
 /// Answers a moderator once the retraction has been broadcast or has failed.
 async fn answer_moderator(
-    ask: Incoming,
+    input: Incoming,
     committed: oneshot::Receiver<Stored>,
     handled: Option<oneshot::Sender<Stored>>,
 ) {
     let answer = match committed.await {
-        Ok(Ok(_)) => Some(iq_result(&ask.stanza, None)),
+        Ok(Ok(_)) => Some(iq_result(&input.stanza, None)),
         _ => {
             let error = StanzaError::new(StanzaCondition::ResourceConstraint);
-            error_reply(&ask.stanza, &error.kind(ErrorType::Wait))
+            error_reply(&input.stanza, &error.kind(ErrorType::Wait))
         }
     };
     if let Some(answer) = answer {
-        delivery::answer(&ask.from, answer);
+        delivery::answer(&input.from, answer);
     }
     if let Some(handled) = handled {
         let _ = handled.send(Ok(0));

@@ -80,13 +80,13 @@ pub struct Occupant {
     /// Oldest first. The presence of the last one is shown.
     pub clients: SmallVec<[Client; 1]>,
     /// The cached presence in the form that most occupants get. See [`Occupant::shown`].
-    pub usual: OnceLock<Stanza>,
+    pub cached_presence: OnceLock<Stanza>,
     /// Whether most of the others see its real JID.
     pub shows_jid: bool,
     /// The number of the room's broadcast (its "step") that first announced this occupant, or 0 if there was none yet.
-    pub since: u64,
+    pub joined_step: u64,
     /// The step of the latest broadcast of its presence, or 0 if there was none yet.
-    pub changed: u64,
+    pub presence_step: u64,
 }
 
 impl Occupant {
@@ -148,7 +148,12 @@ impl Occupant {
     }
 
     /// A presence as the occupant's own clients get it (status 110).
-    pub fn own(&self, presence: &Stanza, real: &Jid, details: &PresenceDetails<'_>) -> Stanza {
+    pub fn self_presence(
+        &self,
+        presence: &Stanza,
+        real: &Jid,
+        details: &PresenceDetails<'_>,
+    ) -> Stanza {
         let mut codes: SmallVec<[u16; 8]> = SmallVec::new();
         codes.push(110);
         codes.extend_from_slice(details.codes);
@@ -161,13 +166,13 @@ impl Occupant {
 
     /// Drops the cached presence.
     pub fn clear_cached_presence(&mut self) {
-        self.usual.take();
+        self.cached_presence.take();
     }
 
     /// Its current presence, with or without the real JID.
     pub fn shown(&self, sees_jids: bool) -> Stanza {
         if sees_jids == self.shows_jid {
-            self.usual
+            self.cached_presence
                 .get_or_init(|| self.render_presence(sees_jids))
                 .clone()
         } else {
@@ -176,7 +181,7 @@ impl Occupant {
     }
 
     /// Its current presence in both forms.
-    pub fn both(&self) -> Forms {
+    pub fn both_forms(&self) -> Forms {
         Forms {
             with_jid: self.shown(true),
             without_jid: self.shown(false),
@@ -204,8 +209,8 @@ impl Occupant {
 
 /// Whether the room does not broadcast the presence of users without an affiliation.
 fn hides_most(config: &RoomConfig) -> bool {
-    let usual = role::initial(Affiliation::None, config);
-    !config.broadcast.has(usual)
+    let default_role = role::initial(Affiliation::None, config);
+    !config.broadcast.has(default_role)
 }
 
 /// The result of a client leaving.
@@ -261,7 +266,7 @@ impl Occupants {
 
     /// All occupants, ordered by the keys of their nicknames.
     pub fn iter(&self) -> impl Iterator<Item = (&String, &Occupant)> {
-        self.by_nick.iter().map(|(key, one)| (key, &**one))
+        self.by_nick.iter().map(|(key, boxed)| (key, &**boxed))
     }
 
     /// All who have a granted role, and possibly others, in the order of nicks.
@@ -272,14 +277,14 @@ impl Occupants {
     /// The occupants whose presence is broadcast, ordered by nickname.
     pub fn shown<'a>(&'a self, config: &'a RoomConfig) -> impl Iterator<Item = &'a Occupant> {
         let few = hides_most(config).then(|| self.notable());
-        let all = few.is_none().then(|| self.iter().map(|(_, one)| one));
+        let all = few.is_none().then(|| self.iter().map(|(_, o)| o));
         let candidates = few.into_iter().flatten().chain(all.into_iter().flatten());
-        candidates.filter(|one| config.broadcast.has(one.role))
+        candidates.filter(|occupant| config.broadcast.has(occupant.role))
     }
 
     /// Rebuilds the index. Call it after roles, affiliations or the configuration have changed.
     pub fn reindex(&mut self, config: &RoomConfig) {
-        let notable = self.iter().filter(|(_, one)| one.is_notable(config));
+        let notable = self.iter().filter(|(_, o)| o.is_notable(config));
         self.notable = notable.map(|(key, _)| key.clone()).collect();
     }
 
@@ -296,11 +301,11 @@ impl Occupants {
 
     /// The occupant whose nickname has this key.
     pub fn get(&self, key: &str) -> Option<&Occupant> {
-        self.by_nick.get(key).map(|one| &**one)
+        self.by_nick.get(key).map(|occupant| &**occupant)
     }
 
     pub fn get_mut(&mut self, key: &str) -> Option<&mut Occupant> {
-        self.by_nick.get_mut(key).map(|one| &mut **one)
+        self.by_nick.get_mut(key).map(|occupant| &mut **occupant)
     }
 
     /// The key of the nickname under which a session has joined.
@@ -384,7 +389,7 @@ impl Occupants {
     pub fn clear_cached_presences(&mut self) {
         self.by_nick
             .values_mut()
-            .for_each(|one| one.clear_cached_presence());
+            .for_each(|occupant| occupant.clear_cached_presence());
     }
 
     /// Removes an occupant with all its clients.
@@ -405,6 +410,6 @@ impl Occupants {
         self.notable.clear();
         std::mem::take(&mut self.by_nick)
             .into_values()
-            .map(|one| *one)
+            .map(|occupant| *occupant)
     }
 }

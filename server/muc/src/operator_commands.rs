@@ -106,7 +106,7 @@ pub fn change_stored(
 impl Room {
     /// Applies an operator's change. An invalid one is ignored, because the command has already validated it.
     pub(crate) fn apply_operator_change(&self, change: &RoomChange, out: &mut Effects) {
-        let archives = self.bounds.archives;
+        let archives = self.limits.archives;
         let result = apply_change(&self.config, &self.affiliations, change, archives);
         let Ok((config, affiliations)) = result else {
             return;

@@ -19,41 +19,41 @@ impl Room {
     /// Handles a `muc#owner` get or set.
     pub(crate) fn owner_request(
         &mut self,
-        ask: &Incoming,
+        input: &Incoming,
         query: &Element,
         set: bool,
         now: Timestamp,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        if self.affiliations.of(&ask.from.bare) != Affiliation::Owner {
+        if self.affiliations.of(&input.from.bare) != Affiliation::Owner {
             return Err(refuse(StanzaCondition::Forbidden));
         }
         if !set {
-            out.result(ask, Some(self.form()));
+            out.result(input, Some(self.form()));
             return Ok(());
         }
         let request = Request::parse(query);
         let request =
             request.map_err(|error| refuse(StanzaCondition::BadRequest).text(error.to_string()))?;
         match request {
-            Request::Submit(form) => self.configure(ask, &form, out),
+            Request::Submit(form) => self.configure(input, &form, out),
             Request::Destroy(destroy) => {
                 let gone = RoomGone {
                     until: Timestamp(now.0.saturating_add(ROOM_HELD_MICROS)),
                     address: destroy.jid.clone(),
                     reason: destroy.reason.clone(),
-                    owner: Some(ask.from.bare.as_str().to_owned()),
+                    owner: Some(input.from.bare.as_str().to_owned()),
                 };
-                self.destroy(Some(ask), Some(gone), destroy, out);
+                self.destroy(Some(input), Some(gone), destroy, out);
                 Ok(())
             }
             // §10.1.3: cancelling the initial configuration destroys the room.
             Request::Cancel if !self.config.is_open => {
-                self.destroy(Some(ask), None, Destroy::default(), out);
+                self.destroy(Some(input), None, Destroy::default(), out);
                 Ok(())
             }
             Request::Cancel => {
-                out.result(ask, None);
+                out.result(input, None);
                 Ok(())
             }
         }
@@ -84,7 +84,7 @@ impl Room {
         };
         let (admins, owners) = (jids(Affiliation::Admin), jids(Affiliation::Owner));
         let mut form = self.config.form(self.jid.as_str(), &admins, &owners);
-        if !self.bounds.subscriptions {
+        if !self.limits.subscriptions {
             form.fields
                 .retain(|field| field.var.as_deref() != Some(ALLOW_SUBSCRIPTION));
         }
@@ -92,10 +92,15 @@ impl Room {
     }
 
     /// §10.1.2, §10.2: applies a configuration form. An empty form accepts the current settings.
-    fn configure(&self, ask: &Incoming, form: &Form, out: &mut Effects) -> Result<(), StanzaError> {
+    fn configure(
+        &self,
+        input: &Incoming,
+        form: &Form,
+        out: &mut Effects,
+    ) -> Result<(), StanzaError> {
         let mut submitted = self.config.submit(form)?;
         // The archive cannot be enabled if the host forbids archives.
-        submitted.config.archived &= self.config.archived || self.bounds.archives;
+        submitted.config.archived &= self.config.archived || self.limits.archives;
         let mut affiliations = Vec::new();
         if let Some(owners) = &submitted.owners {
             // §10.2: a removed owner becomes an admin, unless the form also lists the admins.
@@ -121,13 +126,13 @@ impl Room {
         self.affiliations
             .end_for_password(&self.config, &submitted.config, &mut affiliations);
         if submitted.config == self.config && affiliations.is_empty() {
-            out.result(ask, None);
+            out.result(input, None);
             return Ok(());
         }
         let settings = submitted.config.stored(self.subject.as_ref());
         let ranks = RankChanges {
             affiliations: affiliations.clone(),
-            by: Some(ask.clone()),
+            by: Some(input.clone()),
             ..RankChanges::default()
         };
         let update = Update::Config(Box::new(submitted.config), ranks);

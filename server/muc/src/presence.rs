@@ -1,7 +1,7 @@
 //! XEP-0045 §7.1, §7.2, §7.6, §7.7, §7.14: joining, leaving, nickname changes and presence updates.
 //!
 //! An occupant is a nickname with one or more clients of the same account. A nickname's `key` is its normalized form, which
-//! look-alike nicknames share. The `key` of a session (`ask.from.key`) is its numeric id.
+//! look-alike nicknames share. The `key` of a session (`input.from.key`) is its numeric id.
 //!
 //! Status codes: 100 (real JIDs are visible), 110 (the client's own presence), 170 (publicly logged), 201 (room created), 210
 //! (the room changed the nickname), 303 (new nickname), 307 (kicked) and 333 (removed because of an error).
@@ -46,12 +46,12 @@ impl Room {
     /// Handles a presence that a client sends to the room.
     pub(crate) fn presence(
         &mut self,
-        ask: &Incoming,
+        input: &Incoming,
         now: Timestamp,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        let stanza = &ask.stanza;
-        let is_occupant = self.occupants.key_of(ask.from.key).is_some();
+        let stanza = &input.stanza;
+        let is_occupant = self.occupants.key_of(input.from.key).is_some();
         match stanza.presence_type() {
             Ok(PresenceType::Available) => {
                 let nick = stanza.to().and_then(Jid::resource);
@@ -59,21 +59,21 @@ impl Room {
                 let key = nick::key(nick)
                     .ok_or_else(|| malformed("the nickname has no visible characters"))?;
                 match stanza.child("x", ns::MUC) {
-                    Some(x) => self.enter(ask, &Join::parse(&x), nick, key, now, out),
-                    None if is_occupant => self.update_presence(ask, nick, key, out),
+                    Some(x) => self.enter(input, &Join::parse(&x), nick, key, now, out),
+                    None if is_occupant => self.update_presence(input, nick, key, out),
                     None => {
-                        out.send(&ask.from, not_joined_presence(stanza.to()));
+                        out.send(&input.from, not_joined_presence(stanza.to()));
                         Ok(())
                     }
                 }
             }
             Ok(PresenceType::Unavailable) => {
                 let presence = self.sanitized(stanza);
-                self.leave(&ask.from, Some(&presence), &[], out);
+                self.leave(&input.from, Some(&presence), &[], out);
                 Ok(())
             }
             Ok(PresenceType::Error) if is_unreachable(stanza) => {
-                self.lost(&ask.from, out);
+                self.remove_unreachable(&input.from, out);
                 Ok(())
             }
             _ => Ok(()),
@@ -88,76 +88,82 @@ impl Room {
     /// §7.2: handles a join. A client that has already joined gets the room's state again (§17.3, rule 3).
     fn enter(
         &mut self,
-        ask: &Incoming,
+        input: &Incoming,
         join: &Join,
         wanted: &str,
         mut key: String,
         now: Timestamp,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        let affiliation = self.admits(ask, join.password.as_deref())?;
+        let affiliation = self.admits(input, join.password.as_deref())?;
         let mut nick = wanted.to_owned();
-        let enforced = self.enforced_nick(ask);
+        let enforced = self.enforced_nick(input);
         let may_change = self.config.nick_changes || enforced.is_some();
         if let Some((own, own_key)) = enforced.filter(|(own, _)| own != wanted) {
             (nick, key) = (own, own_key);
         }
-        let before = self.occupants.of(ask.from.key).cloned();
+        let before = self.occupants.of(input.from.key).cloned();
         // Some clients mark every presence as a join, so only a new nickname is checked.
-        let is_new_nick = self.occupants.key_of(ask.from.key) != Some(&key);
+        let is_new_nick = self.occupants.key_of(input.from.key) != Some(&key);
         if is_new_nick && before.is_some() && !may_change {
             return Err(nick_is_fixed());
         }
         if is_new_nick {
-            self.check_nick(ask, &key)?;
+            self.check_nick(input, &key)?;
         }
         if before.is_none() && self.occupants.get(&key).is_none() {
             self.check_capacity(affiliation)?;
         }
         let role = before.as_ref().map(|before| before.role);
-        let role = role.or_else(|| self.take_granted(&ask.from.bare));
+        let role = role.or_else(|| self.take_granted(&input.from.bare));
         let before = before.filter(|_| is_new_nick);
-        let left = before.and_then(|before| self.rename(ask, &before, &nick, out));
+        let old_key = before.and_then(|before| self.rename(input, &before, &nick, out));
         // The nickname's presence before this join. The others are notified only if it changes.
-        let was = self
+        let old_presence = self
             .occupants
             .get(&key)
             .map(|existing| existing.shown(true));
-        self.add_client(ask, &nick, &key, role);
+        self.add_client(input, &nick, &key, role);
         let Some(occupant) = self.occupants.get(&key) else {
             return Ok(());
         };
         let is_renamed = occupant.nick() != wanted;
-        self.show_room(occupant, ask, now, join, is_renamed, out);
-        let has_changed = was.is_none_or(|was| was != occupant.shown(true));
+        self.show_room(occupant, input, now, join, is_renamed, out);
+        let has_changed = old_presence.is_none_or(|old| old != occupant.shown(true));
         if has_changed {
             let details = PresenceDetails::default();
-            self.send_self_presence(occupant, Some(ask.from.key), &details, out);
+            self.send_self_presence(occupant, Some(input.from.key), &details, out);
             if self.config.broadcast.has(occupant.role) {
-                out.broadcast_presence(occupant.both(), occupant);
+                out.broadcast_presence(occupant.both_forms(), occupant);
             }
         }
         self.show_requests(occupant, out);
-        self.announce_old_nick(left, out);
+        self.announce_old_nick(old_key, out);
         self.is_new = false;
         Ok(())
     }
 
     /// Adds a client to the room. `role` applies only if it becomes a new occupant.
-    pub(crate) fn add_client(&mut self, ask: &Incoming, nick: &str, key: &str, role: Option<Role>) {
-        let (account, config) = (ask.from.bare.clone(), &self.config);
+    pub(crate) fn add_client(
+        &mut self,
+        input: &Incoming,
+        nick: &str,
+        key: &str,
+        role: Option<Role>,
+    ) {
+        let (account, config) = (input.from.bare.clone(), &self.config);
         let Ok(jid) = self.jid.with_resource(nick) else {
             return;
         };
         let affiliation = self.affiliations.of(&account);
         let role = role.unwrap_or_else(|| role::initial(affiliation, config));
         let (id, shows_jid) = (self.occupant_id(&account), config.shows_jids);
-        let presence = self.with_hats(&self.sanitized(&ask.stanza), &account);
+        let presence = self.with_hats(&self.sanitized(&input.stanza), &account);
         // All clients of an occupant share one occupant JID.
         let existing = self.occupants.get(key).map(|existing| existing.jid.clone());
         let from: FullJid = existing.unwrap_or_else(|| jid.clone());
         let client = Client {
-            handle: ask.from.clone(),
+            handle: input.from.clone(),
             // Copied, because a rewritten stanza keeps spare capacity for the stripped elements.
             presence: Bytes::copy_from_slice(presence.rewrite().from(from).build().as_bytes()),
             delivery_state: DeliveryState::Live,
@@ -170,11 +176,11 @@ impl Room {
                 affiliation,
                 role,
                 id,
-                usual: OnceLock::new(),
+                cached_presence: OnceLock::new(),
                 shows_jid,
                 clients: SmallVec::from_iter([client]),
-                since: 0,
-                changed: 0,
+                joined_step: 0,
+                presence_step: 0,
             });
     }
 
@@ -182,13 +188,13 @@ impl Room {
     fn show_room(
         &self,
         occupant: &Occupant,
-        ask: &Incoming,
+        input: &Incoming,
         now: Timestamp,
         join: &Join,
         is_renamed: bool,
         out: &mut Effects,
     ) {
-        let to = &ask.from;
+        let to = &input.from;
         let sees_jids = self.sees_jids(occupant.role);
         for other in self.occupants.shown(&self.config) {
             if other.jid != occupant.jid {
@@ -199,7 +205,7 @@ impl Room {
         for (applies, code) in [
             (self.config.shows_jids, 100),
             (
-                self.bounds.archives && self.config.is_publicly_logged(),
+                self.limits.archives && self.config.is_publicly_logged(),
                 170,
             ),
             (self.is_new, 201),
@@ -212,7 +218,7 @@ impl Room {
             ..PresenceDetails::default()
         };
         let presence = occupant.newest().last_presence();
-        let own = occupant.own(&presence, &to.full, &details);
+        let own = occupant.self_presence(&presence, &to.full, &details);
         out.0.push(Effect::Answer(to.clone(), own));
         let mut wanted = join.history;
         if self.config.retention_days > 0 {
@@ -230,8 +236,8 @@ impl Room {
     }
 
     /// §7.10: the account's reserved nickname and its key, if the room enforces reserved nicknames.
-    pub(crate) fn enforced_nick(&self, ask: &Incoming) -> Option<(String, String)> {
-        let entry = self.affiliations.get(ask.from.bare.as_str());
+    pub(crate) fn enforced_nick(&self, input: &Incoming) -> Option<(String, String)> {
+        let entry = self.affiliations.get(input.from.bare.as_str());
         let entry = entry.filter(|entry| self.config.reserved_nicks && !entry.pending);
         let nick = entry?.nick.clone()?;
         let key = nick::key(&nick)?;
@@ -252,8 +258,8 @@ impl Room {
     }
 
     /// §7.2.8: refuses a nickname that is not free.
-    pub(crate) fn check_nick(&self, ask: &Incoming, key: &str) -> Result<(), StanzaError> {
-        if self.is_nick_free(ask.from.bare.as_str(), key) {
+    pub(crate) fn check_nick(&self, input: &Incoming, key: &str) -> Result<(), StanzaError> {
+        if self.is_nick_free(input.from.bare.as_str(), key) {
             return Ok(());
         }
         let text = "another user has this nickname or a similar one; choose a different one";
@@ -263,30 +269,31 @@ impl Room {
     /// §7.6, §7.7: handles an occupant's presence update or nickname change.
     fn update_presence(
         &mut self,
-        ask: &Incoming,
+        input: &Incoming,
         nick: &str,
         key: String,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        let Some(before) = self.occupants.of(ask.from.key).cloned() else {
+        let Some(before) = self.occupants.of(input.from.key).cloned() else {
             return Ok(());
         };
-        let delivery_state = self.delivery_state(ask.from.key).unwrap_or_default();
-        let (mut role, mut codes, mut left) = (None, &[][..], None);
+        let delivery_state = self.delivery_state(input.from.key).unwrap_or_default();
+        let (mut role, mut codes, mut old_key) = (None, &[][..], None);
         let is_shared = before.clients.len() > 1;
-        if before.nick() != nick && is_shared && self.occupants.key_of(ask.from.key) == Some(&key) {
+        if before.nick() != nick && is_shared && self.occupants.key_of(input.from.key) == Some(&key)
+        {
             // Other clients share the look-alike nickname, so it keeps its spelling.
             codes = &[210];
         } else if before.nick() != nick {
-            if !self.config.nick_changes || self.enforced_nick(ask).is_some() {
+            if !self.config.nick_changes || self.enforced_nick(input).is_some() {
                 return Err(nick_is_fixed());
             }
-            self.check_nick(ask, &key)?;
+            self.check_nick(input, &key)?;
             role = Some(before.role);
-            left = self.rename(ask, &before, nick, out);
+            old_key = self.rename(input, &before, nick, out);
         }
-        self.add_client(ask, nick, &key, role);
-        self.set_delivery_state(ask.from.key, delivery_state);
+        self.add_client(input, nick, &key, role);
+        self.set_delivery_state(input.from.key, delivery_state);
         if let Some(occupant) = self.occupants.get(&key) {
             let details = PresenceDetails {
                 codes,
@@ -294,10 +301,10 @@ impl Room {
             };
             self.send_self_presence(occupant, None, &details, out);
             if self.config.broadcast.has(occupant.role) {
-                out.broadcast_presence(occupant.both(), occupant);
+                out.broadcast_presence(occupant.both_forms(), occupant);
             }
         }
-        self.announce_old_nick(left, out);
+        self.announce_old_nick(old_key, out);
         Ok(())
     }
 
@@ -305,7 +312,7 @@ impl Room {
     /// old nickname's key.
     fn rename(
         &mut self,
-        ask: &Incoming,
+        input: &Incoming,
         before: &Occupant,
         nick: &str,
         out: &mut Effects,
@@ -317,12 +324,12 @@ impl Room {
         };
         let unavailable = before.unavailable_presence();
         out.send(
-            &ask.from,
-            before.own(&unavailable, &ask.from.full, &details),
+            &input.from,
+            before.self_presence(&unavailable, &input.from.full, &details),
         );
-        match self.occupants.leave(ask.from.key) {
+        match self.occupants.leave(input.from.key) {
             Some(LeaveOutcome::Occupant(gone, _)) if self.config.broadcast.has(gone.role) => {
-                let forms = before.forms(&unavailable, &ask.from.full, &details);
+                let forms = before.forms(&unavailable, &input.from.full, &details);
                 out.broadcast_presence(forms, before);
                 None
             }
@@ -348,7 +355,7 @@ impl Room {
         codes: &[u16],
         out: &mut Effects,
     ) {
-        let Some(left) = self.occupants.leave(handle.key) else {
+        let Some(outcome) = self.occupants.leave(handle.key) else {
             // §17.3, rule 5: unavailable presence from a non-occupant is ignored.
             return;
         };
@@ -357,20 +364,24 @@ impl Room {
             is_gone: true,
             ..PresenceDetails::default()
         };
-        let goodbye = |occupant: &Occupant| match presence {
+        let unavailable = |occupant: &Occupant| match presence {
             Some(presence) => presence.rewrite().from(occupant.jid.clone()).build(),
             None => occupant.unavailable_presence(),
         };
-        match left {
+        match outcome {
             LeaveOutcome::Occupant(mut occupant, client) => {
-                let goodbye = goodbye(&occupant);
-                out.send(handle, occupant.own(&goodbye, &handle.full, &details));
+                let unavailable = unavailable(&occupant);
+                out.send(
+                    handle,
+                    occupant.self_presence(&unavailable, &handle.full, &details),
+                );
                 occupant.clients.push(client);
-                self.announce_departure(&occupant, &goodbye, &details, out);
+                self.announce_departure(&occupant, &unavailable, &details, out);
             }
             LeaveOutcome::Client(key) => {
                 if let Some(occupant) = self.occupants.get(&key) {
-                    let own = occupant.own(&goodbye(occupant), &handle.full, &details);
+                    let own =
+                        occupant.self_presence(&unavailable(occupant), &handle.full, &details);
                     out.send(handle, own);
                     self.announce_presence(&key, occupant.role, None, out);
                 }
@@ -380,14 +391,14 @@ impl Room {
     }
 
     /// §11.1: removes a client that is unreachable or has missed a stanza (status 333).
-    pub(crate) fn lost(&mut self, handle: &Arc<SessionHandle>, out: &mut Effects) {
+    pub(crate) fn remove_unreachable(&mut self, handle: &Arc<SessionHandle>, out: &mut Effects) {
         self.leave(handle, None, &[333], out);
     }
 
     /// Broadcasts the departure of a stored occupant who was not readmitted.
     pub(crate) fn announce_not_readmitted(&self, stored: &RoomOccupant, out: &mut Effects) {
         let is_hidden =
-            Role::from_name(&stored.role).is_some_and(|was| !self.config.broadcast.has(was));
+            Role::from_name(&stored.role).is_some_and(|role| !self.config.broadcast.has(role));
         let (Ok(from), Ok(real)) = (
             self.jid.with_resource(&stored.nick),
             FullJid::parse(&stored.jid),

@@ -202,7 +202,7 @@ async fn select(shared: &Shared, push: &Arc<Push>, room: &Room, message: &Stanza
             continue;
         }
         let is_subscribed = room.gets_messages(account.as_str());
-        let place = RoomPushContext {
+        let context = RoomPushContext {
             is_private: room.config.members_only || is_subscribed,
             is_subscribed,
             nick: nick.clone(),
@@ -211,22 +211,22 @@ async fn select(shared: &Shared, push: &Arc<Push>, room: &Room, message: &Stanza
             author: author.clone(),
         };
         match shared.cache.cached(account.as_str()) {
-            Some(Some(known)) => {
-                let parties = known
+            Some(Some(cached)) => {
+                let parties = cached
                     .has_rules()
                     .then(|| room.parties_of_mention(message, account))
                     .flatten();
                 let sessions = &shared.sessions;
-                let woken = wake(&known, sessions, parties.as_ref(), message, place, at);
-                wakes.extend(woken.or_else(|| badge(push, room, &known, message)));
+                let woken = wake(&cached, sessions, parties.as_ref(), message, context, at);
+                wakes.extend(woken.or_else(|| badge(push, room, &cached, message)));
             }
             Some(None) => {}
             None => {
                 let parties = room.parties_of_mention(message, account);
                 let sessions = shared.sessions.clone();
                 let message = message.clone();
-                let select = move |known: &CachedAccount| {
-                    wake(known, &sessions, parties.as_ref(), &message, place, at)
+                let select = move |cached: &CachedAccount| {
+                    wake(cached, &sessions, parties.as_ref(), &message, context, at)
                 };
                 uncached.push((account.clone(), select));
             }

@@ -61,13 +61,13 @@ impl RateLimiter {
 
 impl Room {
     /// The number of rate-limited changes that a stanza requests.
-    pub(crate) fn changes(&mut self, ask: &Incoming) -> u32 {
-        let stanza = &ask.stanza;
+    pub(crate) fn changes(&mut self, input: &Incoming) -> u32 {
+        let stanza = &input.stanza;
         match stanza.kind() {
             Kind::Presence if stanza.presence_type() == Ok(PresenceType::Available) => {
                 let nick = stanza.to().and_then(Jid::resource).and_then(nick::key);
-                let current = self.occupants.key_of(ask.from.key);
-                if current.is_none() && self.limiter.recent_senders.remove(&ask.from.bare) {
+                let current = self.occupants.key_of(input.from.key);
+                if current.is_none() && self.limiter.recent_senders.remove(&input.from.bare) {
                     return 0;
                 }
                 u32::from(current != nick.as_ref() || stanza.has("x", ns::MUC))
@@ -88,7 +88,7 @@ impl Room {
                 let moderates =
                     stanza.has("moderate", ns::MODERATION) || stanza.has("apply-to", ns::FASTENING);
                 let subscribes = stanza.has("subscribe", ns::MUC_SUB)
-                    && self.affiliations.of(&ask.from.bare) < Affiliation::Admin;
+                    && self.affiliations.of(&input.from.bare) < Affiliation::Admin;
                 u32::from(registers || moderates || subscribes)
             }
             Kind::Presence => 0,

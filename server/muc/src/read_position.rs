@@ -49,7 +49,7 @@ pub enum DeliveryState {
 struct Note {
     step: u64,
     /// For a departure, the step at which the occupant had joined; otherwise 0.
-    since: u64,
+    joined_step: u64,
     forms: Forms,
     /// Whether all occupants saw real JIDs at that time.
     showed_jids: bool,
@@ -60,15 +60,15 @@ struct Note {
 pub struct Notes {
     now: ReadPosition,
     /// The step of the newest note that was dropped.
-    forgotten: u64,
+    dropped_step: u64,
     entries: VecDeque<Note>,
     /// The latest available presences, each with its step and its occupant's key. Every inactive client of a large room may need
     /// the same few.
     presences: VecDeque<(u64, String)>,
     /// The step of the newest presence that is not among them.
-    presences_forgotten: u64,
-    /// The steps at the last two calls of [`Notes::mark`], the older one first.
-    marks: [u64; 2],
+    dropped_presence_step: u64,
+    /// The steps at the last two calls of [`Notes::checkpoint`], the older one first.
+    checkpoints: [u64; 2],
 }
 
 impl Notes {
@@ -81,20 +81,20 @@ impl Notes {
     }
 
     /// Records the current step. Called periodically.
-    pub fn mark(&mut self) {
-        self.marks = [self.marks[1], self.now.step];
+    pub fn checkpoint(&mut self) {
+        self.checkpoints = [self.checkpoints[1], self.now.step];
     }
 
     /// A step that is old enough for everything sent before it to have arrived.
     pub fn settled_step(&self) -> u64 {
-        self.marks[0].max(self.forgotten)
+        self.checkpoints[0].max(self.dropped_step)
     }
 
     fn keep_presence(&mut self, step: u64, key: String) {
         if self.presences.len() == PRESENCES_MAX
             && let Some((oldest, _)) = self.presences.pop_front()
         {
-            self.presences_forgotten = oldest;
+            self.dropped_presence_step = oldest;
         }
         self.presences.push_back((step, key));
     }
@@ -103,7 +103,7 @@ impl Notes {
         if self.entries.len() == NOTES_MAX
             && let Some(oldest) = self.entries.pop_front()
         {
-            self.forgotten = oldest.step;
+            self.dropped_step = oldest.step;
         }
         self.entries.push_back(note);
     }
@@ -111,7 +111,7 @@ impl Notes {
 
 impl Room {
     /// The position of a client that is up to date.
-    pub fn now(&self) -> ReadPosition {
+    pub fn live_position(&self) -> ReadPosition {
         self.notes.now
     }
 
@@ -120,7 +120,8 @@ impl Room {
         self.notes.now.step += 1;
         let step = self.notes.now.step;
         if let Some(occupant) = self.occupants.get_mut(key) {
-            (occupant.since, occupant.changed) = (step, step);
+            occupant.joined_step = step;
+            occupant.presence_step = step;
             self.notes.keep_presence(step, key.to_owned());
         }
     }
@@ -136,7 +137,7 @@ impl Room {
             self.notes.now.step += 1;
             self.notes.keep(Note {
                 step: self.notes.now.step,
-                since: 0,
+                joined_step: 0,
                 forms: Forms {
                     with_jid: stanza.clone(),
                     without_jid: stanza,
@@ -147,7 +148,7 @@ impl Room {
     }
 
     /// Records a frame that is about to be broadcast. Returns the position before it.
-    pub fn note(&mut self, frame: &Frame) -> ReadPosition {
+    pub fn record_broadcast(&mut self, frame: &Frame) -> ReadPosition {
         let before = self.notes.now;
         self.notes.now.step += 1;
         let step = self.notes.now.step;
@@ -160,16 +161,16 @@ impl Room {
         if stanza.kind() == Kind::Presence && !is_farewell(stanza) {
             let key = speaker.and_then(nick::key).unwrap_or_default();
             if let Some(occupant) = self.occupants.get_mut(&key) {
-                if occupant.since == 0 {
-                    occupant.since = step;
+                if occupant.joined_step == 0 {
+                    occupant.joined_step = step;
                 }
-                occupant.changed = step;
+                occupant.presence_step = step;
                 self.notes.keep_presence(step, key);
             }
         } else if stanza.kind() == Kind::Presence || speaker.is_none() || is_subject(stanza) {
             self.notes.keep(Note {
                 step,
-                since: frame.since,
+                joined_step: frame.joined_step,
                 forms: frame.forms.clone(),
                 showed_jids: self.config.shows_jids,
             });
@@ -179,70 +180,69 @@ impl Room {
 
     /// Everything except occupants' messages that a client has missed after step `since`, ordered by step. Returns `None` if the
     /// client is not in the room, or if the notes that it needs were dropped.
-    pub fn news(&self, session: u64, since: u64) -> Option<Vec<(u64, Stanza)>> {
+    pub fn missed_broadcasts(&self, session: u64, since: u64) -> Option<Vec<(u64, Stanza)>> {
         let own = self.occupants.of(session)?;
-        if since < self.notes.forgotten {
+        if since < self.notes.dropped_step {
             return None;
         }
         let sees_jids = self.sees_jids(own.role);
-        let saw_jids = |note: &Note| note.showed_jids || own.role == Role::Moderator;
+        let shows_jids = |note: &Note| note.showed_jids || own.role == Role::Moderator;
         let notes = self.notes.entries.iter();
         // Departures of occupants that the client never saw are skipped. After a rejoin, it is unknown whom it saw.
-        let has_rejoined =
-            (own.clients.iter()).any(|one| one.handle.key == session && one.has_rejoined);
-        let saw = |note: &Note| {
+        let has_rejoined = (own.clients.iter()).any(|c| c.handle.key == session && c.has_rejoined);
+        let is_relevant = |note: &Note| {
             if !has_rejoined {
-                return note.since <= since;
+                return note.joined_step <= since;
             }
             // The others may have been told that this client had left, but the client itself must not be.
             let stanza = &note.forms.with_jid;
             !(is_farewell(stanza) && stanza.from() == Some(&own.jid.to_jid()))
         };
-        let notes = notes.filter(|note| note.step > since && saw(note));
+        let notes = notes.filter(|note| note.step > since && is_relevant(note));
         let mut changed = self.changed_since(since);
-        changed.retain(|one| one.jid != own.jid);
-        changed.extend((own.changed > since).then_some(own));
-        let mut news: Vec<(u64, Stanza)> = notes
-            .map(|note| (note.step, note.forms.of(saw_jids(note)).clone()))
+        changed.retain(|occupant| occupant.jid != own.jid);
+        changed.extend((own.presence_step > since).then_some(own));
+        let mut missed: Vec<(u64, Stanza)> = notes
+            .map(|note| (note.step, note.forms.of(shows_jids(note)).clone()))
             .collect();
-        news.extend(changed.into_iter().filter_map(|one| {
-            if one.jid == own.jid {
-                Some((one.changed, self.own_presence(session)?))
+        missed.extend(changed.into_iter().filter_map(|occupant| {
+            if occupant.jid == own.jid {
+                Some((occupant.presence_step, self.own_presence(session)?))
             } else {
-                Some((one.changed, one.shown(sees_jids)))
+                Some((occupant.presence_step, occupant.shown(sees_jids)))
             }
         }));
-        news.sort_by_key(|(step, _)| *step);
-        Some(news)
+        missed.sort_by_key(|(step, _)| *step);
+        Some(missed)
     }
 
     /// The shown occupants whose presence was last broadcast after step `since`.
     fn changed_since(&self, since: u64) -> Vec<&Occupant> {
-        if since < self.notes.presences_forgotten {
+        if since < self.notes.dropped_presence_step {
             let shown = self.occupants.shown(&self.config);
-            return shown.filter(|one| one.changed > since).collect();
+            return shown.filter(|o| o.presence_step > since).collect();
         }
         let newest_first = self.notes.presences.iter().rev();
         newest_first
             .take_while(|(step, _)| *step > since)
-            .filter_map(|(step, key)| self.occupants.get(key).filter(|one| one.changed == *step))
-            .filter(|one| self.config.broadcast.has(one.role))
+            .filter_map(|(step, key)| self.occupants.get(key).filter(|o| o.presence_step == *step))
+            .filter(|occupant| self.config.broadcast.has(occupant.role))
             .collect()
     }
 
     /// A client's current self-presence (status 110).
     pub fn own_presence(&self, session: u64) -> Option<Stanza> {
         let own = self.occupants.of(session)?;
-        let client = own.clients.iter().find(|one| one.handle.key == session)?;
+        let client = own.clients.iter().find(|c| c.handle.key == session)?;
         let presence = own.newest().last_presence();
-        Some(own.own(&presence, &client.handle.full, &PresenceDetails::default()))
+        Some(own.self_presence(&presence, &client.handle.full, &PresenceDetails::default()))
     }
 
     /// A client's delivery state, or `None` if it is not in the room.
     pub fn delivery_state(&self, session: u64) -> Option<DeliveryState> {
         let occupant = self.occupants.of(session)?;
         let mut clients = occupant.clients.iter();
-        let client = clients.find(|one| one.handle.key == session)?;
+        let client = clients.find(|c| c.handle.key == session)?;
         Some(client.delivery_state)
     }
 
@@ -257,8 +257,8 @@ impl Room {
     pub fn set_delivery_state(&mut self, session: u64, delivery_state: DeliveryState) {
         let key = self.occupants.key_of(session).cloned();
         let occupant = key.and_then(|key| self.occupants.get_mut(&key));
-        let mut clients = occupant.into_iter().flat_map(|one| &mut one.clients);
-        if let Some(client) = clients.find(|one| one.handle.key == session) {
+        let mut clients = occupant.into_iter().flat_map(|o| &mut o.clients);
+        if let Some(client) = clients.find(|c| c.handle.key == session) {
             client.delivery_state = delivery_state;
         }
     }

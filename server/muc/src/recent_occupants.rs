@@ -88,7 +88,7 @@ impl Task {
     /// If this broadcast announces a join or leave, reports it to the cluster member that would take over the room.
     pub(crate) fn inform_successor(&self, frame: &Frame) {
         let (peers, stanza) = (&self.shared.sessions.peers, &frame.forms.with_jid);
-        let is_arrival = stanza.kind() == Kind::Presence && frame.since == 0;
+        let is_arrival = stanza.kind() == Kind::Presence && frame.joined_step == 0;
         if (is_arrival || is_farewell(stanza))
             && let Heir::Prompt(heir) | Heir::Slow(heir) = peers.heir(peers.slot(self.jid.as_str()))
             && let Some(address) = stanza.from().cloned()

@@ -39,7 +39,7 @@ const REPORTS_MAX: usize = 1_024;
 impl Room {
     /// Readmits a session that reports this occupant address and archive position. With `may_be_unknown`, the report is accepted
     /// even if the room has no record of the occupant.
-    fn come_back(
+    fn rejoin(
         &mut self,
         session: &Arc<SessionHandle>,
         address: &Jid,
@@ -54,28 +54,28 @@ impl Room {
         let key = nick::key(nick).unwrap_or_default();
         self.policies_checked = None;
         // The client's previous delivery state, or `None` if the room has no record of it.
-        let was = self.occupants.replace(&key, session);
-        if was.is_none()
+        let previous_state = self.occupants.replace(&key, session);
+        if previous_state.is_none()
             && !(may_be_unknown && self.admit_unknown(session, address, &key, &mut out))
         {
             out.send(session, not_joined_presence(Some(address)));
             return out;
         }
-        let now = self.now();
-        let step = match was {
+        let live = self.live_position();
+        let step = match previous_state {
             Some(
                 DeliveryState::Inactive(step) | DeliveryState::Behind(ReadPosition { step, .. }),
             ) => step,
-            Some(DeliveryState::Live) | None => now.step,
+            Some(DeliveryState::Live) | None => live.step,
         };
         // Stanzas that were in transit to the previous home are sent again. Duplicates of them are harmless.
         let step = step.min(self.notes.settled_step());
         // Missed messages are sent at once. Missed joins and leaves wait while the client is inactive (XEP-0352).
-        if position < now.position || (step < now.step && session.is_awake()) {
+        if position < live.position || (step < live.step && session.is_awake()) {
             let read_position = ReadPosition { position, step };
             self.set_delivery_state(session.key, DeliveryState::Behind(read_position));
             out.0.push(Effect::Read(session.clone(), read_position));
-        } else if step < now.step {
+        } else if step < live.step {
             self.set_delivery_state(session.key, DeliveryState::Inactive(step));
         } else {
             self.set_delivery_state(session.key, DeliveryState::Live);
@@ -92,19 +92,19 @@ impl Room {
         key: &str,
         out: &mut Effects,
     ) -> bool {
-        let is_taken = (self.occupants.get(key)).is_some_and(|one| one.account != session.bare);
+        let is_taken = (self.occupants.get(key)).is_some_and(|other| other.account != session.bare);
         if is_taken || self.access().enter(&session.bare, true).is_err() {
             return false;
         }
         let presence = Stanza::empty(Kind::Presence);
-        let ask = Incoming {
+        let input = Incoming {
             from: session.clone(),
             stanza: presence.addressed(&session.full, address),
         };
         let role = self.take_granted(&session.bare);
-        self.add_client(&ask, address.resource().unwrap_or_default(), key, role);
+        self.add_client(&input, address.resource().unwrap_or_default(), key, role);
         self.occupants.replace(key, session);
-        if let Some(role) = self.occupants.get(key).map(|one| one.role) {
+        if let Some(role) = self.occupants.get(key).map(|other| other.role) {
             self.announce_presence(key, role, None, out);
         }
         true
@@ -113,7 +113,7 @@ impl Room {
 
 impl Task {
     /// Whether a job is a session's report to a room that is not loaded. After a failover, thousands of rooms get one at once.
-    pub(crate) fn is_loaded_in_turn(&self, job: &Job) -> bool {
+    pub(crate) fn must_wait_to_load(&self, job: &Job) -> bool {
         matches!(
             (&job.work, &self.state),
             (Work::Rejoin(..), RoomState::Unloaded(_))
@@ -125,7 +125,7 @@ impl Task {
     pub(crate) async fn load_in_turn(&mut self, report: Job) {
         let (mut jobs, mut next_turn) = (vec![report], Box::pin(self.shared.turns.loading.turn()));
         let mut turn = None;
-        while jobs.len() < REPORTS_MAX && jobs.last().is_some_and(|job| self.is_loaded_in_turn(job))
+        while jobs.len() < REPORTS_MAX && jobs.last().is_some_and(|job| self.must_wait_to_load(job))
         {
             let job = tokio::select! {
                 biased;
@@ -139,7 +139,7 @@ impl Task {
             match job {
                 Some(job) if !matches!(job.work, Work::Close) => jobs.push(job),
                 close => {
-                    self.held = close;
+                    self.deferred_job = close;
                     break;
                 }
             }
@@ -148,17 +148,17 @@ impl Task {
         let loaded = self.load(None).await;
         drop(turn);
         match loaded {
-            Ok(news) => self.carry_out_all(news, &mut None).await,
+            Ok(effects) => self.carry_out_all(effects, &mut None).await,
             Err(error) => return self.refuse_waiting(jobs, &error).await,
         }
         for job in jobs {
-            self.work(job).await;
+            self.handle_job(job).await;
         }
     }
 
     /// Handles a session's report that it is in the room. The report is ignored if a newer home has already sent one. A
     /// subscriber's session reports the room's bare address.
-    pub(crate) fn come_back(
+    pub(crate) fn rejoin(
         &mut self,
         session: &Arc<SessionHandle>,
         address: &Jid,
@@ -183,7 +183,7 @@ impl Task {
             out.send(session, not_joined_presence(Some(address)));
             return out;
         };
-        room.come_back(session, address, position, may_be_unknown)
+        room.rejoin(session, address, position, may_be_unknown)
     }
 
     /// Whether a newer home has already reported for this client. A report from an older home can arrive after that.
@@ -197,10 +197,10 @@ impl Task {
             .occupants()
             .get(&key)
             .into_iter()
-            .flat_map(|one| &one.clients);
-        let clients = clients.map(|one| &one.handle);
-        let mut same = clients.filter(|one| one.full == session.full);
-        same.any(|one| !one.ended().is_cancelled() && epoch(one) > epoch(session))
+            .flat_map(|occupant| &occupant.clients);
+        let clients = clients.map(|client| &client.handle);
+        let mut with_same_jid = clients.filter(|other| other.full == session.full);
+        with_same_jid.any(|other| !other.ended().is_cancelled() && epoch(other) > epoch(session))
     }
 
     /// Whether a session has rejoined after its home or the room's changed. Such a client has missed no messages.
@@ -212,7 +212,7 @@ impl Task {
             .occupants()
             .of(session.key)
             .into_iter()
-            .flat_map(|one| &one.clients);
+            .flat_map(|occupant| &occupant.clients);
         clients.any(|client| client.handle.key == session.key && client.has_rejoined)
     }
 
@@ -221,13 +221,15 @@ impl Task {
         let Some(room) = self.room() else {
             return Effects::default();
         };
-        let handles = room.occupants().clients().map(|(_, one)| &one.handle);
+        let handles = room.occupants().clients().map(|(_, c)| &c.handle);
         let is_absent = |handle: &&Arc<SessionHandle>| {
             let since = handle.mailbox.lost_since();
             since.is_some_and(|since| since.elapsed() >= GRACE_PERIOD)
         };
         let absent: Vec<_> = handles.filter(is_absent).cloned().collect();
-        let left = absent.into_iter().map(|one| self.apply(Event::Lost(one)).0);
+        let left = absent
+            .into_iter()
+            .map(|handle| self.apply(Event::Lost(handle)).0);
         Effects(left.flatten().collect())
     }
 
@@ -235,10 +237,10 @@ impl Task {
     pub(crate) fn await_absent(&mut self) {
         // One timer serves all occupants that are lost at about the same time.
         if self
-            .awaits_absent
+            .absent_timer_started_at
             .is_none_or(|since| since.elapsed() >= TIMER_SLACK)
         {
-            self.awaits_absent = Some(Instant::now());
+            self.absent_timer_started_at = Some(Instant::now());
             self.shared.await_absent(vec![self.jid.clone()]);
         }
     }

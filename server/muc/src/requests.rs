@@ -12,7 +12,7 @@ use eider_xmpp::payload::muc::{Affiliation, Role, entrants};
 use eider_xmpp::stanza::Fragment;
 
 use crate::affiliation::Entry;
-use crate::change::{Change, NewRole, RankChanges, Update};
+use crate::change::{Change, NO_LONGER_MEMBER, NewRole, RankChanges, Update};
 use crate::occupant::Occupant;
 use crate::room::{Effect, Effects, Incoming, Room};
 use crate::{nick, refuse};
@@ -35,12 +35,12 @@ impl Room {
     /// §7.10: `jabber:iq:register` to the room.
     pub(crate) fn register(
         &self,
-        ask: &Incoming,
+        input: &Incoming,
         query: &Element,
         set: bool,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        let account = &ask.from.bare;
+        let account = &input.from.bare;
         let affiliation = self.affiliations.of(account);
         // The entry of a server or gateway would apply to all its users.
         if affiliation == Affiliation::Outcast || account.localpart().is_none() {
@@ -53,7 +53,7 @@ impl Room {
             return Err(refuse(StanzaCondition::NotAllowed));
         }
         if !set {
-            out.result(ask, Some(form_for(is_known, reserved)));
+            out.result(input, Some(form_for(is_known, reserved)));
             return Ok(());
         }
         if query.has("remove", ns::REGISTER) {
@@ -62,22 +62,22 @@ impl Room {
                     "admins and owners cannot unregister; ask an owner to change your affiliation";
                 return Err(refuse(StanzaCondition::NotAllowed).text(text));
             }
-            self.store_entry(ask, account.as_str(), &Entry::unaffiliated(entry), out);
+            self.store_entry(input, account.as_str(), &Entry::unaffiliated(entry), out);
             return Ok(());
         }
-        let new = self.registered(ask, query)?;
+        let new = self.registered(input, query)?;
         if entry == Some(&new) {
             // Some clients register each time they join.
-            out.result(ask, None);
+            out.result(input, None);
         } else {
-            self.store_entry(ask, account.as_str(), &new, out);
+            self.store_entry(input, account.as_str(), &new, out);
         }
         Ok(())
     }
 
     /// The requester's entry after a registration. It reserves a nickname, but never gives an affiliation. For a user who may not
     /// enter, it is a request for membership, which an admin must approve.
-    fn registered(&self, ask: &Incoming, query: &Element) -> Result<Entry, StanzaError> {
+    fn registered(&self, input: &Incoming, query: &Element) -> Result<Entry, StanzaError> {
         let form = query.child("x", ns::DATA_FORMS);
         let form = form.and_then(|form| Form::parse(form).ok());
         let form = form.filter(|form| form.kind == FormKind::Submit);
@@ -88,16 +88,16 @@ impl Room {
         let key = key.ok_or_else(|| {
             refuse(StanzaCondition::NotAcceptable).text("the nickname is invalid or too long")
         })?;
-        let old = self.affiliations.get(ask.from.bare.as_str());
-        let is_affiliated = self.affiliations.of(&ask.from.bare) > Affiliation::None;
+        let old = self.affiliations.get(input.from.bare.as_str());
+        let is_affiliated = self.affiliations.of(&input.from.bare) > Affiliation::None;
         let new = Entry {
-            pending: !is_affiliated && self.admits(ask, None).is_err(),
+            pending: !is_affiliated && self.admits(input, None).is_err(),
             nick: Some(nick.to_owned()),
             ..old.cloned().unwrap_or_default()
         };
         // A stranger must not learn which nicknames the members have.
         if !new.pending {
-            self.check_nick(ask, &key)?;
+            self.check_nick(input, &key)?;
         }
         let is_full = if new.pending {
             !old.is_some_and(|old| old.pending)
@@ -105,8 +105,8 @@ impl Room {
         } else {
             let others = &self.affiliations.unaffiliated;
             !is_affiliated
-                && !others.contains(ask.from.bare.as_str())
-                && others.len() >= self.bounds.occupants as usize
+                && !others.contains(input.from.bare.as_str())
+                && others.len() >= self.limits.occupants as usize
         };
         if is_full {
             let text = "this room accepts no more registrations; ask one of its admins to add you";
@@ -115,11 +115,11 @@ impl Room {
         Ok(new)
     }
 
-    fn store_entry(&self, ask: &Incoming, jid: &str, entry: &Entry, out: &mut Effects) {
+    fn store_entry(&self, input: &Incoming, jid: &str, entry: &Entry, out: &mut Effects) {
         let new = entry.stored(jid);
         let mut ranks = RankChanges {
             affiliations: vec![new.clone()],
-            by: Some(ask.clone()),
+            by: Some(input.clone()),
             ..RankChanges::default()
         };
         if entry.pending {
@@ -177,7 +177,7 @@ impl Room {
     /// Handles a form that was submitted to the room in a message.
     pub(crate) fn submitted(
         &mut self,
-        ask: &Incoming,
+        input: &Incoming,
         form: &Form,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
@@ -186,10 +186,10 @@ impl Room {
         }
         match form.form_type() {
             Some(ns::MUC_REQUEST) if form.field(ALLOW_VOICE).is_some() => {
-                self.decide_on_voice(ask, form, out)
+                self.decide_on_voice(input, form, out)
             }
-            Some(ns::MUC_REQUEST) => self.ask_for_voice(ask, form, out),
-            Some(ns::MUC_REGISTER) => self.decide_on_member(ask, form, out),
+            Some(ns::MUC_REQUEST) => self.ask_for_voice(input, form, out),
+            Some(ns::MUC_REGISTER) => self.decide_on_member(input, form, out),
             _ => Err(refuse(StanzaCondition::BadRequest)),
         }
     }
@@ -197,11 +197,11 @@ impl Room {
     /// §7.13, §8.6: sends every moderator the form for approving a voice request.
     fn ask_for_voice(
         &self,
-        ask: &Incoming,
+        input: &Incoming,
         form: &Form,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        let requester = self.speaker(ask)?;
+        let requester = self.speaker(input)?;
         if form.value(ROLE) != Some(Role::Participant.as_str()) {
             return Err(refuse(StanzaCondition::BadRequest));
         }
@@ -209,7 +209,7 @@ impl Room {
             return Ok(());
         }
         let field = |var, kind, label, value: &str| Field::new(var, kind).label(label).value(value);
-        let (role, jid) = (Role::Participant.as_str(), ask.from.full.as_str());
+        let (role, jid) = (Role::Participant.as_str(), input.from.full.as_str());
         let form = Form::typed(FormKind::Form, ns::MUC_REQUEST)
             .title("Request for permission to speak")
             .with(field(ROLE, FieldKind::ListSingle, "Requested role", role))
@@ -235,11 +235,11 @@ impl Room {
 
     fn decide_on_voice(
         &mut self,
-        ask: &Incoming,
+        input: &Incoming,
         form: &Form,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        if self.speaker(ask)?.role != Role::Moderator {
+        if self.speaker(input)?.role != Role::Moderator {
             return Err(refuse(StanzaCondition::Forbidden));
         }
         let key = form.value(ROOM_NICK).and_then(nick::key);
@@ -254,10 +254,10 @@ impl Room {
                     role: Role::Participant,
                     reason: None,
                 }],
-                by: Some(ask.clone()),
+                by: Some(input.clone()),
                 ..RankChanges::default()
             };
-            self.apply_ranks(ranks, 321, out);
+            self.apply_ranks(ranks, NO_LONGER_MEMBER, out);
         }
         Ok(())
     }
@@ -265,11 +265,11 @@ impl Room {
     /// §9.9: approves or discards a membership request.
     fn decide_on_member(
         &self,
-        ask: &Incoming,
+        input: &Incoming,
         form: &Form,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        if self.affiliations.of(&ask.from.bare) < Affiliation::Admin {
+        if self.affiliations.of(&input.from.bare) < Affiliation::Admin {
             return Err(refuse(StanzaCondition::Forbidden));
         }
         let key = form.value(NICK).and_then(nick::key);
@@ -300,11 +300,11 @@ impl Room {
         let new = entry.stored(jid);
         let account = BareJid::parse(jid).ok();
         let notification =
-            account.and_then(|account| self.affiliation_notice(&account, entry.affiliation, ask));
+            account.and_then(|account| self.affiliation_notice(&account, entry.affiliation, input));
         let then = notification.map(|notification| Effect::Post(Box::new(notification)));
         let ranks = RankChanges {
             affiliations: vec![new.clone()],
-            by: Some(ask.clone()),
+            by: Some(input.clone()),
             then: then.into_iter().collect(),
             ..RankChanges::default()
         };

@@ -81,8 +81,8 @@ pub struct Frame {
     pub forms: Forms,
     /// Its archive position, or 0 if it is not archived.
     pub position: i64,
-    /// For a presence, the number of the broadcast that first announced its occupant ([`Occupant::since`]); otherwise 0.
-    pub since: u64,
+    /// For a presence, the number of the broadcast that first announced its occupant ([`Occupant::joined_step`]); otherwise 0.
+    pub joined_step: u64,
     /// The keys of the sessions that do not get it.
     pub except: SmallVec<[u64; 2]>,
 }
@@ -141,14 +141,14 @@ pub struct Effects(pub Vec<Effect>);
 
 impl Effects {
     /// Answers an IQ with a result.
-    pub fn result(&mut self, ask: &Incoming, payload: Option<Element>) {
-        let result = iq_result(&ask.stanza, payload);
-        self.0.push(Effect::Answer(ask.from.clone(), result));
+    pub fn result(&mut self, input: &Incoming, payload: Option<Element>) {
+        let result = iq_result(&input.stanza, payload);
+        self.0.push(Effect::Answer(input.from.clone(), result));
     }
 
     /// Answers a stanza of any kind with an error.
-    pub fn refuse(&mut self, ask: &Incoming, error: &StanzaError) {
-        let Some(mut reply) = error_reply(&ask.stanza, error) else {
+    pub fn refuse(&mut self, input: &Incoming, error: &StanzaError) {
+        let Some(mut reply) = error_reply(&input.stanza, error) else {
             return;
         };
         if reply.kind() == Kind::Presence {
@@ -156,7 +156,7 @@ impl Effects {
             let x = Fragment::new(&Element::new("x", ns::MUC));
             reply = reply.rewrite().append(&x).build();
         }
-        self.0.push(Effect::Answer(ask.from.clone(), reply));
+        self.0.push(Effect::Answer(input.from.clone(), reply));
     }
 
     pub fn send(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
@@ -169,7 +169,7 @@ impl Effects {
         self.0.push(Effect::Broadcast(Frame {
             forms,
             position: 0,
-            since: except.since,
+            joined_step: except.joined_step,
             except: own.collect(),
         }));
     }
@@ -187,7 +187,7 @@ impl Effects {
                 without_jid: stanza,
             },
             position,
-            since: 0,
+            joined_step: 0,
             except: SmallVec::new(),
         }));
     }
@@ -271,7 +271,7 @@ pub struct Room {
     /// False if the rights of the subscribers' sessions must be checked before the next event.
     pub(crate) followers_checked: bool,
     pub(crate) limiter: RateLimiter,
-    pub(crate) bounds: HostLimits,
+    pub(crate) limits: HostLimits,
     pub(crate) ids: Arc<Ids>,
 }
 
@@ -282,7 +282,7 @@ impl Room {
         record: &RoomRecord,
         affiliations: &[RoomAffiliation],
         last: Position,
-        bounds: HostLimits,
+        limits: HostLimits,
         ids: Arc<Ids>,
     ) -> Room {
         let settings = &record.settings;
@@ -311,7 +311,7 @@ impl Room {
             policies_checked: None,
             followers_checked: false,
             limiter: RateLimiter::default(),
-            bounds,
+            limits,
             ids,
         }
     }
@@ -321,28 +321,28 @@ impl Room {
         let mut out = Effects::default();
         let clients = self.occupants.clients_len();
         match event {
-            Event::Received(ask, own) => {
-                let (account, changes) = (&ask.from.bare, self.changes(&ask));
-                let max = self.bounds.changes;
+            Event::Received(input, own) => {
+                let (account, changes) = (&input.from.bare, self.changes(&input));
+                let max = self.limits.changes;
                 let within_limit = match changes {
                     0 => Ok(()),
                     changes => self.limiter.count(account, changes, max, now),
                 };
-                let done = within_limit.and_then(|()| match ask.stanza.kind() {
-                    Kind::Presence => self.presence(&ask, now, &mut out),
-                    _ if self.is_locked(&ask) => {
+                let result = within_limit.and_then(|()| match input.stanza.kind() {
+                    Kind::Presence => self.presence(&input, now, &mut out),
+                    _ if self.is_locked(&input) => {
                         Err(StanzaError::new(StanzaCondition::ItemNotFound))
                     }
-                    Kind::Message => self.message(&ask, own, now, &mut out),
-                    Kind::Iq => self.iq(&ask, now, &mut out),
+                    Kind::Message => self.message(&input, own, now, &mut out),
+                    Kind::Iq => self.iq(&input, now, &mut out),
                 });
-                if let Err(error) = done {
-                    out.refuse(&ask, &error.by(self.jid.to_jid()));
+                if let Err(error) = result {
+                    out.refuse(&input, &error.by(self.jid.to_jid()));
                 }
             }
-            Event::Stored(update) => self.stored(*update, &mut out),
+            Event::Stored(update) => self.apply_update(*update, &mut out),
             Event::Committed(stanza, position) => self.committed(&stanza, position, now, &mut out),
-            Event::Lost(handle) => self.lost(&handle, &mut out),
+            Event::Lost(handle) => self.remove_unreachable(&handle, &mut out),
             Event::AccountGone(account) => self.account_gone(&account, &mut out),
             Event::Banned(hashes, list) => self.remove_banned(&hashes, &list, &mut out),
             Event::Ordered(RoomOrder::Set(change)) => self.apply_operator_change(&change, &mut out),
@@ -354,9 +354,9 @@ impl Room {
                 };
                 self.destroy(None, Some(gone), destroy, &mut out);
             }
-            Event::Posted(ask) => {
-                if let Err(error) = self.posted(&ask, now, &mut out) {
-                    out.refuse(&ask, &error);
+            Event::Posted(input) => {
+                if let Err(error) = self.operator_message(&input, now, &mut out) {
+                    out.refuse(&input, &error);
                 }
             }
             Event::Inspect(read) => read(self),
@@ -372,7 +372,7 @@ impl Room {
             self.occupants.clear_cached_presences();
             self.limiter.forget_messages();
             // A checkpoint: after a failover, the notes since the last checkpoint but one are sent again.
-            self.notes.mark();
+            self.notes.checkpoint();
         }
         out
     }
@@ -385,26 +385,26 @@ impl Room {
             let id = stanza_id::fragment(self.jid.as_str(), &id);
             stanza = stanza.rewrite().append(&id).build();
         }
-        let is_kept = hints::is_kept(&stanza);
-        if is_kept {
+        let to_archive = hints::is_kept(&stanza);
+        if to_archive {
             let max = self.history_max();
             self.history.push(&stanza, &self.jid, now, max);
         }
         out.reflect(stanza.clone(), position);
-        if is_kept {
+        if to_archive {
             out.0.push(Effect::Report(stanza, position, now));
         }
     }
 
     /// Whether the archive can be queried: the owner has enabled it, and the host allows it.
     pub(crate) fn is_archived(&self) -> bool {
-        self.config.archived && self.bounds.archives
+        self.config.archived && self.limits.archives
     }
 
     /// Maximum number of history messages sent on joining.
     pub fn history_max(&self) -> usize {
         let max = self.config.history_max.unwrap_or(u32::MAX);
-        max.min(self.bounds.history) as usize
+        max.min(self.limits.history) as usize
     }
 
     /// Prepares an archived message for late delivery, with its stanza-id and delay. Returns `None` if it cannot be parsed.
@@ -419,7 +419,7 @@ impl Room {
     }
 
     /// Restores an archived message to the history.
-    pub fn remember(&mut self, row: &ArchivedRow) {
+    pub fn restore_to_history(&mut self, row: &ArchivedRow) {
         let max = self.history_max();
         if let Some(stanza) = self.for_late_delivery(row) {
             self.history.push(&stanza, &self.jid, row.at, max);
@@ -440,14 +440,14 @@ impl Room {
     }
 
     /// §17.2, rule 3: until a room is configured, it does not exist for anyone but its owners.
-    fn is_locked(&self, ask: &Incoming) -> bool {
-        !self.config.is_open && self.affiliations.of(&ask.from.bare) != Affiliation::Owner
+    fn is_locked(&self, input: &Incoming) -> bool {
+        !self.config.is_open && self.affiliations.of(&input.from.bare) != Affiliation::Owner
     }
 
     /// §7.2.9: checks that the room has space for one more occupant.
     pub(crate) fn check_capacity(&self, affiliation: Affiliation) -> Result<(), StanzaError> {
         let max = self.config.occupants_max.unwrap_or(u32::MAX);
-        let mut max = max.min(self.bounds.occupants) as usize;
+        let mut max = max.min(self.limits.occupants) as usize;
         if affiliation >= Affiliation::Admin {
             max += EXTRA_PLACES_FOR_ADMINS;
         }

@@ -187,14 +187,14 @@ impl Rooms {
     ) -> Result<oneshot::Receiver<Stored>, Box<Message>> {
         let (done, answer) = oneshot::channel();
         let room = message.to.bare();
-        let ask = Incoming {
+        let input = Incoming {
             from: from.clone(),
             stanza: message.stanza.clone(),
         };
         let message = Some(Box::new(message));
         let work = match failed {
-            Some(failed) => Work::MaybeResent(ask, message, failed),
-            None => Work::Event(Event::Received(ask, message)),
+            Some(failed) => Work::MaybeResent(input, message, failed),
+            None => Work::Event(Event::Received(input, message)),
         };
         let job = Job {
             work,
@@ -241,11 +241,11 @@ impl Rooms {
         let Some(room) = stanza.to().map(Jid::bare) else {
             return;
         };
-        let ask = Incoming {
+        let input = Incoming {
             from: from.clone(),
             stanza,
         };
-        let work = Work::Event(Event::Received(ask, None));
+        let work = Work::Event(Event::Received(input, None));
         self.0.enqueue(&room, Job { work, done }).await;
     }
 
@@ -375,13 +375,13 @@ impl Shared {
             }
         }
         // The room has closed since the stanza was routed. Its sender would wait forever for the answer to a request or a join.
-        if let Work::Event(Event::Received(ask, _)) = &job.work
-            && (ask.stanza.kind() == Kind::Iq || ask.stanza.has("x", ns::MUC))
+        if let Work::Event(Event::Received(input, _)) = &job.work
+            && (input.stanza.kind() == Kind::Iq || input.stanza.has("x", ns::MUC))
         {
             let error = StanzaError::new(StanzaCondition::ResourceConstraint)
                 .kind(ErrorType::Wait)
                 .text("the room is moving or restarting; try again");
-            self.answer(ask, Err(error));
+            self.answer(input, Err(error));
         }
     }
 
@@ -396,13 +396,13 @@ impl Shared {
         is_unused
     }
 
-    /// Calls `ask` with the settings of the host that owns this service. Returns the default if there is no such host.
-    pub(crate) fn with_host<T: Default>(&self, service: &str, ask: impl FnOnce(&Host) -> T) -> T {
+    /// Calls `read` with the settings of the host that owns this service. Returns the default if there is no such host.
+    pub(crate) fn with_host<T: Default>(&self, service: &str, read: impl FnOnce(&Host) -> T) -> T {
         let config = self.config.borrow();
-        Component::of(&config, service).map_or_else(T::default, |(_, host)| ask(host))
+        Component::of(&config, service).map_or_else(T::default, |(_, host)| read(host))
     }
 
-    pub(crate) fn bounds(&self, service: &str) -> HostLimits {
+    pub(crate) fn limits(&self, service: &str) -> HostLimits {
         self.with_host(service, |host| HostLimits {
             occupants: host.rooms.occupants,
             history: host.rooms.history,
@@ -441,12 +441,12 @@ impl Shared {
     }
 
     /// §17.4: answers a request to an occupant from its account (for example for the vCard) instead of from its client.
-    pub(crate) async fn ask_account(&self, ask: &Incoming, account: BareJid, from: Jid) {
-        let payload = ask.stanza.children().next().map(|child| child.element());
+    pub(crate) async fn ask_account(&self, input: &Incoming, account: BareJid, from: Jid) {
+        let payload = input.stanza.children().next().map(|child| child.element());
         let (Some(payload), Some(routes)) = (payload, self.routes()) else {
             return;
         };
-        let stanza = ask.stanza.addressed(&from, &account.to_jid());
+        let stanza = input.stanza.addressed(&from, &account.to_jid());
         if self.remote_domains.has(&account.to_jid()) {
             let answer = self
                 .remote_domains
@@ -454,12 +454,12 @@ impl Shared {
                 .await;
             // Only the condition is kept, because the rest of an error could reveal the real JID.
             let condition_only = |error: StanzaError| StanzaError::new(error.condition);
-            return self.answer(ask, answer.map_err(condition_only));
+            return self.answer(input, answer.map_err(condition_only));
         }
         let request = Request {
             stanza,
             payload,
-            set: request_kind(&ask.stanza).unwrap_or_default(),
+            set: request_kind(&input.stanza).unwrap_or_default(),
             from,
             to: account,
             session: None,
@@ -468,20 +468,20 @@ impl Shared {
         };
         let afterwards = request.afterwards.clone();
         let answer = routes.answer(Target::Account, request).await;
-        self.answer(ask, answer);
+        self.answer(input, answer);
         afterwards.run().await;
     }
 
     /// XEP-0313: answers a query to a room's archive.
     pub(crate) async fn read_archive(
         &self,
-        ask: &Incoming,
+        input: &Incoming,
         room: AccountId,
         senders: Senders,
         hidden_up_to: Option<Position>,
     ) {
-        let payload = ask.stanza.children().next().map(|child| child.element());
-        let (Some(payload), Some(jid)) = (payload, ask.stanza.to().map(Jid::bare)) else {
+        let payload = input.stanza.children().next().map(|child| child.element());
+        let (Some(payload), Some(jid)) = (payload, input.stanza.to().map(Jid::bare)) else {
             return;
         };
         let config = self.config.borrow().clone();
@@ -493,25 +493,25 @@ impl Shared {
             host,
             owner: room,
             archive: &jid,
-            by: &ask.from,
+            by: &input.from,
             senders: Some(senders),
             hidden_up_to,
         };
-        let set = request_kind(&ask.stanza).unwrap_or_default();
+        let set = request_kind(&input.stanza).unwrap_or_default();
         let answer = self.archives.answer(&asked, &payload, set).await;
-        self.answer(ask, answer);
+        self.answer(input, answer);
     }
 
-    fn answer(&self, ask: &Incoming, answer: Answer) {
+    fn answer(&self, input: &Incoming, answer: Answer) {
         let reply = match answer {
-            Ok(payload) => Some(iq_result(&ask.stanza, payload)),
+            Ok(payload) => Some(iq_result(&input.stanza, payload)),
             Err(error) => {
                 self.metrics.stanza_error(&error);
-                error_reply(&ask.stanza, &error)
+                error_reply(&input.stanza, &error)
             }
         };
         if let Some(reply) = reply {
-            delivery::answer(&ask.from, reply);
+            delivery::answer(&input.from, reply);
         }
     }
 

@@ -46,13 +46,13 @@ impl Room {
     /// §6: refuses a message that comes too soon after the account's last one. Admins and owners are exempt.
     pub(crate) fn check_slow_mode(
         &mut self,
-        ask: &Incoming,
+        input: &Incoming,
         now: Timestamp,
     ) -> Result<(), StanzaError> {
         let seconds = self.config.slow_mode_seconds;
-        let account = &ask.from.bare;
+        let account = &input.from.bare;
         let is_limited = seconds > 0
-            && ask.stanza.has("body", ns::CLIENT)
+            && input.stanza.has("body", ns::CLIENT)
             && self.affiliations.of(account) < Affiliation::Admin;
         if !is_limited || self.history.slow_mode.allows(account, seconds, now) {
             return Ok(());

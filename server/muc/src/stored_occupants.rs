@@ -80,7 +80,7 @@ impl Task {
 
     /// Schedules a write of the occupant list.
     pub(crate) fn schedule_store(&mut self) {
-        if !self.storing.is_done() {
+        if !self.store_schedule.is_done() {
             return;
         }
         let clients = self
@@ -88,7 +88,7 @@ impl Task {
             .map_or(0, |room| room.occupants().clients_len() as u32);
         let delay = sleep(STORE_DELAY_MAX.min(STORE_DELAY + STORE_DELAY_PER_CLIENT * clients));
         let turn = self.shared.turns.storing.turn();
-        self.storing = StoreSchedule::Later(Box::pin(async move {
+        self.store_schedule = StoreSchedule::Later(Box::pin(async move {
             delay.await;
             turn.await
         }));
@@ -100,7 +100,7 @@ impl Task {
             return;
         }
         if at_once {
-            self.storing = StoreSchedule::Now;
+            self.store_schedule = StoreSchedule::Now;
         } else {
             self.schedule_store();
         }
@@ -109,13 +109,14 @@ impl Task {
     /// Stores the occupant list. Federated users are stored without presence, so that loading the room removes them: after a
     /// crash, it is unknown what they have received.
     pub(crate) async fn store_occupants(&mut self) {
-        self.storing = StoreSchedule::Done;
+        self.store_schedule = StoreSchedule::Done;
         let RoomState::Room(room) = &self.state else {
             return;
         };
         let clients = room.occupants().clients().map(|(_, client)| &client.handle);
         let mut to_store = Vec::new();
-        for (mut entry, client) in StoredOccupants::clients(room, room.now()).zip(clients) {
+        for (mut entry, client) in StoredOccupants::clients(room, room.live_position()).zip(clients)
+        {
             if self.is_federated(client) {
                 entry.presence = Bytes::new();
             }
@@ -184,7 +185,7 @@ impl Task {
             return;
         }
         // This stops further broadcasts to it, and prevents a second removal.
-        room.set_delivery_state(client.key, DeliveryState::Behind(room.now()));
+        room.set_delivery_state(client.key, DeliveryState::Behind(room.live_position()));
         let (shared, jid, client) = (self.shared.clone(), self.jid.clone(), client.clone());
         tasks::spawn(async move {
             let has_space = shared

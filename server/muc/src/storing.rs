@@ -33,12 +33,12 @@ impl Task {
         &mut self,
         stanza: Stanza,
         from: Jid,
-        is_kept: bool,
+        to_archive: bool,
         mut redaction: Redaction,
         done: Option<oneshot::Sender<Stored>>,
     ) {
-        // `is_kept` means that the message is stored in the archive. `wakes` lists the devices that get a push notification.
-        let wakes = if is_kept {
+        // The devices that get a push notification.
+        let wakes = if to_archive {
             self.wakes(&stanza).await
         } else {
             Vec::new()
@@ -52,12 +52,12 @@ impl Task {
             archived: true,
             debt: false,
         };
-        let full_text = self.shared.config.borrow().archive.full_text && is_kept;
+        let full_text = self.shared.config.borrow().archive.full_text && to_archive;
         let hooks = &self.shared.sessions.hooks;
         let message = Message {
             wakes,
-            events: hooks.room_message(&self.jid, &from, &stanza, is_kept),
-            rows: is_kept.then_some(row).into_iter().collect(),
+            events: hooks.room_message(&self.jid, &from, &stanza, to_archive),
+            rows: to_archive.then_some(row).into_iter().collect(),
             text: full_text.then(|| hints::readable_text(&stanza)).flatten(),
             tombstones: std::mem::take(&mut redaction.tombstones),
             ..Message::new(stanza.clone(), from, self.jid.to_jid())

@@ -186,7 +186,7 @@ fn nick_conflict(nick: &str) -> StanzaError {
 impl Room {
     /// An account's subscription, if the host allows subscriptions.
     pub(crate) fn subscription(&self, account: &str) -> Option<RoomSubscription> {
-        if !self.bounds.subscriptions {
+        if !self.limits.subscriptions {
             return None;
         }
         self.affiliations.get(account)?.subscription
@@ -206,16 +206,16 @@ impl Room {
     }
 
     /// Whether a request is from an occupant or a subscriber.
-    pub(crate) fn is_inside(&self, ask: &Incoming) -> bool {
-        self.occupants.key_of(ask.from.key).is_some()
-            || self.active_subscription(&ask.from.bare).is_some()
+    pub(crate) fn is_inside(&self, input: &Incoming) -> bool {
+        self.occupants.key_of(input.from.key).is_some()
+            || self.active_subscription(&input.from.bare).is_some()
     }
 
     /// Like [`Room::speaker`], but a subscriber counts as an occupant without clients.
-    pub(crate) fn participant(&self, ask: &Incoming) -> Result<Cow<'_, Occupant>, StanzaError> {
-        let occupant = self.speaker(ask).map(Cow::Borrowed);
+    pub(crate) fn participant(&self, input: &Incoming) -> Result<Cow<'_, Occupant>, StanzaError> {
+        let occupant = self.speaker(input).map(Cow::Borrowed);
         occupant.or_else(|error| {
-            self.as_occupant(&ask.from.bare)
+            self.as_occupant(&input.from.bare)
                 .map(Cow::Owned)
                 .ok_or(error)
         })
@@ -234,10 +234,10 @@ impl Room {
             role: joined.map_or(role::initial(affiliation, &self.config), |one| one.role),
             id: self.occupant_id(account),
             clients: SmallVec::new(),
-            usual: OnceLock::new(),
+            cached_presence: OnceLock::new(),
             shows_jid: self.config.shows_jids,
-            since: 0,
-            changed: 0,
+            joined_step: 0,
+            presence_step: 0,
         })
     }
 
@@ -250,10 +250,10 @@ impl Room {
     }
 
     /// The events and reports for subscribers about a change that is about to be applied.
-    pub(crate) fn subscription_news(&mut self, ranks: &RankChanges) -> Vec<Effect> {
-        let (mut news, mut changed) = (Vec::new(), Vec::new());
-        if !self.bounds.subscriptions {
-            return news;
+    pub(crate) fn subscription_effects(&mut self, ranks: &RankChanges) -> Vec<Effect> {
+        let (mut effects, mut changed) = (Vec::new(), Vec::new());
+        if !self.limits.subscriptions {
+            return effects;
         }
         self.followers_checked = false;
         for row in &ranks.affiliations {
@@ -262,7 +262,7 @@ impl Room {
             if old.affiliation != new.affiliation && row.jid != self.jid.as_str() {
                 let message = self.affiliation_message(&row.jid, new.affiliation);
                 let event = sub::wrap(&self.jid, Node::Affiliations, &random_id(), &message);
-                news.push(Effect::Publish(Box::new(Publication {
+                effects.push(Effect::Publish(Box::new(Publication {
                     without_jid: None,
                     ..Publication::new(Node::Affiliations, event)
                 })));
@@ -276,13 +276,13 @@ impl Room {
                 let event = |jid: Option<&str>| {
                     subscriber_event(&self.jid, is_subscribed, jid, nick.as_deref())
                 };
-                news.push(Effect::Publish(Box::new(Publication {
+                effects.push(Effect::Publish(Box::new(Publication {
                     without_jid: Some(event(None)),
                     ..Publication::new(Node::Subscribers, event(Some(&row.jid)))
                 })));
             }
         }
-        news.extend(report_to(changed.into_iter()));
-        news
+        effects.extend(report_to(changed.into_iter()));
+        effects
     }
 }

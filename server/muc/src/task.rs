@@ -129,32 +129,32 @@ pub struct Task {
     pub(crate) state: RoomState,
     pub(crate) committing: VecDeque<Committing>,
     /// A job that must wait until all pending messages have been committed and sent.
-    pub(crate) held: Option<Job>,
+    pub(crate) deferred_job: Option<Job>,
     /// The accounts that have been assigned the nicknames of the presences that are being handled.
     pub(crate) nick_holders: HashMap<String, Vec<BareJid>>,
     /// Tracks whether the current configuration has been applied.
     config: ConfigWatch,
     /// Wakes the task when the configuration changes.
-    reloads: ConfigWatch,
+    config_changes: ConfigWatch,
     /// Messages committed since the last trim, which deletes old rows of a room whose archive is disabled.
     pub(crate) since_trim: u32,
     last_message_at: Instant,
     /// The queue for messages to accounts, created on first use.
     pub(crate) notifier: Option<mpsc::UnboundedSender<Post>>,
     /// The host's group chat service has been disabled.
-    is_off: bool,
+    is_disabled: bool,
     /// During a broadcast, the position before it. After a panic, the occupants continue from there.
     pub(crate) broadcast_start: Option<ReadPosition>,
     /// Recent messages of clients that may resend them, for duplicate detection.
-    pub(crate) earlier: HashMap<SenderKey, Vec<ArchivedDigests>>,
+    pub(crate) recent_messages: HashMap<SenderKey, Vec<ArchivedDigests>>,
     /// When the occupant list must be stored next.
-    pub(crate) storing: StoreSchedule,
+    pub(crate) store_schedule: StoreSchedule,
     /// The granted roles that were last stored with the occupant list.
     pub(crate) stored_roles: Vec<RoomOccupant>,
     /// The occupants' sessions, kept from when the room's state is discarded until it is reloaded.
     pub(crate) sessions_to_readmit: HashMap<Jid, Arc<SessionHandle>>,
     /// When the last timer for absent occupants was started.
-    pub(crate) awaits_absent: Option<Instant>,
+    pub(crate) absent_timer_started_at: Option<Instant>,
     pub(crate) loaded_at: Instant,
     /// The sessions of subscribers. They stay when the room's state is discarded.
     pub(crate) followers: Followers,
@@ -167,24 +167,24 @@ impl Task {
     pub fn new(shared: Arc<Shared>, jid: BareJid, jobs: mpsc::Receiver<Job>) -> Task {
         Task {
             config: shared.config.clone(),
-            reloads: shared.config.clone(),
+            config_changes: shared.config.clone(),
             shared,
             jid,
             jobs,
             state: RoomState::Unloaded(None),
             committing: VecDeque::new(),
-            held: None,
+            deferred_job: None,
             nick_holders: HashMap::new(),
             since_trim: 0,
             last_message_at: Instant::now(),
             notifier: None,
-            is_off: false,
+            is_disabled: false,
             broadcast_start: None,
-            earlier: HashMap::new(),
-            storing: StoreSchedule::Done,
+            recent_messages: HashMap::new(),
+            store_schedule: StoreSchedule::Done,
             stored_roles: Vec::new(),
             sessions_to_readmit: HashMap::new(),
-            awaits_absent: None,
+            absent_timer_started_at: None,
             loaded_at: Instant::now(),
             followers: Followers::default(),
             listed_occupants: Arc::default(),
@@ -213,21 +213,21 @@ impl Task {
     }
 
     async fn step(&mut self) -> Step {
-        match self.next().await {
+        match self.wait_for_work().await {
             WakeReason::Job(Job {
                 work: Work::Close,
                 done,
             }) => return Step::Close(done),
-            WakeReason::Job(job) if self.is_loaded_in_turn(&job) => {
+            WakeReason::Job(job) if self.must_wait_to_load(&job) => {
                 Box::pin(self.load_in_turn(job)).await
             }
             WakeReason::Job(job) if self.committing.is_empty() && job.presence().is_some() => {
-                Box::pin(self.work_on_presences(job)).await
+                Box::pin(self.handle_presences(job)).await
             }
             WakeReason::Job(job) if self.committing.is_empty() || self.may_overlap(&job.work) => {
-                self.work(job).await;
+                self.handle_job(job).await;
             }
-            WakeReason::Job(job) => self.held = Some(job),
+            WakeReason::Job(job) => self.deferred_job = Some(job),
             WakeReason::Committed(answer) => self.committed(answer).await,
             WakeReason::StoreOccupants(_turn) => self.store_occupants().await,
             WakeReason::Idle if self.on_idle().await => return Step::Unload,
@@ -241,22 +241,24 @@ impl Task {
     /// changes and retractions. A possible duplicate must wait until its sender's earlier messages have been read, because the
     /// original may be among the pending ones. A page for a client that is behind never waits: see [`Task::send_missed_page`].
     fn may_overlap(&self, work: &Work) -> bool {
-        let ask = match work {
-            Work::Event(Event::Received(ask, _)) => ask,
-            Work::MaybeResent(ask, _, failed)
-                if self.earlier.contains_key(&sender_key(ask, failed)) =>
+        let input = match work {
+            Work::Event(Event::Received(input, _)) => input,
+            Work::MaybeResent(input, _, lineage)
+                if self
+                    .recent_messages
+                    .contains_key(&sender_key(input, lineage)) =>
             {
-                ask
+                input
             }
             Work::Read(..) | Work::Follower(_) => return true,
             // A bare address comes from a follower, which does not change the occupants.
             Work::Rejoin(_, address, _) => return address.is_bare(),
             _ => return false,
         };
-        ask.stanza.kind() == Kind::Message
-            && ask.stanza.message_type() == MessageType::Groupchat
-            && ask.stanza.has("body", ns::CLIENT)
-            && !ask.stanza.has("retract", ns::RETRACTION)
+        input.stanza.kind() == Kind::Message
+            && input.stanza.message_type() == MessageType::Groupchat
+            && input.stanza.has("body", ns::CLIENT)
+            && !input.stanza.has("retract", ns::RETRACTION)
     }
 
     pub(crate) fn room(&mut self) -> Option<&mut Room> {
@@ -266,47 +268,47 @@ impl Task {
         }
     }
 
-    async fn next(&mut self) -> WakeReason {
+    async fn wait_for_work(&mut self) -> WakeReason {
         if self.committing.is_empty()
-            && let Some(job) = self.held.take()
+            && let Some(job) = self.deferred_job.take()
         {
             return WakeReason::Job(job);
         }
-        let may_take = self.held.is_none() && self.committing.len() < COMMITTING_MAX;
-        let is_waiting = !self.committing.is_empty();
+        let may_take = self.deferred_job.is_none() && self.committing.len() < COMMITTING_MAX;
+        let is_committing = !self.committing.is_empty();
         let pause = match self.state {
             RoomState::Unloaded(Some(_)) => RELOAD_INTERVAL,
             _ => IDLE_INTERVAL,
         };
-        let first = self.committing.front_mut();
+        let oldest = self.committing.front_mut();
         let committed = async move {
-            match first {
-                Some(first) => Pin::new(&mut first.answer).await,
+            match oldest {
+                Some(oldest) => Pin::new(&mut oldest.answer).await,
                 None => std::future::pending().await,
             }
         };
         tokio::select! {
             biased;
-            turn = self.storing.due() => WakeReason::StoreOccupants(turn),
+            turn = self.store_schedule.due() => WakeReason::StoreOccupants(turn),
             answer = committed => WakeReason::Committed(answer),
             job = self.jobs.recv(), if may_take => job.map_or(WakeReason::Close, WakeReason::Job),
-            () = self.shared.closing.cancelled(), if !is_waiting => WakeReason::Close,
-            () = tokio::time::sleep(pause), if !is_waiting => WakeReason::Idle,
-            Ok(()) = self.reloads.changed(), if !is_waiting => WakeReason::Idle,
+            () = self.shared.closing.cancelled(), if !is_committing => WakeReason::Close,
+            () = tokio::time::sleep(pause), if !is_committing => WakeReason::Idle,
+            Ok(()) = self.config_changes.changed(), if !is_committing => WakeReason::Idle,
         }
     }
 
     /// Handles the archive writer's answer for the oldest pending message.
     pub(crate) async fn committed(&mut self, answer: Result<Stored, oneshot::error::RecvError>) {
-        let Some(next) = self.committing.pop_front() else {
+        let Some(oldest) = self.committing.pop_front() else {
             return;
         };
-        self.settle(&next, matches!(answer, Ok(Ok(_))));
-        let Committing { stanza, done, .. } = next;
+        self.after_commit(&oldest, matches!(answer, Ok(Ok(_))));
+        let Committing { stanza, done, .. } = oldest;
         match answer {
             Ok(Ok(position)) => {
                 let work = Work::Event(Event::Committed(stanza, position));
-                self.work(Job { work, done }).await;
+                self.handle_job(Job { work, done }).await;
                 self.since_trim += 1;
                 self.last_message_at = Instant::now();
                 self.trim(TRIM_AFTER).await;
@@ -321,34 +323,36 @@ impl Task {
     }
 
     /// Handles one job, after loading the room if necessary.
-    pub(crate) async fn work(&mut self, Job { work, done }: Job) {
+    pub(crate) async fn handle_job(&mut self, Job { work, done }: Job) {
         if matches!(self.state, RoomState::Unloaded(_)) {
             let leaver = match &work {
-                Work::Event(Event::Received(ask, _)) if delivery::is_farewell(&ask.stanza) => {
-                    Some(ask.from.key)
+                Work::Event(Event::Received(input, _)) if delivery::is_farewell(&input.stanza) => {
+                    Some(input.from.key)
                 }
                 _ => None,
             };
             match self.load(leaver).await {
-                Ok(news) => self.carry_out_all(news, &mut None).await,
+                Ok(effects) => self.carry_out_all(effects, &mut None).await,
                 Err(error) => return self.refuse_waiting(vec![Job { work, done }], &error).await,
             }
         }
-        let news = self.reconfigure();
-        self.carry_out_all(news, &mut None).await;
+        let effects = self.reconfigure();
+        self.carry_out_all(effects, &mut None).await;
         let is_chat = self.may_overlap(&work) || matches!(work, Work::Event(Event::Committed(..)));
         if let Some(refusal) = self.refuse_banned(&work) {
             return self.carry_out(refusal, done).await;
         }
         let event = match work {
             Work::Event(event) => event,
-            Work::MaybeResent(ask, own, failed) => match self.find_original(&ask, &failed).await {
-                Ok(None) => Event::Received(ask, own),
-                known => {
-                    let out = self.answer_duplicate(&ask, known).await;
-                    return self.carry_out(out, done).await;
+            Work::MaybeResent(input, own, lineage) => {
+                match self.find_original(&input, &lineage).await {
+                    Ok(None) => Event::Received(input, own),
+                    original => {
+                        let out = self.answer_duplicate(&input, original).await;
+                        return self.carry_out(out, done).await;
+                    }
                 }
-            },
+            }
             Work::RetractPage(order) => {
                 Box::pin(self.retract_page(*order)).await;
                 return self.carry_out(Effects::default(), done).await;
@@ -377,23 +381,23 @@ impl Task {
             return self.carry_out(refusal, done).await;
         }
         let client = match &event {
-            Event::Received(ask, _) if ask.stanza.kind() == Kind::Presence => {
-                if ask.stanza.has("x", ns::MUC) {
-                    delivery::note_blocks(&self.shared.cache, &ask.from).await;
+            Event::Received(input, _) if input.stanza.kind() == Kind::Presence => {
+                if input.stanza.has("x", ns::MUC) {
+                    delivery::note_blocks(&self.shared.cache, &input.from).await;
                 }
-                Some(ask.from.clone())
+                Some(input.from.clone())
             }
             _ => None,
         };
         let out = match &self.state {
             // The event was already queued when the service was disabled.
-            _ if self.is_off => refused(&event),
+            _ if self.is_disabled => refuse_while_disabled(&event),
             RoomState::Room(_) => self.apply(event),
             RoomState::Nothing(_) | RoomState::Unloaded(_) => self.without_room(event).await,
         };
         // A session on another cluster member records the join before the client sees it confirmed. It can then rejoin,
         // whichever of the two servers fails.
-        if let Some(client) = client.as_ref().filter(|one| one.mailbox.home().is_some()) {
+        if let Some(client) = client.as_ref().filter(|c| c.mailbox.home().is_some()) {
             self.update_seat(client);
         }
         self.carry_out(out, done).await;
@@ -425,19 +429,20 @@ impl Task {
             jobs.extend(self.jobs.try_recv().ok());
         }
         // A request to close is not refused, but handled next.
-        self.held = (jobs.pop_if(|last| matches!(last.work, Work::Close))).or(self.held.take());
+        self.deferred_job =
+            (jobs.pop_if(|last| matches!(last.work, Work::Close))).or(self.deferred_job.take());
         for Job { work, done } in jobs {
             let mut out = Effects::default();
             match work {
-                Work::Event(Event::Received(ask, _)) if delivery::is_farewell(&ask.stanza) => {
-                    self.note_departure(&ask.from);
+                Work::Event(Event::Received(input, _)) if delivery::is_farewell(&input.stanza) => {
+                    self.note_departure(&input.from);
                 }
                 Work::Event(Event::Lost(client)) => self.note_departure(&client),
-                Work::Event(Event::Received(ask, _) | Event::Posted(ask)) => {
-                    out.refuse(&ask, &error)
+                Work::Event(Event::Received(input, _) | Event::Posted(input)) => {
+                    out.refuse(&input, &error)
                 }
                 // Its first transmission may be in the archive.
-                Work::MaybeResent(ask, ..) => out.refuse(&ask, &unconfirmed()),
+                Work::MaybeResent(input, ..) => out.refuse(&input, &unconfirmed()),
                 // The client may have missed something that no other job would make the room send, so this is retried.
                 work
                 @ (Work::Awake(_) | Work::Rejoin(..) | Work::Missed(_) | Work::Follower(_)) => {
@@ -461,11 +466,12 @@ impl Task {
         }
         self.config.mark_unchanged();
         let service = self.jid.domain();
-        let bounds = self.shared.bounds(service);
-        self.is_off = !self.shared.with_host(service, |_| true);
+        let limits = self.shared.limits(service);
+        self.is_disabled = !self.shared.with_host(service, |_| true);
         match &mut self.state {
-            RoomState::Room(room) if !self.is_off => {
-                (room.bounds, room.followers_checked) = (bounds, false)
+            RoomState::Room(room) if !self.is_disabled => {
+                room.limits = limits;
+                room.followers_checked = false;
             }
             RoomState::Room(_) => return self.apply(Event::SwitchedOff),
             RoomState::Unloaded(_) | RoomState::Nothing(_) => {}
@@ -495,19 +501,22 @@ impl Task {
     async fn on_idle(&mut self) -> bool {
         if !matches!(self.state, RoomState::Unloaded(None)) {
             let work = Work::Event(Event::Tick);
-            self.work(Job { work, done: None }).await;
+            self.handle_job(Job { work, done: None }).await;
         }
         if self.last_message_at.elapsed() >= RESEND_WINDOW {
-            self.earlier.clear();
+            self.recent_messages.clear();
             self.trim(0).await;
         }
         self.prune_followers();
         let is_idle = match &self.state {
             RoomState::Room(room) => {
                 let is_trimmed = room.config.archived || self.since_trim == 0;
-                room.is_idle() && self.followers.is_empty() && is_trimmed && self.storing.is_done()
+                room.is_idle()
+                    && self.followers.is_empty()
+                    && is_trimmed
+                    && self.store_schedule.is_done()
             }
-            RoomState::Unloaded(inside) => inside.is_none(),
+            RoomState::Unloaded(occupants) => occupants.is_none(),
             RoomState::Nothing(_) => true,
         };
         is_idle && self.shared.forget(&self.jid, &self.jobs)
@@ -515,11 +524,11 @@ impl Task {
 }
 
 /// The error reply for an event that arrives after the service was disabled.
-fn refused(event: &Event) -> Effects {
+fn refuse_while_disabled(event: &Event) -> Effects {
     let mut out = Effects::default();
-    if let Event::Received(ask, _) | Event::Posted(ask) = event {
+    if let Event::Received(input, _) | Event::Posted(input) = event {
         let error = StanzaError::new(StanzaCondition::RemoteServerNotFound);
-        out.refuse(ask, &error);
+        out.refuse(input, &error);
     }
     out
 }

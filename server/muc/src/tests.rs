@@ -109,20 +109,20 @@ impl Bench {
     fn add_client(&mut self, from: &Arc<SessionHandle>, name: &str, role: Role) {
         let stanza = parse("<presence/>", from);
         let key = nick::key(name).expect("a nick");
-        let ask = Incoming {
+        let input = Incoming {
             from: from.clone(),
             stanza,
         };
-        self.room.add_client(&ask, name, &key, Some(role));
+        self.room.add_client(&input, name, &key, Some(role));
     }
 
     /// Sends a stanza from a client, and returns the resulting deliveries.
     fn ask(&mut self, from: &Arc<SessionHandle>, xml: &str) -> Vec<Delivered> {
-        let ask = Incoming {
+        let input = Incoming {
             from: from.clone(),
             stanza: parse(xml, from),
         };
-        self.apply(Event::Received(ask, None))
+        self.apply(Event::Received(input, None))
     }
 
     fn apply(&mut self, event: Event) -> Vec<Delivered> {
@@ -149,14 +149,14 @@ impl Bench {
                     tell(notification.to.as_str(), notification.stanza, false)
                 }
                 Effect::Broadcast(frame) => {
-                    self.room.note(&frame);
+                    self.room.record_broadcast(&frame);
                     for (to, stanza) in self.room.audience(&frame) {
                         tell(to.handle.full.as_str(), stanza.clone(), false);
                     }
                 }
-                Effect::Commit(stanza, _, is_kept) => {
-                    self.position += i64::from(is_kept);
-                    let position = if is_kept { self.position } else { 0 };
+                Effect::Commit(stanza, _, to_archive) => {
+                    self.position += i64::from(to_archive);
+                    let position = if to_archive { self.position } else { 0 };
                     queue.extend(self.room.apply(Event::Committed(stanza, position), now).0);
                 }
                 Effect::Store(_, update) => {

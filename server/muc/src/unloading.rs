@@ -36,7 +36,7 @@ impl Task {
         if let RoomState::Room(room) = &self.state {
             self.sessions_to_readmit = sessions(room);
             // An interrupted broadcast is repeated: some clients get it twice, but none misses it.
-            let heard = self.broadcast_start.take().unwrap_or(room.now());
+            let heard = self.broadcast_start.take().unwrap_or(room.live_position());
             self.state = RoomState::Unloaded(Some(StoredOccupants::of(room, heard)));
         }
     }
@@ -48,7 +48,7 @@ impl Task {
             return;
         };
         self.sessions_to_readmit = sessions(room);
-        let mut inside = StoredOccupants::of(room, room.now());
+        let mut inside = StoredOccupants::of(room, room.live_position());
         if let Change::Set(_, affiliations) = change {
             for occupant in &mut inside.occupants {
                 let account = occupant.jid.split('/').next();
@@ -74,7 +74,7 @@ impl Task {
     /// Finishes the queued jobs, and stores the occupants for the next load.
     pub(crate) async fn close(mut self) {
         self.jobs.close();
-        let mut last = self.held.take();
+        let mut last = self.deferred_job.take();
         loop {
             while let Some(first) = self.committing.front_mut() {
                 let answer = (&mut first.answer).await;
@@ -85,12 +85,12 @@ impl Task {
                 None => self.jobs.recv().await,
             };
             let Some(job) = job else { break };
-            self.work(job).await;
+            self.handle_job(job).await;
         }
         let has_pending_write =
-            !std::mem::replace(&mut self.storing, StoreSchedule::Done).is_done();
+            !std::mem::replace(&mut self.store_schedule, StoreSchedule::Done).is_done();
         let inside = match self.state {
-            RoomState::Room(room) => Some(StoredOccupants::of(&room, room.now())),
+            RoomState::Room(room) => Some(StoredOccupants::of(&room, room.live_position())),
             RoomState::Unloaded(inside) => inside,
             RoomState::Nothing(_) => None,
         };

@@ -107,13 +107,13 @@ impl Follower {
         self.nodes = Nodes(subscription.nodes);
         self.sees_jids =
             room.config.shows_jids || room.affiliations.of(account) >= Affiliation::Admin;
-        let now = room.now().position;
+        let live = room.live_position().position;
         let start = if subscription.has_messages() {
             subscription.after.0
         } else {
-            now
+            live
         };
-        let position = self.position.max(start).min(now);
+        let position = self.position.max(start).min(live);
         if position != self.position {
             (self.position, self.is_behind) = (position, false);
         }
@@ -179,8 +179,11 @@ impl Task {
             return;
         }
         self.followers
-            .retain(|_, one| one.update(room, &self.shared));
-        let live = self.followers.iter().filter(|(_, one)| !one.is_behind);
+            .retain(|_, follower| follower.update(room, &self.shared));
+        let live = self
+            .followers
+            .iter()
+            .filter(|(_, follower)| !follower.is_behind);
         let keys: Vec<u64> = live.map(|(key, _)| *key).collect();
         for key in keys {
             self.replay(key, Duration::ZERO);

@@ -44,7 +44,8 @@ impl Task {
         else {
             return;
         };
-        let (room, after, announced) = (room.id(), follower.position, room.now().position);
+        let (room, after, announced) =
+            (room.id(), follower.position, room.live_position().position);
         follower.is_behind = after < announced;
         if !follower.is_behind {
             return;
@@ -87,22 +88,22 @@ impl Task {
         let Some(missed) = page.missed else {
             return self.replay(key, RETRY_DELAY);
         };
-        let now = room.now().position;
+        let live = room.live_position().position;
         // Messages up to `floor` may have been deleted.
         if missed.floor.0 > page.after {
             self.shared.report_gap(&follower.handle);
         }
         if room.occupants.key_of(key).is_some() {
             // It has joined meanwhile, and chosen its history like any occupant.
-            follower.position = now;
+            follower.position = live;
             return self.replay(key, Duration::ZERO);
         }
         // There is nothing to send up to the position that the room had when the read started.
-        if missed.rows.first().is_none_or(|row| row.pos.0 > now) {
+        if missed.rows.first().is_none_or(|row| row.pos.0 > live) {
             follower.position = page.announced;
         }
         for row in &missed.rows {
-            if row.pos.0 > now {
+            if row.pos.0 > live {
                 break;
             }
             match self.shared.send_row(room, &follower.handle, row).await {
@@ -166,7 +167,9 @@ impl Shared {
     ) -> Result<(), Refused> {
         // Only the newest markers are replayed, because a large group has many for each message.
         let limit = self.with_host(room.jid.domain(), |host| host.rooms.replay_messages);
-        if room.now().position - row.pos.0 >= i64::from(limit) && without_markers::is_marker(row) {
+        if room.live_position().position - row.pos.0 >= i64::from(limit)
+            && without_markers::is_marker(row)
+        {
             return Ok(());
         }
         // The old server has delivered imported messages, or stored them for their recipients.

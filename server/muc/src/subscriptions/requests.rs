@@ -40,17 +40,18 @@ impl Room {
     /// Handles an IQ in the namespace of MUC/Sub.
     pub(crate) fn subscription_request(
         &self,
-        ask: &Incoming,
+        input: &Incoming,
         query: &Element,
         set: bool,
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
-        let is_admin = self.affiliations.of(&ask.from.bare) >= Affiliation::Admin;
+        let is_admin = self.affiliations.of(&input.from.bare) >= Affiliation::Admin;
         let named = query.attr("jid").map(Jid::parse).transpose();
         let named = named.map_err(|_| refuse(StanzaCondition::JidMalformed))?;
-        let account = named.map_or_else(|| ask.from.bare.clone(), |jid| jid.bare());
-        if account != ask.from.bare
-            && (!is_admin || self.affiliations.of(&account) > self.affiliations.of(&ask.from.bare))
+        let account = named.map_or_else(|| input.from.bare.clone(), |jid| jid.bare());
+        if account != input.from.bare
+            && (!is_admin
+                || self.affiliations.of(&account) > self.affiliations.of(&input.from.bare))
         {
             let text = "only admins and owners can change the subscriptions of others, up to their own rank";
             return Err(refuse(StanzaCondition::Forbidden).text(text));
@@ -59,17 +60,17 @@ impl Room {
             ("subscribe", true) => {
                 let row = self.subscribe(&account, query, is_admin)?;
                 let result = describe("subscribe", None, &row);
-                out.0.push(store(ask, account, row, Some(result)));
+                out.0.push(store(input, account, row, Some(result)));
             }
             ("unsubscribe", true) if self.subscription(account.as_str()).is_none() => {
-                out.result(ask, None)
+                out.result(input, None)
             }
             ("unsubscribe", true) => {
                 let row = self.affiliations.unsubscribed(account.as_str());
-                out.0.push(store(ask, account, row, None));
+                out.0.push(store(input, account, row, None));
             }
-            ("subscriptions", false) if is_admin || self.is_inside(ask) => {
-                out.result(ask, Some(self.subscribers(ask)))
+            ("subscriptions", false) if is_admin || self.is_inside(input) => {
+                out.result(input, Some(self.subscribers(input)))
             }
             ("subscriptions", false) => return Err(refuse(StanzaCondition::Forbidden)),
             _ => return Err(refuse(StanzaCondition::BadRequest)),
@@ -92,7 +93,7 @@ impl Room {
         let knows_password =
             by_admin || !is_new || self.config.password.as_deref() == query.attr("password");
         self.access().enter(account, knows_password)?;
-        if is_new && self.affiliations.subscribers.len() >= self.bounds.occupants as usize {
+        if is_new && self.affiliations.subscribers.len() >= self.limits.occupants as usize {
             let full = refuse(StanzaCondition::ServiceUnavailable).kind(ErrorType::Wait);
             return Err(full.limit("room_occupants").text("the room is full"));
         }
@@ -115,8 +116,8 @@ impl Room {
         Ok(row)
     }
 
-    fn subscribers(&self, ask: &Incoming) -> Element {
-        let shows_jids = self.visible_senders(ask) == Senders::All;
+    fn subscribers(&self, input: &Incoming) -> Element {
+        let shows_jids = self.visible_senders(input) == Senders::All;
         let mut rows: Vec<_> = self
             .affiliations
             .subscribers
@@ -134,15 +135,15 @@ impl Room {
 
 /// Stores an account's new row. The request is answered once the account's sessions have been updated.
 fn store(
-    ask: &Incoming,
+    input: &Incoming,
     account: BareJid,
     row: RoomAffiliation,
     result: Option<Element>,
 ) -> Effect {
-    let reply = (ask.from.clone(), iq_result(&ask.stanza, result));
+    let reply = (input.from.clone(), iq_result(&input.stanza, result));
     let ranks = RankChanges {
         affiliations: vec![row.clone()],
-        by: Some(ask.clone()),
+        by: Some(input.clone()),
         then: vec![Effect::Subscribed(vec![account], Some(reply))],
         is_subscription: true,
         ..RankChanges::default()

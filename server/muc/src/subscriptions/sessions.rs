@@ -105,9 +105,9 @@ impl Shared {
         }
         let all = all
             .into_iter()
-            .filter_map(|one| Some((BareJid::parse(&one.jid).ok()?, one)));
+            .filter_map(|row| Some((BareJid::parse(&row.jid).ok()?, row)));
         Ok(all
-            .filter(|(room, _)| self.bounds(room.domain()).subscriptions)
+            .filter(|(room, _)| self.limits(room.domain()).subscriptions)
             .collect())
     }
 
@@ -141,13 +141,13 @@ impl Shared {
     ) -> Result<Vec<Seat>, Error> {
         let _turn = self.turns.following.turn().await;
         let stored = self.subscriptions_of(&session.bare).await?;
-        // `old` ends up with the seats of ended subscriptions, and `kept` with the subscriptions that continue, by room id.
+        // `old` ends up with the seats of ended subscriptions. `continuing` has the other subscriptions, by room id.
         let mut old = BTreeMap::new();
         for seat in seats_of(session) {
             old.insert(seat.address.bare(), seat);
         }
         let (mut added, mut to_report) = (Vec::new(), Vec::new());
-        let mut kept = HashMap::new();
+        let mut continuing = HashMap::new();
         for (room, membership) in &stored {
             let nodes = Nodes(membership.entry.subscription.unwrap_or_default().nodes);
             let is_archived = archive_config(&self.config.borrow(), membership).is_some();
@@ -157,7 +157,7 @@ impl Shared {
             };
             let subscription = Some(subscribed);
             if let Some(seat) = old.remove(room).filter(|seat| is_seat_of(seat, membership)) {
-                kept.insert(subscribed.room, subscribed);
+                continuing.insert(subscribed.room, subscribed);
                 if matches!(reason, Follow::Changed(changed, _) if changed == room) {
                     to_report.push(Seat {
                         subscription,
@@ -184,7 +184,7 @@ impl Shared {
                 let Some(before) = seat.subscription else {
                     return true;
                 };
-                seat.subscription = kept.get(&before.room).copied();
+                seat.subscription = continuing.get(&before.room).copied();
                 seat.subscription.is_some()
             });
             seats.0.extend_from_slice(&added);
@@ -193,7 +193,7 @@ impl Shared {
         for seat in old.values().chain(&added) {
             let room = seat.address.bare();
             if !reason.is_clients_own(&room, session) {
-                let nick = stored.get(&room).and_then(|one| one.entry.nick.as_deref());
+                let nick = stored.get(&room).and_then(|row| row.entry.nick.as_deref());
                 let event =
                     subscriber_event(&room, nick.is_some(), Some(session.bare.as_str()), nick);
                 let _ = session.mailbox.push(Delivery::copy(event));
@@ -259,7 +259,7 @@ impl Rooms {
         for seat in seats {
             let (position, address) = (seat.position(), seat.address);
             match sessions.peers.enter(&address) {
-                Ok(_stay) => self.come_back(session.clone(), address, position).await,
+                Ok(_slot_guard) => self.come_back(session.clone(), address, position).await,
                 Err(slot) => {
                     let back = messages::Back {
                         who: sessions.who(session),
@@ -287,7 +287,7 @@ impl Rooms {
             for seat in seats {
                 let (account, room) = (session.bare.clone(), seat.address.bare());
                 match peers.enter(&seat.address) {
-                    Ok(_stay) => rooms.unfollow_locally(&room, key).await,
+                    Ok(_slot_guard) => rooms.unfollow_locally(&room, key).await,
                     Err(slot) => peers.send(slot, &messages::Unfollow { account, room, key }, drop),
                 }
             }

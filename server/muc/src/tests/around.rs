@@ -24,7 +24,7 @@ use crate::{Rooms, RoomsParts, abandoned_rooms, delivery};
 const SERVICE: &str = "conference.localhost";
 
 /// The stanzas queued for a client, in order.
-fn waiting(client: &SessionHandle) -> Vec<String> {
+fn take_queued(client: &SessionHandle) -> Vec<String> {
     let stanzas = client.mailbox.take_stanzas().into_iter();
     let stanzas = stanzas.filter_map(Queued::into_stanza);
     let text = |stanza: Stanza| String::from_utf8_lossy(stanza.as_bytes()).into_owned();
@@ -59,10 +59,10 @@ fn a_full_mailbox_still_gets_the_leave_presence_in_order() {
     let outside = format!("<presence type='unavailable' from='{ROOM}/anna'/>");
     assert!(delivery::send(&anna, stanza_of(&outside)).is_ok());
     assert!(!anna.has_directed(ROOM));
-    assert_eq!(waiting(&anna).last(), Some(&outside));
+    assert_eq!(take_queued(&anna).last(), Some(&outside));
 }
 
-fn rooms_over(config: Config, storage: &Arc<dyn Storage>, sessions: &Arc<Sessions>) -> Rooms {
+fn new_rooms(config: Config, storage: &Arc<dyn Storage>, sessions: &Arc<Sessions>) -> Rooms {
     let config = watch::channel(Arc::new(config)).1;
     let ids = Arc::new(StanzaIds::new(SealedIds::new(&[1; KEY_LEN_BYTES])));
     let (cache, metrics) = (
@@ -88,7 +88,7 @@ fn rooms_over(config: Config, storage: &Arc<dyn Storage>, sessions: &Arc<Session
     })
 }
 
-async fn temporary(storage: &dyn Storage) -> Vec<String> {
+async fn temporary_rooms(storage: &dyn Storage) -> Vec<String> {
     let rooms = storage.room_list(SERVICE, RoomsListed::Temporary, None, 9);
     let rooms = rooms.await.expect("read").into_iter();
     rooms.map(|room| room.name).collect()
@@ -176,14 +176,14 @@ async fn a_client_whose_missed_messages_were_deleted_is_removed() {
     let written = storage.room_occupants_set(room, &inside).await;
     written.expect("written");
 
-    let rooms = rooms_over(config, &storage, &sessions);
+    let rooms = new_rooms(config, &storage, &sessions);
     let presence = rooms.for_presence();
     let coven = BareJid::parse(&format!("coven@{SERVICE}")).expect("a JID");
     let mut delivered = [Vec::new(), Vec::new()];
     while delivered[0].is_empty() || delivered[1].len() < 2 {
         presence.awake(&clients[0], &coven).await;
         for (delivered, client) in delivered.iter_mut().zip(&clients) {
-            delivered.extend(waiting(client));
+            delivered.extend(take_queued(client));
         }
         tokio::task::yield_now().await;
     }
@@ -232,10 +232,10 @@ async fn empty_temporary_rooms_are_destroyed_after_a_crash() {
     first.add_directed(format!("coven@{SERVICE}/First").parse().expect("a JID"), 9);
     assert!(sessions.insert(&first, Default::default(), 9).is_ok());
 
-    let rooms = rooms_over(config, &storage, &sessions);
+    let rooms = new_rooms(config, &storage, &sessions);
     abandoned_rooms::sweep(&rooms.0).await.expect("read");
-    assert_eq!(temporary(&*storage).await, ["coven"]);
-    let delivered = waiting(&first);
+    assert_eq!(temporary_rooms(&*storage).await, ["coven"]);
+    let delivered = take_queued(&first);
     let [gone] = delivered.as_slice() else {
         panic!("{delivered:?}");
     };
@@ -247,7 +247,7 @@ async fn empty_temporary_rooms_are_destroyed_after_a_crash() {
     let presence = rooms.for_presence();
     presence.presence(&first, parse(&last, &first)).await;
     rooms.close().await;
-    assert!(temporary(&*storage).await.is_empty());
+    assert!(temporary_rooms(&*storage).await.is_empty());
     storage.close().await;
     std::fs::remove_dir_all(&directory).expect("its own folder");
 }
@@ -256,7 +256,7 @@ async fn empty_temporary_rooms_are_destroyed_after_a_crash() {
 async fn a_closed_room_refuses_joins_and_requests() {
     let (config, storage) = database("closed-room").await;
     let directory = config.data_directory.clone();
-    let rooms = rooms_over(config, &storage, &Arc::new(Sessions::default()));
+    let rooms = new_rooms(config, &storage, &Arc::new(Sessions::default()));
     rooms.close().await;
     let anna = client("anna@localhost/1");
     let join = format!(
@@ -267,7 +267,7 @@ async fn a_closed_room_refuses_joins_and_requests() {
     let leave = format!("<presence type='unavailable' to='coven@{SERVICE}/anna'/>");
     for (stanza, errors) in [(join, 1), (request, 1), (leave, 0)] {
         rooms.ask(&anna, parse(&stanza, &anna), None).await;
-        let replies = waiting(&anna);
+        let replies = take_queued(&anna);
         assert_eq!(replies.len(), errors, "{stanza}");
         assert!(
             replies
@@ -306,7 +306,7 @@ async fn joins_that_arrive_together_keep_their_order_and_respect_assigned_names(
     );
     created.await.expect("a room");
 
-    let rooms = rooms_over(config, &storage, &Arc::new(Sessions::default()));
+    let rooms = new_rooms(config, &storage, &Arc::new(Sessions::default()));
     let [wang, anna, bert] =
         ["wang", "anna", "bert"].map(|name| client(&format!("{name}@localhost/1")));
     let join = |nick: &str| {
@@ -319,18 +319,18 @@ async fn joins_that_arrive_together_keep_their_order_and_respect_assigned_names(
     );
     // The first request loads the room.
     rooms.iq(&bert, parse(&ping, &bert)).await;
-    drop(waiting(&bert));
+    drop(take_queued(&bert));
     for (from, nick) in [(&anna, "王 老师"), (&bert, "bert"), (&wang, "王老师")] {
         rooms.ask(from, parse(&join(nick), from), None).await;
     }
     rooms.iq(&bert, parse(&ping, &bert)).await;
 
-    let refused = waiting(&anna);
+    let refused = take_queued(&anna);
     assert!(
         matches!(&*refused, [error] if error.contains("<conflict")),
         "{refused:?}"
     );
-    let seen = waiting(&bert);
+    let seen = take_queued(&bert);
     let [.., newcomer, pong] = &*seen else {
         panic!("{seen:?}");
     };
@@ -354,11 +354,11 @@ fn slow_mode_ignores_a_message_that_was_not_stored() {
     bench.add_client(&anna, "anna", Role::Participant);
     let say = |bench: &mut Bench| {
         let message = format!("<message type='groupchat' to='{ROOM}'><body>hail</body></message>");
-        let ask = Incoming {
+        let input = Incoming {
             from: anna.clone(),
             stanza: parse(&message, &anna),
         };
-        let Effects(effects) = bench.room.apply(Event::Received(ask, None), Timestamp(1));
+        let Effects(effects) = bench.room.apply(Event::Received(input, None), Timestamp(1));
         effects.into_iter().find_map(|effect| match effect {
             Effect::Commit(sent, ..) => Some(sent),
             _ => None,

@@ -57,7 +57,7 @@ fn a_join_visits_only_shown_occupants_and_granted_roles() {
 fn a_client_gets_each_missed_presence_once_however_many_there_were() {
     let mut bench = Bench::new(RoomConfig::default(), &[]);
     let (anna, _) = join(&mut bench, "anna");
-    let since = bench.room.now().step;
+    let since = bench.room.live_position().step;
     let [_, carl] = ["bert", "carl"].map(|nick| join(&mut bench, nick).0);
     for number in 0..=PRESENCES_MAX {
         let status = format!("<status>{number}</status>");
@@ -65,7 +65,10 @@ fn a_client_gets_each_missed_presence_once_however_many_there_were() {
             &carl,
             &format!("<presence to='{ROOM}/carl'>{status}</presence>"),
         );
-        let news = bench.room.news(anna.key, since).expect("anna is inside");
+        let news = bench
+            .room
+            .missed_broadcasts(anna.key, since)
+            .expect("anna is inside");
         let senders = nicks(news.iter().map(|(_, stanza)| stanza));
         assert_eq!(senders, ["bert", "carl"]);
     }
