@@ -90,7 +90,8 @@ pub fn routes(config: ConfigWatch, bosh: Arc<Bosh>) -> Router {
 pub fn begin(
     parts: Arc<StreamParts>,
     connection: Admitted,
-    (listener_index, tls): (usize, WebTls),
+    listener_index: usize,
+    tls: WebTls,
     router: Router,
 ) -> BoxFuture<'static, Option<Authenticated>> {
     Box::pin(async move {

@@ -111,7 +111,7 @@ pub(crate) fn accept<S, F, M, G>(
             Listener::Web(index) => {
                 let (tls, router) = (listeners.web[index].tls, router.clone());
                 let begin = move |parts, connection| {
-                    web::begin(parts, connection, (index, tls), router.clone())
+                    web::begin(parts, connection, index, tls, router.clone())
                 };
                 tasks::spawn(listener::serve(bound, open, streams, tasks, begin, serve));
             }

@@ -57,7 +57,7 @@ pub struct AttemptLimits {
     /// Successful logins of one account in a minute.
     pub logins_per_minute: u32,
     /// Concurrent attempts for one account. It applies only if `per_account` is not 0.
-    pub account_at_once: u32,
+    pub concurrent_per_account: u32,
 }
 
 impl AttemptLimits {
@@ -67,7 +67,7 @@ impl AttemptLimits {
             per_address: login.attempts_per_address,
             window: Duration::from_secs(u64::from(login.attempts_window_seconds.max(1))),
             logins_per_minute: login.logins_per_account_per_minute,
-            account_at_once: limits.sessions_per_account.max(MAX_CONCURRENT_PER_ACCOUNT),
+            concurrent_per_account: limits.sessions_per_account.max(MAX_CONCURRENT_PER_ACCOUNT),
         }
     }
 
@@ -85,15 +85,23 @@ pub struct Attempts {
     state: Mutex<State>,
     /// Hashes the time of an attempt whose password is unknown into a [`Mark`]. The key is random, so the marks of two members
     /// differ.
-    tries: RandomState,
+    time_hasher: RandomState,
 }
 
 /// An account, with the client's address if the account has recently logged in from it. Such attempts are counted separately, so
 /// that guessing from other addresses cannot lock the owner out.
-type AccountKey = (String, Option<IpAddr>);
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct AccountKey {
+    jid: String,
+    known_address: Option<IpAddr>,
+}
 /// An address, and whether the account has recently logged in from it. Such accounts have a separate limit, which other users of
 /// the same address cannot exhaust.
-type AddressKey = (IpAddr, bool);
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct AddressKey {
+    ip: IpAddr,
+    is_known: bool,
+}
 
 #[derive(Debug, Default)]
 struct State {
@@ -101,11 +109,11 @@ struct State {
     addresses: Histories<AddressKey>,
     logins: Windows<String>,
     /// The addresses from which each account has recently logged in.
-    known: Windows<(String, IpAddr)>,
+    known_addresses: Windows<(String, IpAddr)>,
     /// The number of failures by account and address, for reporting repeated ones to the operator.
-    stubborn: Windows<(String, IpAddr)>,
+    failure_counts: Windows<(String, IpAddr)>,
     /// Results to send to the other members; `None` on a single server.
-    news: Option<Vec<AttemptReport>>,
+    unsent_reports: Option<Vec<AttemptReport>>,
 }
 
 /// An account that repeatedly gets wrong passwords from one address.
@@ -133,7 +141,7 @@ pub struct Attempt {
     /// Set after a failure: until this time, the next attempt for the account is assumed to be this client's retry, and is
     /// delayed.
     expected_until: Option<Instant>,
-    /// Whether it was counted in `State::stubborn`. One round of mechanisms counts once.
+    /// Whether it was counted in `State::failure_counts`. One round of mechanisms counts once.
     is_counted_for_report: bool,
 }
 
@@ -157,18 +165,24 @@ impl Attempts {
         }
         let known_key = (account.to_owned(), address);
         let is_known = state
-            .known
+            .known_addresses
             .wait(&known_key, 1, KNOWN_ADDRESS_TTL, now)
             .is_some();
-        let account = (known_key.0, is_known.then_some(address));
-        let address = (address, is_known);
+        let account = AccountKey {
+            jid: known_key.0,
+            known_address: is_known.then_some(address),
+        };
+        let address = AddressKey {
+            ip: address,
+            is_known,
+        };
         let is_full = |in_progress: u32, limit: u32, bound: u32| limit != 0 && in_progress >= bound;
         let (per_account, per_address) = (limits.per_account, limits.per_address);
         let (of_account, of_address) = (&state.accounts, &state.addresses);
         if is_full(
             of_account.in_progress(&account),
             per_account,
-            limits.account_at_once,
+            limits.concurrent_per_account,
         ) || is_full(
             of_address.in_progress(&address),
             per_address,
@@ -194,19 +208,19 @@ impl Attempts {
     /// The accounts that have recently had repeated failures from one address, most failures first.
     pub fn stubborn(&self, now: Instant) -> Vec<RepeatedFailures> {
         let state = self.state.lock();
-        let found = state
-            .stubborn
+        let failures = state
+            .failure_counts
             .at_least(REPORT_THRESHOLD, REPORT_WINDOW, now);
-        let mut found: Vec<RepeatedFailures> = found
+        let mut failures: Vec<RepeatedFailures> = failures
             .map(|((account, address), tries)| RepeatedFailures {
                 account: account.clone(),
                 address: *address,
                 tries,
             })
             .collect();
-        found.sort_by(|a, b| (b.tries, &a.account).cmp(&(a.tries, &b.account)));
-        found.truncate(MAX_REPORTED);
-        found
+        failures.sort_by(|a, b| (b.tries, &a.account).cmp(&(a.tries, &b.account)));
+        failures.truncate(MAX_REPORTED);
+        failures
     }
 }
 
@@ -217,7 +231,7 @@ impl State {
         let account = self.accounts.histories.get_mut(&attempt.account)?;
         let of_account = account.wait(limits.rate(limits.per_account), now);
         // An account that is known at this address and has no failures is exempt from the address's limit.
-        let is_exempt = attempt.address.1 && account.is_clean();
+        let is_exempt = attempt.address.is_known && account.is_clean();
         let address = self.addresses.histories.get_mut(&attempt.address)?;
         let of_address = address.wait(limits.rate(limits.per_address), now);
         of_account.max(of_address.filter(|_| !is_exempt))
@@ -228,9 +242,9 @@ impl State {
         if std::mem::replace(&mut attempt.is_counted_for_report, true) {
             return;
         }
-        let (account, address) = (&attempt.account.0, attempt.address.0);
+        let (account, address) = (&attempt.account.jid, attempt.address.ip);
         let key = (account.clone(), address);
-        if self.stubborn.count(key, REPORT_WINDOW, now) == REPORT_THRESHOLD {
+        if self.failure_counts.count(key, REPORT_WINDOW, now) == REPORT_THRESHOLD {
             tracing::warn!(
                 account,
                 %address,
@@ -243,7 +257,7 @@ impl State {
 impl Attempt {
     /// The bare JID that is tried.
     pub fn account(&self) -> &str {
-        &self.account.0
+        &self.account.jid
     }
 
     /// Checks whether the password may be verified now. Call it until it succeeds.
@@ -265,7 +279,7 @@ impl Attempt {
         match self.ticket.take() {
             None => self.ticket = history.arrive(now),
             Some(ticket) if history.may_proceed(&ticket, now) => history.leave(ticket),
-            waits => self.ticket = waits,
+            still_waiting => self.ticket = still_waiting,
         }
         self.has_turn = self.ticket.is_none();
         if self.has_turn {
@@ -282,7 +296,7 @@ impl Attempt {
     pub fn may_reveal_result(&self, now: Instant) -> Result<(), Duration> {
         let mut state = self.attempts.state.lock();
         let logins = self.limits.logins_per_minute;
-        let of_logins = state.logins.wait(&self.account.0, logins, MINUTE, now);
+        let of_logins = state.logins.wait(&self.account.jid, logins, MINUTE, now);
         state.wait(self, now).max(of_logins).map_or(Ok(()), Err)
     }
 
@@ -299,30 +313,30 @@ impl Attempt {
         }
         state.count_for_report(self, now);
         let limits = self.limits;
-        let wrong = FailedAttempt {
+        let failure = FailedAttempt {
             at: now,
             mark: password.unwrap_or_else(|| attempts.mark_of_attempt(now)),
-            again: 0,
-            address: self.address.0,
+            repetitions: 0,
+            address: self.address.ip,
         };
-        let mut expected = Duration::ZERO;
+        let mut expected_for = Duration::ZERO;
         if let Some(history) = state.accounts.histories.get_mut(&self.account) {
-            expected = history.count(wrong, limits.rate(limits.per_account));
+            expected_for = history.count(failure, limits.rate(limits.per_account));
         }
         if let Some(history) = state.addresses.histories.get_mut(&self.address) {
-            history.count(wrong, limits.rate(limits.per_address));
+            history.count(failure, limits.rate(limits.per_address));
         }
-        let FailedAttempt { mark, again, .. } = wrong;
+        let (mark, again) = (failure.mark, failure.repetitions);
         state.share_result(self, now, Outcome::Wrong { mark, again });
         drop(state);
         // Delay only once per round of mechanisms.
-        let is_first = self.expected_until.is_none();
-        if !expected.is_zero() {
+        let is_first_failure = self.expected_until.is_none();
+        if !expected_for.is_zero() {
             let from = self.expected_until.unwrap_or(now).max(now);
-            self.expected_until = Some(from + expected);
+            self.expected_until = Some(from + expected_for);
         }
-        Ok(if is_first {
-            expected.min(MAX_FAILURE_DELAY)
+        Ok(if is_first_failure {
+            expected_for.min(MAX_FAILURE_DELAY)
         } else {
             Duration::ZERO
         })
@@ -330,18 +344,18 @@ impl Attempt {
 
     /// If this password has failed recently, returns how long to delay the response. A repetition does not count against the
     /// limit, and need not wait for its turn.
-    pub fn again(&mut self, password: Mark, now: Instant) -> Option<Duration> {
+    pub fn repeat_delay(&mut self, password: Mark, now: Instant) -> Option<Duration> {
         let attempts = self.attempts.clone();
         let mut state = attempts.state.lock();
         let history = state.accounts.histories.get_mut(&self.account)?;
-        let times = history.again(password, now)?;
+        let repetitions = history.count_repetition(password, now)?;
         state.count_for_report(self, now);
-        let (mark, again) = (password, times);
+        let (mark, again) = (password, repetitions);
         state.share_result(self, now, Outcome::Wrong { mark, again });
         drop(state);
         self.expected_until = None;
         // The first repetition may be manual, and is not delayed.
-        Some(Duration::from_secs(u64::from(times) - 1).min(MAX_FAILURE_DELAY))
+        Some(Duration::from_secs(u64::from(repetitions) - 1).min(MAX_FAILURE_DELAY))
     }
 
     /// Removes the failure that was counted at `at`, because another failure had the same password.
@@ -360,7 +374,7 @@ impl Attempt {
     /// Counts a login; its account's failed attempts are forgotten.
     pub fn succeeded(mut self, now: Instant) {
         self.expected_until = None;
-        let (account, address) = (&self.account.0, self.address.0);
+        let (account, address) = (&self.account.jid, self.address.ip);
         let mut state = self.attempts.state.lock();
         if let Some(history) = state.accounts.histories.get_mut(&self.account) {
             history.clear_failures(now);
@@ -369,7 +383,9 @@ impl Attempt {
             state.logins.count(account.clone(), MINUTE, now);
         }
         let known_key = (account.clone(), address);
-        state.known.restart(known_key, KNOWN_ADDRESS_TTL, now);
+        state
+            .known_addresses
+            .restart(known_key, KNOWN_ADDRESS_TTL, now);
         state.share_result(&self, now, Outcome::LoggedIn);
     }
 }
@@ -382,7 +398,7 @@ impl Drop for Attempt {
                 history.leave(ticket);
             }
             if let Some(until) = self.expected_until {
-                history.expect(until);
+                history.expect_back(until);
             }
         }
         state.accounts.end(&self.account);
@@ -441,7 +457,7 @@ impl<K: Eq + Hash + Clone> Histories<K> {
         }
     }
 
-    /// Drops expired histories, and the older half if that frees too few. Lanes with attempts in progress stay.
+    /// Drops expired histories, and the older half if that frees too few. Histories with attempts in progress stay.
     fn evict(&mut self, window: Duration, now: Instant) {
         let is_unexpired = |at: Instant| now.saturating_duration_since(at) < window;
         self.histories.retain(|_, history| {

@@ -1,4 +1,4 @@
-//! Decides whether a link or a hook still has its creator's right behind it.
+//! Decides whether the creator of a hook, or of an invitation or password reset link, still has the right to create it.
 //!
 //! A right can end in many ways, for example by a change of the configuration. So the creator's [`Rights`] are read whenever a link
 //! is used, and regularly for hooks.
@@ -91,7 +91,7 @@ impl Rights {
                 ..AccountFilter::default()
             };
             let admins = storage.account_select(jid.domain(), None, &filter, SOURCE_ADMINS_MAX);
-            let is_admin = admins.await?.iter().any(|one| one.id == id);
+            let is_admin = admins.await?.iter().any(|admin| admin.id == id);
             admin_by = is_admin.then_some(login.status.source);
         }
         Ok(Rights::Account { jid, admin_by })
@@ -137,7 +137,7 @@ impl<'a> Grants<'a> {
                     source.is_some_and(|(own, by)| accepts_source_admin(own, localpart, by));
                 self.rules.administers(jid, host, is_source_admin)
             }
-            Rights::Lost(lapse) => return Err(*lapse),
+            Rights::Lost(problem) => return Err(*problem),
         };
         is_admin.then_some(()).ok_or(GrantProblem::Demoted)
     }

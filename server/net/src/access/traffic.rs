@@ -104,7 +104,7 @@ impl Classes {
 #[derive(Clone, Debug)]
 struct Bucket {
     tokens: f64,
-    at: Instant,
+    refilled_at: Instant,
 }
 
 impl Bucket {
@@ -125,8 +125,10 @@ impl Bucket {
         }
         let capacity = per_window as f64;
         let rate = capacity / window.as_secs_f64();
-        let elapsed = now.saturating_duration_since(self.at).as_secs_f64();
-        self.at = now;
+        let elapsed = now
+            .saturating_duration_since(self.refilled_at)
+            .as_secs_f64();
+        self.refilled_at = now;
         self.tokens = (self.tokens + elapsed * rate).min(capacity) - count as f64;
         if self.tokens >= 0.0 {
             return Duration::ZERO;
@@ -161,7 +163,7 @@ impl Meter {
     pub fn new(class: Arc<Class>, now: Instant) -> Self {
         let full = |tokens: u64| Bucket {
             tokens: tokens as f64,
-            at: now,
+            refilled_at: now,
         };
         Meter {
             bytes: full(class.bytes_per_window),

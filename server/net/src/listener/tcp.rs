@@ -24,7 +24,7 @@ pub struct Bound {
     /// Identifies the listener in the configuration.
     pub listener: Listener,
     kind: &'static str,
-    ipv6_alone: bool,
+    ipv6_only: bool,
     socket: TcpListener,
 }
 
@@ -35,11 +35,11 @@ pub struct Bound {
 pub fn bind(listeners: &Listeners, listener: Listener) -> io::Result<Bound> {
     let invalid = || io::Error::new(io::ErrorKind::InvalidInput, "not a valid IP address");
     let settings = listeners.accepting(listener).ok_or_else(invalid)?;
-    let ipv6_alone = listeners.is_ipv6_only(listener);
+    let ipv6_only = listeners.is_ipv6_only(listener);
     let addresses = settings.socket_addresses().ok_or_else(invalid)?;
     let mut last_error = invalid();
     for address in addresses {
-        match bind_address(address, ipv6_alone) {
+        match bind_address(address, ipv6_only) {
             Ok(socket) => {
                 let address = socket.local_addr()?;
                 return Ok(Bound {
@@ -47,7 +47,7 @@ pub fn bind(listeners: &Listeners, listener: Listener) -> io::Result<Bound> {
                     settings,
                     listener,
                     kind: kind(listeners, listener),
-                    ipv6_alone,
+                    ipv6_only,
                     socket,
                 });
             }
@@ -82,11 +82,11 @@ fn kind(listeners: &Listeners, listener: Listener) -> &'static str {
     }
 }
 
-/// Binds one address. The IPv6 wildcard also serves IPv4, unless `ipv6_alone` is set.
+/// Binds one address. The IPv6 wildcard also serves IPv4, unless `ipv6_only` is set.
 ///
 /// # Errors
 /// The operating system's error.
-pub fn bind_address(address: SocketAddr, ipv6_alone: bool) -> io::Result<TcpListener> {
+pub fn bind_address(address: SocketAddr, ipv6_only: bool) -> io::Result<TcpListener> {
     let socket = if address.is_ipv6() {
         TcpSocket::new_v6()
     } else {
@@ -96,7 +96,7 @@ pub fn bind_address(address: SocketAddr, ipv6_alone: bool) -> io::Result<TcpList
     if address.is_ipv6() {
         rustix::net::sockopt::set_ipv6_v6only(
             &socket,
-            ipv6_alone || !address.ip().is_unspecified(),
+            ipv6_only || !address.ip().is_unspecified(),
         )?;
     }
     socket.bind(address)?;
@@ -125,7 +125,7 @@ impl Bound {
                 () = wait_until(&mut open, false) => {
                     drop(socket);
                     wait_until(&mut open, true).await;
-                    socket = rebind(self.address, self.ipv6_alone).await;
+                    socket = rebind(self.address, self.ipv6_only).await;
                     continue;
                 }
             };
@@ -159,9 +159,9 @@ async fn wait_until(open: &mut watch::Receiver<bool>, value: bool) {
     }
 }
 
-async fn rebind(address: SocketAddr, ipv6_alone: bool) -> TcpListener {
+async fn rebind(address: SocketAddr, ipv6_only: bool) -> TcpListener {
     loop {
-        match bind_address(address, ipv6_alone) {
+        match bind_address(address, ipv6_only) {
             Ok(socket) => return socket,
             Err(error) => {
                 tracing::error!(%address, "cannot reopen the listener, retrying every second: {error}");

@@ -60,8 +60,8 @@ impl Negotiation<'_> {
         };
         match mechanism {
             Mechanism::Scram { hash, plus } => {
-                let (proven, verifier) = self.scram(host, offer, hash, plus, message).await?;
-                Ok((proven, Some(verifier)))
+                let (verified, verifier) = self.scram(host, offer, hash, plus, message).await?;
+                Ok((verified, Some(verifier)))
             }
             Mechanism::Plain => Ok((self.plain(host, &message).await?, None)),
             Mechanism::OAuthBearer => Ok((Box::pin(self.bearer(host, &message)).await?, None)),
@@ -121,10 +121,10 @@ impl Negotiation<'_> {
                     KeyOwner::Person(person) => self.check(&account).vouched(&person).await?,
                 };
                 let device = device_password::with_key(&login, hash, &key);
-                let mut proven =
+                let mut verified =
                     self.admit(account, Mechanism::Scram { hash, plus }, Some(login))?;
-                proven.device_password = device;
-                Ok((proven, verifier))
+                verified.device_password = device;
+                Ok((verified, verifier))
             }
             (Err(error), _) if error != ScramError::InvalidProof => {
                 Err(scram_refusal(error, Some(&account)).into())
@@ -156,14 +156,14 @@ impl Negotiation<'_> {
             .check(&account)
             .password(plain.password.clone())
             .await?;
-        let mut proven = self.admit(account, Mechanism::Plain, Some(login))?;
-        proven.device_password = device;
+        let mut verified = self.admit(account, Mechanism::Plain, Some(login))?;
+        verified.device_password = device;
         // Not before the login is admitted: the time that this takes would reveal a right password.
-        if let Some(login) = proven.login.as_mut().filter(|_| device.is_none()) {
-            let mut check = self.check(&proven.identity.account);
+        if let Some(login) = verified.login.as_mut().filter(|_| device.is_none()) {
+            let mut check = self.check(&verified.identity.account);
             check.complete_keys(login, plain.password).await;
         }
-        Ok(proven)
+        Ok(verified)
     }
 
     fn anonymous(&mut self, host: &Host, message: &[u8]) -> Result<VerifiedLogin, Failed> {

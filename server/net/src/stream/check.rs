@@ -2,7 +2,7 @@
 //!
 //! After several failures, an attempt may have to wait for its *turn* (`access/attempts.rs`). A *source* is an external system,
 //! such as LDAP, that checks a host's passwords. A *device password* is an additional password for one device.
-//! A *mark* is a fingerprint of a password, with which `Attempt::again` recognizes one that has failed recently.
+//! A *mark* is a fingerprint of a password, with which `Attempt::repeat_delay` recognizes one that has failed recently.
 
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
@@ -61,7 +61,7 @@ impl LoginCheck<'_> {
         }
         let mut login = self.look_up().await?;
         // If an external account source checks the host's passwords, keys stored before that was set up are not used.
-        let found = login
+        let account_keys = login
             .as_ref()
             .filter(|_| source.is_none())
             .and_then(|login| {
@@ -70,22 +70,22 @@ impl LoginCheck<'_> {
                     .find_map(|hash| stored_keys(login, hash))
             });
         // An unknown account takes as long as a real one, so timing does not reveal which exist.
-        let keys = found.unwrap_or_else(|| self.decoy(PLAIN_HASHES[0]));
+        let keys = account_keys.unwrap_or_else(|| self.decoy(PLAIN_HASHES[0]));
         let forms: Vec<&str> = password.forms().collect();
         let mark = self.parts.attempts.mark(&keys.salt, &forms);
         let repeat_delay = self
             .attempt
             .as_mut()
-            .and_then(|a| a.again(mark, Instant::now()));
+            .and_then(|attempt| attempt.repeat_delay(mark, Instant::now()));
         match repeat_delay {
             // This password has failed before. Pause before deriving keys, while the failed SCRAM proofs still count for the limit.
             Some(pause) => self.pause(pause).await?,
             None => self.wait_for_turn().await?,
         }
-        let device = self.device_password(login.as_ref(), &password).await?;
-        if let Some(mut login) = login.take_if(|_| device.is_some()) {
+        let device_password_id = self.device_password(login.as_ref(), &password).await?;
+        if let Some(mut login) = login.take_if(|_| device_password_id.is_some()) {
             self.confirm(&mut login).await;
-            return Ok((login, device));
+            return Ok((login, device_password_id));
         }
         // Never send a device password to the source, where a revoked one would count towards the account's lockout.
         let is_for_device = password.forms().any(is_generated);
@@ -96,14 +96,14 @@ impl LoginCheck<'_> {
         {
             return Ok((login, None));
         }
-        let is_wrong = repeat_delay.is_some() || source.is_some();
-        let (is_correct, counted) = self.verify(keys, password, is_wrong).await?;
+        let is_known_wrong = repeat_delay.is_some() || source.is_some();
+        let (is_correct, counted_proof_times) = self.verify(keys, password, is_known_wrong).await?;
         if let Some(login) = login.filter(|_| is_correct) {
             return Ok((login, None));
         }
         if let Some(attempt) = self.attempt.as_ref() {
             // One password counts as one attempt, however many mechanisms tried it.
-            counted
+            counted_proof_times
                 .into_iter()
                 .for_each(|at| attempt.retract_failure(at));
         }

@@ -119,16 +119,16 @@ impl Negotiation<'_> {
     /// Records a login in the client's record. Returns the `<token/>` for `<success/>`, if a new one is issued.
     pub(super) async fn record_client(
         &self,
-        proven: &mut VerifiedLogin,
+        verified: &mut VerifiedLogin,
         agent: &UserAgent,
         used: Option<UsedToken>,
         mut options: TokenOptions,
     ) -> Result<Option<Element>, Failed> {
-        let (account, Some(login)) = (&proven.identity.account, &proven.login) else {
+        let (account, Some(login)) = (&verified.identity.account, &verified.login) else {
             return Ok(None);
         };
         if matches!(
-            proven.identity.mechanism,
+            verified.identity.mechanism,
             Mechanism::External | Mechanism::OAuthBearer
         ) {
             // A token must not outlive the certificate or access token that it was obtained with.
@@ -140,9 +140,9 @@ impl Negotiation<'_> {
             None => self.parts.storage.client_get(login.id, &id).await,
         };
         let stored = stored.map_err(|error| unavailable(&error, account))?;
-        let earlier = stored.as_ref().map(|client| client.keys_fingerprint);
-        let current = earlier.filter(|own| is_same_password(&login.credentials, *own));
-        let fingerprint = proven.device_password.or(current);
+        let previous = stored.as_ref().map(|client| client.keys_fingerprint);
+        let still_valid = previous.filter(|own| is_same_password(&login.credentials, *own));
+        let fingerprint = verified.device_password.or(still_valid);
         let event = LoginEvent {
             now: eider_base::clock::timestamp(),
             lifetime_micros: i64::from(self.config.login.client_days) * DAY_MICROS,
@@ -150,7 +150,7 @@ impl Negotiation<'_> {
                 .unwrap_or_else(|| password_fingerprint(&login.credentials)),
             used: used
                 .as_ref()
-                .map(|used| (proven.identity.mechanism, used.expiry)),
+                .map(|used| (verified.identity.mechanism, used.expiry)),
             options,
         };
         let mut client = stored.clone().unwrap_or_else(|| new_record(id, event.now));
@@ -180,7 +180,7 @@ impl Negotiation<'_> {
                 .with_attr("expiry", datetime::format_seconds(expiry.0))
                 .with_attr("token", tokens.token(login, &client, mechanism, expiry))
         });
-        proven.client = Some(KnownClient {
+        verified.client = Some(KnownClient {
             id: client.id,
             first_seen: client.first_seen.0,
             resource: client.resource,

@@ -75,12 +75,12 @@ pub struct ClientStream {
     /// The total number of bytes that the transport has accepted.
     taken: u64,
     /// The transport has accepted bytes that are not flushed yet.
-    flushing: bool,
+    needs_flush: bool,
     /// The closing tag has been queued or written, so later output is dropped.
-    ended: bool,
+    is_closed: bool,
     meter: Box<Meter>,
     /// Stanzas framed since the meter was last charged.
-    framed: u64,
+    uncharged_stanzas: u64,
     /// The context from the stream header.
     pub context: StreamContext,
     /// The client's address.
@@ -110,12 +110,12 @@ impl ClientStream {
             out: Vec::new(),
             written: 0,
             taken: 0,
-            flushing: false,
-            ended: false,
+            needs_flush: false,
+            is_closed: false,
             context,
             peer,
             meter: Box::new(meter),
-            framed: 0,
+            uncharged_stanzas: 0,
             read_later: false,
             last_read: Instant::now(),
             blocked_since: None,
@@ -177,7 +177,7 @@ impl ClientStream {
             return Ok(None);
         }
         let frame = self.framer.next(&mut self.buffered)?;
-        self.framed += u64::from(frame.is_some());
+        self.uncharged_stanzas += u64::from(frame.is_some());
         if self.buffered.is_empty() {
             // Release the buffer, whose memory the frames share. A new buffer costs nothing until it is used.
             self.buffered = BytesMut::new();
@@ -207,7 +207,7 @@ impl ClientStream {
 
     /// Counts a read against the client's traffic class, with the stanzas framed since the last one.
     pub fn charge(&mut self, bytes: u64, now: Instant) -> Verdict {
-        let stanzas = std::mem::take(&mut self.framed);
+        let stanzas = std::mem::take(&mut self.uncharged_stanzas);
         self.meter.take(bytes, stanzas, now.into_std())
     }
 
@@ -238,12 +238,12 @@ impl ClientStream {
         }
         last.push_str(CLOSE);
         self.append(last.as_bytes());
-        self.ended = true;
+        self.is_closed = true;
     }
 
     /// Appends to the pending output.
     fn append(&mut self, bytes: &[u8]) {
-        if self.ended {
+        if self.is_closed {
             return;
         }
         if self.out.capacity() == 0 {
@@ -297,18 +297,18 @@ impl ClientStream {
                     self.written += written;
                     self.taken += written as u64;
                     self.blocked_since = None;
-                    self.flushing = true;
+                    self.needs_flush = true;
                 }
             }
         }
-        if self.flushing {
+        if self.needs_flush {
             match Pin::new(&mut self.transport).poll_flush(cx) {
                 Poll::Pending => {
                     self.blocked_since.get_or_insert_with(Instant::now);
                     return Poll::Pending;
                 }
                 Poll::Ready(result) => {
-                    self.flushing = false;
+                    self.needs_flush = false;
                     self.blocked_since = None;
                     result?;
                 }
@@ -333,7 +333,7 @@ impl ClientStream {
 
     /// Whether nothing waits to be written or flushed.
     pub fn is_flushed(&self) -> bool {
-        self.out.is_empty() && !self.flushing
+        self.out.is_empty() && !self.needs_flush
     }
 
     /// Sends TLS close_notify and FIN.

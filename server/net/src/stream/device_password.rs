@@ -16,25 +16,25 @@ use super::sasl::Refusal;
 /// 32 characters that are hard to confuse.
 const ALPHABET: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 /// Five groups of five characters are 125 random bits.
-const GROUP: usize = 5;
+const GROUP_SIZE: usize = 5;
 /// `last_used` is written at most once in this time.
 const LAST_USED_INTERVAL_SECONDS: u64 = 3_600;
 
 fn generate() -> String {
     let letter = |byte: &u8| char::from(ALPHABET[usize::from(byte % 32)]);
     let group = |_| {
-        random::bytes::<GROUP>()
+        random::bytes::<GROUP_SIZE>()
             .iter()
             .map(letter)
             .collect::<String>()
     };
-    let groups: Vec<String> = (0..GROUP).map(group).collect();
+    let groups: Vec<String> = (0..GROUP_SIZE).map(group).collect();
     groups.join("-")
 }
 
 /// Whether a text has the form of a device password.
 pub(super) fn is_generated(text: &str) -> bool {
-    text.split('-').map(str::len).eq([GROUP; GROUP])
+    text.split('-').map(str::len).eq([GROUP_SIZE; GROUP_SIZE])
         && text
             .bytes()
             .all(|byte| byte == b'-' || ALPHABET.contains(&byte))
@@ -42,27 +42,27 @@ pub(super) fn is_generated(text: &str) -> bool {
 
 /// Whether the account has the device password with this id.
 pub fn has_device_password(login: &LoginRecord, id: i64) -> bool {
-    login.device_passwords.iter().any(|one| one.id == id)
+    login.device_passwords.iter().any(|device| device.id == id)
 }
 
 /// The id of the device password that has this stored key.
 pub(super) fn with_key(login: &LoginRecord, hash: ScramHash, stored_key: &[u8]) -> Option<i64> {
-    let has_key = |one: &&DevicePassword| {
-        keys_of(&one.credentials, hash)
+    let has_key = |device: &&DevicePassword| {
+        keys_of(&device.credentials, hash)
             .is_some_and(|keys| verify_slices_are_equal(&keys.stored_key, stored_key).is_ok())
     };
     login
         .device_passwords
         .iter()
         .find(has_key)
-        .map(|one| one.id)
+        .map(|device| device.id)
 }
 
 /// Records a login with a device password. A failure only leaves the time out of date.
 pub(super) async fn record_use(parts: &StreamParts, login: &LoginRecord, id: i64) {
     let (now, old) = (eider_base::clock::timestamp(), &login.device_passwords);
-    let is_outdated = |one: &DevicePassword| {
-        one.id == id && one.last_used < now.minus_seconds(LAST_USED_INTERVAL_SECONDS)
+    let is_outdated = |device: &DevicePassword| {
+        device.id == id && device.last_used < now.minus_seconds(LAST_USED_INTERVAL_SECONDS)
     };
     let Some(index) = old.iter().position(is_outdated) else {
         return;
@@ -83,7 +83,7 @@ impl LoginCheck<'_> {
         let is_local = host.is_none_or(|host| !host.is_from_source(name));
         let own = login.filter(|_| is_local);
         let devices = login.into_iter().flat_map(|login| &login.device_passwords);
-        let mut devices = devices.filter_map(|one| keys_of(&one.credentials, hash));
+        let mut devices = devices.filter_map(|device| keys_of(&device.credentials, hash));
         let first = own.and_then(|login| stored_keys(login, hash));
         let first = first.or_else(|| devices.next());
         let mut all = first.unwrap_or_else(|| self.decoy(hash));

@@ -150,7 +150,7 @@ impl Negotiation<'_> {
         let mut candidates = [client.token_expiry, client.previous_expiry]
             .into_iter()
             .flatten();
-        let verified = candidates.find_map(|expiry| {
+        let matching = candidates.find_map(|expiry| {
             let token = self
                 .parts
                 .keys
@@ -159,11 +159,11 @@ impl Negotiation<'_> {
             let answer = proof.verify(&token, channel?).filter(|_| now < expiry)?;
             Some((expiry, answer))
         });
-        let (expiry, answer) = verified.ok_or_else(|| expired(&account))?;
+        let (expiry, answer) = matching.ok_or_else(|| expired(&account))?;
         self.check(&account).begin()?;
         self.check(&account).confirm(&mut login).await;
-        let mut proven = self.admit(account, mechanism, Some(login))?;
-        proven.device_password = device;
-        Ok((proven, UsedToken { client, expiry }, answer))
+        let mut verified = self.admit(account, mechanism, Some(login))?;
+        verified.device_password = device;
+        Ok((verified, UsedToken { client, expiry }, answer))
     }
 }

@@ -150,11 +150,11 @@ impl Authenticated {
                 mechanism: Mechanism::from_name(&state.mechanism)?,
                 anonymous: state.anonymous,
             };
-            let grounds = LoginBasis::before(home.revocations);
+            let basis = LoginBasis::before(home.revocations);
             let login = state.login(&identity, home.storage).await?;
-            let mut grounds = grounds.on(login.as_ref(), state.client.take());
-            grounds.device_password = state.device_password;
-            if grounds.client_revoked(home.storage).await.is_some() {
+            let mut basis = basis.on(login.as_ref(), state.client.take());
+            basis.device_password = state.device_password;
+            if basis.client_revoked(home.storage).await.is_some() {
                 return None;
             }
             let class = home.policy.class(&identity.subject(Some(state.peer.ip())));
@@ -163,7 +163,7 @@ impl Authenticated {
                 transport,
                 framer: Framer::within(limits_after_login(home.config)),
                 buffered: BytesMut::from(bytes),
-                grounds,
+                grounds: basis,
                 login,
                 peer: state.peer,
                 deadline: Instant::now() + Duration::from_millis(state.left_ms),

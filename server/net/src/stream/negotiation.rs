@@ -71,7 +71,7 @@ pub fn negotiate(parts: &StreamParts, accepted: Accepted) -> BoxFuture<'_, Optio
             () = parts.stop.cancelled() => Err(stream_error(StreamCondition::SystemShutdown)),
         };
         match outcome {
-            Ok(done) => negotiation.finish(done, deadline + extension()),
+            Ok(negotiated) => negotiation.finish(negotiated, deadline + extension()),
             Err(end) => {
                 negotiation.end(end).await;
                 None
@@ -112,9 +112,9 @@ pub async fn handshake(
 
 /// The result of a successful negotiation.
 struct Negotiated {
-    proven: VerifiedLogin,
+    verified: VerifiedLogin,
     /// The account state that the login relied on, kept to detect a revocation during the login.
-    grounds: LoginBasis,
+    basis: LoginBasis,
     context: StreamContext,
 }
 
@@ -143,7 +143,7 @@ pub(super) struct Negotiation<'a> {
     /// Whether the client has been sent a registration form, which extends its deadline.
     pub has_form: &'a AtomicBool,
     /// How TLS is to be started; `None` if the connection arrived with TLS established.
-    mode: Option<TlsMode>,
+    tls_mode: Option<TlsMode>,
     permit: ConnectionPermit,
     /// The domain that the server answers as. It is set when a stream header names a local host.
     host: Option<String>,
@@ -161,10 +161,10 @@ impl<'a> Negotiation<'a> {
         has_form: &'a AtomicBool,
     ) -> Self {
         let framing = limits_before_login(&config);
-        // A `Carried` stream runs over WebSocket or BOSH. `may_bind` is about SASL channel binding, not resource binding.
+        // A `Carried` stream runs over WebSocket or BOSH.
         let is_web = matches!(accepted.start, Start::Secured(Secured::Carried(_), ..));
-        let may_bind = !is_web || config.login.websocket_channel_binding;
-        let (socket, mode, tls, bindings) = match accepted.start {
+        let allows_channel_binding = !is_web || config.login.websocket_channel_binding;
+        let (socket, tls_mode, tls, bindings) = match accepted.start {
             Start::Clear(socket) => (Socket::Plain(socket), Some(TlsMode::Starttls), None, None),
             Start::Tls(socket) => (Socket::Plain(socket), Some(TlsMode::Direct), None, None),
             Start::Secured(socket, tls, bindings) => {
@@ -176,7 +176,9 @@ impl<'a> Negotiation<'a> {
             parts,
             config,
             peer: accepted.peer,
-            bindings: bindings.filter(|_| may_bind).unwrap_or_default(),
+            bindings: bindings
+                .filter(|_| allows_channel_binding)
+                .unwrap_or_default(),
             tls,
             is_web,
             context: StreamContext::default(),
@@ -186,7 +188,7 @@ impl<'a> Negotiation<'a> {
             from: None,
             registrar: None,
             has_form,
-            mode,
+            tls_mode,
             permit: accepted.connection,
             host: None,
             stream_id: String::new(),
@@ -197,7 +199,7 @@ impl<'a> Negotiation<'a> {
     /// Runs the steps in order: TLS, the stream header and features, the login, and the features after login.
     async fn run(&mut self) -> Result<Negotiated, NegotiationEnd> {
         let config = self.config.clone();
-        match self.mode {
+        match self.tls_mode {
             Some(TlsMode::Direct) => self.handshake(TlsKind::Direct).await?,
             Some(TlsMode::Starttls) => self.starttls(&config).await?,
             None => {}
@@ -212,34 +214,34 @@ impl<'a> Negotiation<'a> {
             self.has_certificate_for(host),
         );
         // Do not offer SCRAM hashes for which some accounts have no keys: most clients try only the strongest mechanism.
-        let missing = self.parts.withheld.of(&host.name);
-        if !missing.is_empty() {
-            offer.keep_scram(&super::offered_hashes(&config, missing));
+        let missing_keys = self.parts.withheld.of(&host.name);
+        if !missing_keys.is_empty() {
+            offer.keep_scram(&super::offered_hashes(&config, missing_keys));
         }
         let register = self.offers_registration(host);
         self.connection
             .send(&features::before_login(&offer, &config, host, register));
-        let grounds = LoginBasis::before(&self.parts.revocations);
-        let mut proven = self.log_in(host, &offer).await?;
-        let mut grounds = grounds.on(proven.login.as_ref(), proven.client.take());
-        grounds.device_password = proven.device_password;
-        if let Some((login, id)) = proven.login.as_ref().zip(proven.device_password) {
+        let basis = LoginBasis::before(&self.parts.revocations);
+        let mut verified = self.log_in(host, &offer).await?;
+        let mut basis = basis.on(verified.login.as_ref(), verified.client.take());
+        basis.device_password = verified.device_password;
+        if let Some((login, id)) = verified.login.as_ref().zip(verified.device_password) {
             super::device_password::record_use(self.parts, login, id).await;
         }
         if self.profile == Profile::Classic {
             self.restart();
-            self.open_after_login(&config, host, &proven).await?;
+            self.open_after_login(&config, host, &verified).await?;
         }
         // A SASL2 login that includes a request to bind or resume (`inline`) is answered later, by the session.
-        if proven.inline.is_none() {
-            let more = (self.parts.features)(&host.name);
+        if verified.inline.is_none() {
+            let extra_features = (self.parts.features)(&host.name);
             self.connection
-                .send(&features::after_login(&config, host, &more));
+                .send(&features::after_login(&config, host, &extra_features));
         }
         self.connection.flush().await?;
         Ok(Negotiated {
-            proven,
-            grounds,
+            verified,
+            basis,
             context: std::mem::take(&mut self.context),
         })
     }
@@ -330,7 +332,7 @@ impl<'a> Negotiation<'a> {
         &mut self,
         config: &Config,
         host: &Host,
-        proven: &VerifiedLogin,
+        verified: &VerifiedLogin,
     ) -> Result<(), NegotiationEnd> {
         let header = self.header().await?;
         header.check(ns::CLIENT)?;
@@ -340,7 +342,7 @@ impl<'a> Negotiation<'a> {
         }
         // The header's `from` is ignored, because some clients put their machine's name there.
         self.context = header.context();
-        self.answer_header(Some(proven.identity.account.as_str()));
+        self.answer_header(Some(verified.identity.account.as_str()));
         Ok(())
     }
 
@@ -354,11 +356,11 @@ impl<'a> Negotiation<'a> {
 
     fn answer_header(&mut self, to: Option<&str>) {
         self.header_sent = true;
-        let header = self.own_header(to);
+        let header = self.response_header(to);
         self.connection.send(&header);
     }
 
-    fn own_header(&mut self, to: Option<&str>) -> String {
+    fn response_header(&mut self, to: Option<&str>) -> String {
         self.stream_id = random::token::<STREAM_ID_BYTES>(&*self.parts.random);
         let default = self.config.hosts.first().map(|host| host.name.as_str());
         let open = Open {
@@ -413,15 +415,15 @@ impl<'a> Negotiation<'a> {
 
     /// Closes the stream with the reason. A stream header is sent first if there was none yet (RFC 6120 §4.9.1.2).
     async fn end(&mut self, end: NegotiationEnd) {
-        let mut last = String::new();
+        let mut output = String::new();
         if !self.header_sent && !matches!(end, NegotiationEnd::Gone) {
-            last.push_str(&self.own_header(None));
+            output.push_str(&self.response_header(None));
         }
         let error = match end {
             NegotiationEnd::Gone => return,
             NegotiationEnd::Closed => {
-                last.push_str(CLOSE);
-                return self.connection.close_after_client(&last).await;
+                output.push_str(CLOSE);
+                return self.connection.close_after_client(&output).await;
             }
             NegotiationEnd::Error(error) => error,
             NegotiationEnd::Limit(refusal) => {
@@ -432,16 +434,16 @@ impl<'a> Negotiation<'a> {
         };
         self.parts.metrics.stream_error(&error);
         tracing::debug!(peer = %self.peer, %error, "stream ended before login");
-        last.push_str(&stream::stream_error(&error));
-        self.connection.close(&last).await;
+        output.push_str(&stream::stream_error(&error));
+        self.connection.close(&output).await;
     }
 
-    fn finish(self, done: Negotiated, deadline: std::time::Instant) -> Option<Authenticated> {
+    fn finish(self, negotiated: Negotiated, deadline: std::time::Instant) -> Option<Authenticated> {
         let Negotiated {
-            proven,
-            grounds,
+            verified,
+            basis,
             context,
-        } = done;
+        } = negotiated;
         let Socket::Secured(socket) = self.connection.socket else {
             return None;
         };
@@ -451,7 +453,7 @@ impl<'a> Negotiation<'a> {
             session,
             inline,
             ..
-        } = proven;
+        } = verified;
         let subject = identity.subject(Some(self.peer.ip()));
         let class = self.parts.policy.class(&subject);
         let mut framer: Framer = self.connection.framer;
@@ -463,7 +465,7 @@ impl<'a> Negotiation<'a> {
             context,
             identity,
             login,
-            grounds,
+            grounds: basis,
             peer: self.peer,
             deadline,
             stream_id: self.stream_id,

@@ -160,7 +160,7 @@ impl Negotiation<'_> {
                 _ => return Err(stream_error(StreamCondition::NotAuthorized)),
             };
             match tried {
-                Ok(proven) => return Ok(proven),
+                Ok(verified) => return Ok(verified),
                 // Report a temporary failure as a stream error. After a SASL2 failure, Monal disables the account and Conversations
                 // discards its token; after a stream error, both try again. Hosts with an external account source do the same for
                 // classic SASL, because sources have outages more often.
@@ -214,13 +214,13 @@ impl Negotiation<'_> {
         auth: &Element,
     ) -> Result<VerifiedLogin, Failed> {
         let initial = sasl::decode(&auth.text()).map_err(Refusal::malformed)?;
-        let (proven, data) = self.authenticate(host, offer, mechanism, initial).await?;
+        let (verified, data) = self.authenticate(host, offer, mechanism, initial).await?;
         let mut success = Element::new("success", ns::SASL);
         if let Some(message) = data {
             success.push_text(&sasl::encode(message.as_bytes()));
         }
         self.connection.send(&success.to_xml());
-        Ok(proven)
+        Ok(verified)
     }
 
     /// Sends a challenge and waits for the response.

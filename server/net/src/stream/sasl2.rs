@@ -64,38 +64,40 @@ impl Negotiation<'_> {
             initial.map(|text| sasl::decode(text.trim_ascii()).map(Option::unwrap_or_default));
         let initial = initial.transpose().map_err(Refusal::malformed)?;
         let agent = UserAgent::of(request);
-        let (mut proven, used, data) = match mechanism {
+        let (mut verified, used, data) = match mechanism {
             Mechanism::Token(binding) => {
                 let message = self.initial(initial).await?;
-                let (proven, used, data) =
+                let (verified, used, data) =
                     self.token(host, binding, agent.as_ref(), &message).await?;
-                (proven, Some(used), Some(additional_data(&data)))
+                (verified, Some(used), Some(additional_data(&data)))
             }
             _ => {
-                let (mut proven, data) = self.authenticate(host, offer, mechanism, initial).await?;
+                let (mut verified, data) =
+                    self.authenticate(host, offer, mechanism, initial).await?;
                 let mut data = data.map(|data| additional_data(data.as_bytes()));
-                self.upgrade(offer, request, &mut proven, &mut data).await?;
-                (proven, None, data)
+                self.upgrade(offer, request, &mut verified, &mut data)
+                    .await?;
+                (verified, None, data)
             }
         };
         let token = match &agent {
             Some(agent) => {
                 let options = fast::TokenOptions::of(request, offer);
-                self.record_client(&mut proven, agent, used, options)
+                self.record_client(&mut verified, agent, used, options)
                     .await?
             }
             None => None,
         };
-        let account = &proven.identity.account;
+        let account = &verified.identity.account;
         let client_id = agent.map(|agent| agent.client_id(account));
         let mut inline = Inline::new(request, client_id, data, token);
         if inline.needs_home() {
             inline.more_features = (self.parts.features)(&host.name);
-            proven.inline = Some(Box::new(inline));
+            verified.inline = Some(Box::new(inline));
         } else {
             self.connection
                 .send(&inline.success(account.as_str(), None));
         }
-        Ok(proven)
+        Ok(verified)
     }
 }

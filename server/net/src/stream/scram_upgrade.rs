@@ -34,19 +34,19 @@ impl Negotiation<'_> {
         &mut self,
         offer: &Offer,
         request: &Element,
-        proven: &mut VerifiedLogin,
+        verified: &mut VerifiedLogin,
         data: &mut Option<Element>,
     ) -> Result<(), Failed> {
         let has_password = matches!(
-            proven.identity.mechanism,
+            verified.identity.mechanism,
             Mechanism::Scram { .. } | Mechanism::Plain
         );
         // Upgrade only local accounts. Keys for a password from an account source are never stored.
-        let account = &proven.identity.account;
+        let account = &verified.identity.account;
         let name = account.localpart().unwrap_or_default();
         let host = self.config.host(account.domain());
         let is_local = host.is_some_and(|host| !host.is_from_source(name));
-        let Some(login) = proven.login.as_mut().filter(|_| has_password && is_local) else {
+        let Some(login) = verified.login.as_mut().filter(|_| has_password && is_local) else {
             return Ok(());
         };
         // Skip accounts with device passwords. A new salt would invalidate those passwords, and a client that logged in with one

@@ -108,7 +108,7 @@ impl LoginCheck<'_> {
         // A JWT source has no keys, and device passwords from an earlier source must not replace its tokens.
         let with_keys = self
             .source()?
-            .filter(|one| one.kind == SourceKind::Jwt || !one.scram_hashes().is_empty());
+            .filter(|source| source.kind == SourceKind::Jwt || !source.scram_hashes().is_empty());
         let Some(source) = with_keys else {
             let login = self.look_up().await?;
             let keys = Some(self.all_keys(login.as_ref(), hash));

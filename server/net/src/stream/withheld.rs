@@ -53,7 +53,8 @@ pub async fn lacking_keys(
 ) -> Result<(MissingKeys, u64), Error> {
     let (mut missing, mut accounts) = (MissingKeys::default(), 0);
     for count in counts.iter().filter(|count| count.host == host.name) {
-        (missing, accounts) = (missing.union(count.missing), accounts + count.accounts);
+        missing = missing.union(count.missing);
+        accounts += count.accounts;
     }
     if accounts == 0 || host.source.kind.is_none() {
         return Ok((missing, accounts));
@@ -65,7 +66,8 @@ pub async fn lacking_keys(
         let login = storage.account_login(&host.name, name).await?;
         if let Some(login) = login.filter(|login| !login.disabled) {
             let own = MissingKeys::of(&login.credentials);
-            (missing, accounts) = (missing.union(own), accounts + u64::from(!own.is_empty()));
+            missing = missing.union(own);
+            accounts += u64::from(!own.is_empty());
         }
     }
     Ok((missing, accounts))

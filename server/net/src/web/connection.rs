@@ -59,8 +59,8 @@ impl Http {
     ) -> Option<Accepted> {
         let stop = self.parts.stop.clone();
         let http = Arc::new(self);
-        let switched = Arc::new(OnceLock::new());
-        let (answering, upgraded_client) = (http.clone(), switched.clone());
+        let upgraded = Arc::new(OnceLock::new());
+        let (answering, upgraded_client) = (http.clone(), upgraded.clone());
         let service = service_fn(move |request| {
             let (http, upgraded_client) = (answering.clone(), upgraded_client.clone());
             async move { Ok::<_, Infallible>(http.answer(request, upgraded_client).await) }.boxed()
@@ -76,20 +76,20 @@ impl Http {
         if let Err(error) = served.await {
             tracing::debug!(peer = %http.peer, %error, "HTTP connection ended");
         }
-        let ended = connection.into_parts();
-        let socket = ended.io.into_inner();
-        let Some(client) = switched.get() else {
+        let parts = connection.into_parts();
+        let socket = parts.io.into_inner();
+        let Some(client) = upgraded.get() else {
             close(socket).await;
             return None;
         };
         let now = Instant::now();
         let (tls, bindings) = if http.via_proxy {
-            http.count(&mut permit, client, now)?;
+            http.count_for_client(&mut permit, client, now)?;
             (TlsInfo::unknown(), ChannelBindings::default())
         } else {
             (tls, bindings)
         };
-        let socket = WebSocket::new(socket, &ended.read_buf, http.via_proxy);
+        let socket = WebSocket::new(socket, &parts.read_buf, http.via_proxy);
         Some(Accepted {
             start: Start::Secured(Secured::Carried(Box::new(socket)), tls, bindings),
             peer: client.address,
@@ -99,7 +99,12 @@ impl Http {
     }
 
     /// Counts a proxy's upgraded connection against the limits for its client's address.
-    fn count(&self, permit: &mut ConnectionPermit, client: &Client, now: Instant) -> Option<()> {
+    fn count_for_client(
+        &self,
+        permit: &mut ConnectionPermit,
+        client: &Client,
+        now: Instant,
+    ) -> Option<()> {
         let settings = self
             .parts
             .config

@@ -41,15 +41,15 @@ const PING_INTERVAL: Duration = Duration::from_secs(45);
 /// Close codes (RFC 6455 §7.4.1) for a closed stream, for a client that may reconnect, and for invalid XMPP.
 const NORMAL: u16 = 1000;
 const GOING_AWAY: u16 = 1001;
-const NOT_ACCEPTED: u16 = 1008;
+const POLICY_VIOLATION: u16 = 1008;
 
 thread_local! {
     /// All reads go through this buffer, so that an idle connection needs none of its own.
-    static READ: RefCell<Box<[u8; CHUNK_BYTES]>> = RefCell::new(Box::new([0; CHUNK_BYTES]));
+    static READ_BUFFER: RefCell<Box<[u8; CHUNK_BYTES]>> = RefCell::new(Box::new([0; CHUNK_BYTES]));
     /// The input, converted to an XML stream.
-    static STREAM: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
+    static XML_BUFFER: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
     /// The output, converted to frames.
-    static FRAMES: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
+    static FRAME_BUFFER: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
 /// The routes of the WebSocket endpoint.
@@ -137,25 +137,22 @@ pub struct WebSocket<S> {
     socket: S,
     frames: Reader,
     incoming: Incoming,
-    /// Converted input that has not been read yet.
-    ready: Vec<u8>,
+    unread_xml: Vec<u8>,
     outgoing: Outgoing,
     /// Frames that the socket has not accepted yet.
-    pending: Vec<u8>,
+    unsent_frames: Vec<u8>,
     /// Whether the last frame written leaves its message open.
-    continues: bool,
-    /// Whether the outgoing stream has been opened or closed.
-    stream: Stream,
-    /// Whether the close frame has been queued.
-    has_ended: bool,
-    end: Option<CloseReason>,
+    is_mid_message: bool,
+    outgoing_state: StreamState,
+    is_close_queued: bool,
+    close_reason: Option<CloseReason>,
     /// The keepalive timer, which is needed only behind a proxy.
     keepalive: Option<Keepalive>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Stream {
-    None,
+enum StreamState {
+    NotOpened,
     Open,
     Closed,
 }
@@ -164,15 +161,15 @@ enum Stream {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum CloseReason {
     /// The client sent a close frame.
-    Left,
+    ByClient,
     /// The client sent invalid input.
-    Failed,
+    InvalidInput,
 }
 
 /// The time of the last activity, and the timer that checks it.
 #[derive(Debug)]
 struct Keepalive {
-    since: Instant,
+    last_activity: Instant,
     timer: Pin<Box<Sleep>>,
 }
 
@@ -192,53 +189,57 @@ impl<S: Bytes> WebSocket<S> {
     /// Wraps a socket after the handshake. `early` is input that was read together with the handshake.
     pub fn new(socket: S, early: &[u8], via_proxy: bool) -> Self {
         let keepalive = || Keepalive {
-            since: Instant::now(),
+            last_activity: Instant::now(),
             timer: Box::pin(tokio::time::sleep(PING_INTERVAL)),
         };
         let mut new = WebSocket {
             socket,
             frames: Reader::default(),
             incoming: Incoming::default(),
-            ready: Vec::new(),
+            unread_xml: Vec::new(),
             outgoing: Outgoing::default(),
-            pending: Vec::new(),
-            continues: false,
-            stream: Stream::None,
-            has_ended: false,
-            end: None,
+            unsent_frames: Vec::new(),
+            is_mid_message: false,
+            outgoing_state: StreamState::NotOpened,
+            is_close_queued: false,
+            close_reason: None,
             keepalive: via_proxy.then(keepalive),
         };
-        let mut stream = Vec::new();
-        new.receive(&mut early.to_vec(), &mut stream);
-        new.ready = stream;
+        let mut xml = Vec::new();
+        new.receive(&mut early.to_vec(), &mut xml);
+        new.unread_xml = xml;
         new
     }
 
-    /// Decodes the client's frames, and appends their XML to `stream`.
-    fn receive(&mut self, bytes: &mut [u8], stream: &mut Vec<u8>) {
-        let (incoming, pending) = (&mut self.incoming, &mut self.pending);
-        let (has_ended, end) = (&mut self.has_ended, &mut self.end);
+    /// Decodes the client's frames, and appends their XML to `xml`.
+    fn receive(&mut self, bytes: &mut [u8], xml: &mut Vec<u8>) {
+        let (incoming, unsent_frames) = (&mut self.incoming, &mut self.unsent_frames);
+        let (is_close_queued, close_reason) = (&mut self.is_close_queued, &mut self.close_reason);
         let read = self.frames.read(bytes, |event| {
             match event {
                 Event::Text { piece, last } => {
-                    let taken = incoming.take(piece, last, stream);
+                    let taken = incoming.take(piece, last, xml);
                     return taken.map_err(InputError::Stream);
                 }
                 // A client that does not read gets no more pongs (RFC 6455 §5.5.3).
-                Event::Ping(content) if pending.len() < CHUNK_BYTES => {
-                    frames::frame(pending, Opcode::Pong, content);
+                Event::Ping(content) if unsent_frames.len() < CHUNK_BYTES => {
+                    frames::frame(unsent_frames, Opcode::Pong, content);
                 }
                 Event::Close(content) => {
-                    *end = Some(CloseReason::Left);
-                    if !std::mem::replace(has_ended, true) {
-                        frames::frame(pending, Opcode::Close, &content[..content.len().min(2)]);
+                    *close_reason = Some(CloseReason::ByClient);
+                    if !std::mem::replace(is_close_queued, true) {
+                        frames::frame(
+                            unsent_frames,
+                            Opcode::Close,
+                            &content[..content.len().min(2)],
+                        );
                     }
                 }
                 Event::Ping(_) | Event::Pong => {}
             }
             // Pass a ping or pong on as a whitespace keepalive.
-            if incoming.is_between() && *end != Some(CloseReason::Left) {
-                stream.push(b' ');
+            if incoming.is_between() && *close_reason != Some(CloseReason::ByClient) {
+                xml.push(b' ');
             }
             Ok(())
         });
@@ -247,7 +248,7 @@ impl<S: Bytes> WebSocket<S> {
             Err(InputError::Frame(fault)) => self.fail(None, fault),
             Err(InputError::Stream(error)) => {
                 let fault = Fault {
-                    code: NOT_ACCEPTED,
+                    code: POLICY_VIOLATION,
                     reason: "invalid XMPP",
                 };
                 self.fail(Some(error), fault);
@@ -261,25 +262,25 @@ impl<S: Bytes> WebSocket<S> {
             error = error.as_ref().map(tracing::field::display),
             "WebSocket ends: {fault}"
         );
-        let mut frames = std::mem::take(&mut self.pending);
+        let mut frames = std::mem::take(&mut self.unsent_frames);
         if let Some(error) = error.filter(|_| self.outgoing.is_between()) {
-            if self.stream == Stream::None {
+            if self.outgoing_state == StreamState::NotOpened {
                 let mut open = String::new();
                 write_open(&mut open, &StreamHeader::default());
                 frames::frame(&mut frames, Opcode::Text, open.as_bytes());
             }
             self.encode_frames(stream_error(&error).as_bytes(), &mut frames);
         }
-        if !std::mem::replace(&mut self.has_ended, true) {
+        if !std::mem::replace(&mut self.is_close_queued, true) {
             frames::close(&mut frames, fault.code, fault.reason);
         }
-        self.pending = frames;
-        self.end = Some(CloseReason::Failed);
+        self.unsent_frames = frames;
+        self.close_reason = Some(CloseReason::InvalidInput);
     }
 
     /// Appends a piece of the stream as frames.
     fn encode_frames(&mut self, bytes: &[u8], frames: &mut Vec<u8>) {
-        let (continues, stream) = (&mut self.continues, &mut self.stream);
+        let (is_mid_message, state) = (&mut self.is_mid_message, &mut self.outgoing_state);
         self.outgoing.cut(bytes, |written| match written {
             Written::Element {
                 name,
@@ -287,7 +288,7 @@ impl<S: Bytes> WebSocket<S> {
                 rest,
                 ends,
             } => {
-                let opcode = if std::mem::replace(continues, !ends) {
+                let opcode = if std::mem::replace(is_mid_message, !ends) {
                     Opcode::Continuation
                 } else {
                     Opcode::Text
@@ -306,23 +307,23 @@ impl<S: Bytes> WebSocket<S> {
                 let mut open = String::new();
                 write_open(&mut open, &header);
                 frames::frame(frames, Opcode::Text, open.as_bytes());
-                *stream = Stream::Open;
+                *state = StreamState::Open;
             }
             Written::Close => {
                 frames::frame(frames, Opcode::Text, FRAMED_CLOSE.as_bytes());
-                *stream = Stream::Closed;
+                *state = StreamState::Closed;
             }
         });
     }
 
     /// Writes the pending frames.
-    fn poll_pending(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if self.pending.is_empty() {
+    fn poll_unsent_frames(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if self.unsent_frames.is_empty() {
             return Poll::Ready(Ok(()));
         }
-        let frames = std::mem::take(&mut self.pending);
+        let frames = std::mem::take(&mut self.unsent_frames);
         let written = self.poll_frames(cx, &frames);
-        self.pending
+        self.unsent_frames
             .is_empty()
             .then_some(written)
             .map_or(Poll::Pending, Poll::Ready)
@@ -335,7 +336,7 @@ impl<S: Bytes> WebSocket<S> {
                 Poll::Ready(Ok(0)) => return Err(io::ErrorKind::WriteZero.into()),
                 Poll::Ready(written) => frames = &frames[written?..],
                 Poll::Pending => {
-                    self.pending = frames.to_vec();
+                    self.unsent_frames = frames.to_vec();
                     break;
                 }
             }
@@ -347,17 +348,17 @@ impl<S: Bytes> WebSocket<S> {
     fn poll_control_frames(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
         if let Some(keepalive) = &mut self.keepalive {
             while keepalive.timer.as_mut().poll(cx).is_ready() {
-                let mut next = keepalive.since + PING_INTERVAL;
+                let mut next = keepalive.last_activity + PING_INTERVAL;
                 if next <= Instant::now() {
-                    frames::frame(&mut self.pending, Opcode::Ping, b"");
-                    keepalive.since = Instant::now();
-                    next = keepalive.since + PING_INTERVAL;
+                    frames::frame(&mut self.unsent_frames, Opcode::Ping, b"");
+                    keepalive.last_activity = Instant::now();
+                    next = keepalive.last_activity + PING_INTERVAL;
                 }
                 keepalive.timer.as_mut().reset(next);
             }
         }
-        if !self.pending.is_empty()
-            && let Poll::Ready(written) = self.poll_pending(cx)
+        if !self.unsent_frames.is_empty()
+            && let Poll::Ready(written) = self.poll_unsent_frames(cx)
         {
             written?;
             if let Poll::Ready(flushed) = Pin::new(&mut self.socket).poll_flush(cx) {
@@ -369,7 +370,7 @@ impl<S: Bytes> WebSocket<S> {
 
     fn record_activity(&mut self) {
         if let Some(keepalive) = &mut self.keepalive {
-            keepalive.since = Instant::now();
+            keepalive.last_activity = Instant::now();
         }
     }
 }
@@ -383,28 +384,28 @@ impl<S: Bytes> AsyncRead for WebSocket<S> {
         let this = self.get_mut();
         loop {
             this.poll_control_frames(cx)?;
-            if !this.ready.is_empty() {
-                let stream = std::mem::take(&mut this.ready);
-                this.ready = copy_into(buf, &stream);
+            if !this.unread_xml.is_empty() {
+                let xml = std::mem::take(&mut this.unread_xml);
+                this.unread_xml = copy_into(buf, &xml);
                 return Poll::Ready(Ok(()));
             }
-            match this.end {
-                Some(CloseReason::Left) => return Poll::Ready(Ok(())),
-                Some(CloseReason::Failed) => {
+            match this.close_reason {
+                Some(CloseReason::ByClient) => return Poll::Ready(Ok(())),
+                Some(CloseReason::InvalidInput) => {
                     ready!(Pin::new(&mut *this).poll_shutdown(cx))?;
                     return Poll::Ready(Err(io::ErrorKind::InvalidData.into()));
                 }
                 None => {}
             }
-            let read = READ.with_borrow_mut(|read| {
+            let read = READ_BUFFER.with_borrow_mut(|read| {
                 let mut raw = ReadBuf::new(&mut read[..]);
                 ready!(Pin::new(&mut this.socket).poll_read(cx, &mut raw))?;
                 let length = raw.filled().len();
                 this.record_activity();
-                STREAM.with_borrow_mut(|stream| {
-                    stream.clear();
-                    this.receive(&mut read[..length], stream);
-                    this.ready = copy_into(buf, stream);
+                XML_BUFFER.with_borrow_mut(|xml| {
+                    xml.clear();
+                    this.receive(&mut read[..length], xml);
+                    this.unread_xml = copy_into(buf, xml);
                 });
                 Poll::Ready(io::Result::Ok(length))
             });
@@ -416,8 +417,8 @@ impl<S: Bytes> AsyncRead for WebSocket<S> {
 }
 
 /// Copies as much as fits into `buf`, and returns the rest.
-fn copy_into(buf: &mut ReadBuf<'_>, stream: &[u8]) -> Vec<u8> {
-    let (copied, left) = stream.split_at(stream.len().min(buf.remaining()));
+fn copy_into(buf: &mut ReadBuf<'_>, xml: &[u8]) -> Vec<u8> {
+    let (copied, left) = xml.split_at(xml.len().min(buf.remaining()));
     buf.put_slice(copied);
     left.to_vec()
 }
@@ -429,13 +430,13 @@ impl<S: Bytes> AsyncWrite for WebSocket<S> {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
-        ready!(this.poll_pending(cx))?;
-        if this.has_ended {
+        ready!(this.poll_unsent_frames(cx))?;
+        if this.is_close_queued {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
         let taken = &bytes[..bytes.len().min(CHUNK_BYTES)];
         this.record_activity();
-        FRAMES.with_borrow_mut(|frames| {
+        FRAME_BUFFER.with_borrow_mut(|frames| {
             frames.clear();
             this.encode_frames(taken, frames);
             this.poll_frames(cx, frames)
@@ -445,7 +446,7 @@ impl<S: Bytes> AsyncWrite for WebSocket<S> {
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
-        ready!(this.poll_pending(cx))?;
+        ready!(this.poll_unsent_frames(cx))?;
         Pin::new(&mut this.socket).poll_flush(cx)
     }
 
@@ -453,14 +454,14 @@ impl<S: Bytes> AsyncWrite for WebSocket<S> {
     /// session.
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
-        if !std::mem::replace(&mut this.has_ended, true) {
-            let code = match this.stream {
-                Stream::Closed => NORMAL,
-                Stream::None | Stream::Open => GOING_AWAY,
+        if !std::mem::replace(&mut this.is_close_queued, true) {
+            let code = match this.outgoing_state {
+                StreamState::Closed => NORMAL,
+                StreamState::NotOpened | StreamState::Open => GOING_AWAY,
             };
-            frames::close(&mut this.pending, code, "");
+            frames::close(&mut this.unsent_frames, code, "");
         }
-        ready!(this.poll_pending(cx))?;
+        ready!(this.poll_unsent_frames(cx))?;
         Pin::new(&mut this.socket).poll_shutdown(cx)
     }
 }

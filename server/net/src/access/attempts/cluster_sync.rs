@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::history::{FailedAttempt, FailureHistory, Mark};
 use super::windows::MAX_ENTRIES;
-use super::{Attempt, AttemptLimits, Attempts, KNOWN_ADDRESS_TTL, State};
+use super::{AccountKey, AddressKey, Attempt, AttemptLimits, Attempts, KNOWN_ADDRESS_TTL, State};
 
 /// The result of a login attempt. It is sent with its age in milliseconds, because members' clocks differ.
 #[derive(Debug, Serialize, Deserialize)]
@@ -45,20 +45,20 @@ impl Attempts {
 
     /// The mark of a failed attempt whose password is unknown, derived from its time.
     pub(super) fn mark_of_attempt(&self, at: Instant) -> Mark {
-        self.tries.hash_one(at)
+        self.time_hasher.hash_one(at)
     }
 
     /// This member's own results since the last call.
     pub fn news(&self, now: Instant) -> String {
-        let news = self.state.lock().news.replace(Vec::new());
-        lines(&news.unwrap_or_default(), now)
+        let reports = self.state.lock().unsent_reports.replace(Vec::new());
+        json_lines(&reports.unwrap_or_default(), now)
     }
 
     /// All results that this member remembers, for a new member.
     pub fn all(&self, now: Instant) -> String {
         let state = self.state.lock();
         let logins = state
-            .known
+            .known_addresses
             .starts()
             .map(|((account, address), at)| AttemptReport {
                 at,
@@ -68,39 +68,39 @@ impl Attempts {
                 what: Outcome::LoggedIn,
             });
         let histories = state.accounts.histories.iter();
-        let wrong = histories.flat_map(|((account, known), history)| {
-            history.wrong().map(|wrong| AttemptReport {
-                at: wrong.at,
-                account: account.clone(),
-                address: wrong.address,
-                known: known.is_some(),
+        let failures = histories.flat_map(|(account, history)| {
+            history.failures().map(|failure| AttemptReport {
+                at: failure.at,
+                account: account.jid.clone(),
+                address: failure.address,
+                known: account.known_address.is_some(),
                 what: Outcome::Wrong {
-                    mark: wrong.mark,
-                    again: wrong.again,
+                    mark: failure.mark,
+                    again: failure.repetitions,
                 },
             })
         });
-        let all: Vec<AttemptReport> = logins.chain(wrong.take(MAX_ENTRIES)).collect();
+        let all: Vec<AttemptReport> = logins.chain(failures.take(MAX_ENTRIES)).collect();
         drop(state);
-        lines(&all, now)
+        json_lines(&all, now)
     }
 
     /// Applies one line from another member. Lines that only a newer version understands are ignored.
     pub fn learn(&self, line: &str, limits: &AttemptLimits, now: Instant) {
-        let Ok((ago, news)) = serde_json::from_str::<(u64, AttemptReport)>(line) else {
+        let Ok((age, report)) = serde_json::from_str::<(u64, AttemptReport)>(line) else {
             return;
         };
-        let ago = Duration::from_millis(ago);
-        let Some(at) = now.checked_sub(ago).filter(|_| ago < KNOWN_ADDRESS_TTL) else {
+        let age = Duration::from_millis(age);
+        let Some(at) = now.checked_sub(age).filter(|_| age < KNOWN_ADDRESS_TTL) else {
             return;
         };
-        let (address, known, what) = (news.address, news.known, news.what);
+        let (address, known, what) = (report.address, report.known, report.what);
         let change = |history: &mut FailureHistory, limit| match what {
             Outcome::Wrong { mark, again } => {
                 let wrong = FailedAttempt {
                     at,
                     mark,
-                    again,
+                    repetitions: again,
                     address,
                 };
                 history.learn(wrong, limits.rate(limit), now);
@@ -108,21 +108,29 @@ impl Attempts {
             Outcome::GivenBack { mark } => history.retract_failure(mark),
             Outcome::LoggedIn => history.clear_failures(at),
         };
-        let (account, window) = ((news.account, known.then_some(address)), limits.window);
+        let account = AccountKey {
+            jid: report.account,
+            known_address: known.then_some(address),
+        };
+        let window = limits.window;
         let mut state = self.state.lock();
         let of_account = |history: &mut FailureHistory| change(history, limits.per_account);
         state.accounts.change(&account, window, now, of_account);
         match what {
-            Outcome::LoggedIn => state
-                .known
-                .restart((account.0, address), KNOWN_ADDRESS_TTL, at),
+            Outcome::LoggedIn => {
+                state
+                    .known_addresses
+                    .restart((account.jid, address), KNOWN_ADDRESS_TTL, at)
+            }
             // A repeated password does not count against the address again.
             Outcome::Wrong { again: 1.., .. } => {}
             _ => {
                 let of_address = |history: &mut FailureHistory| change(history, limits.per_address);
-                state
-                    .addresses
-                    .change(&(address, known), window, now, of_address);
+                let key = AddressKey {
+                    ip: address,
+                    is_known: known,
+                };
+                state.addresses.change(&key, window, now, of_address);
             }
         }
     }
@@ -131,26 +139,26 @@ impl Attempts {
 impl State {
     /// Queues an attempt's result for the other members, if there are any.
     pub(super) fn share_result(&mut self, attempt: &Attempt, at: Instant, what: Outcome) {
-        if let Some(news) = &mut self.news
-            && news.len() < MAX_ENTRIES
+        if let Some(reports) = &mut self.unsent_reports
+            && reports.len() < MAX_ENTRIES
         {
-            news.push(AttemptReport {
+            reports.push(AttemptReport {
                 at,
-                account: attempt.account.0.clone(),
-                address: attempt.address.0,
-                known: attempt.address.1,
+                account: attempt.account.jid.clone(),
+                address: attempt.address.ip,
+                known: attempt.address.is_known,
                 what,
             });
         }
     }
 }
 
-fn lines(news: &[AttemptReport], now: Instant) -> String {
-    let line = |news: &AttemptReport| {
-        let ago = now.saturating_duration_since(news.at).as_millis() as u64;
-        serde_json::to_string(&(ago, news)).expect("texts and numbers") + "\n"
+fn json_lines(reports: &[AttemptReport], now: Instant) -> String {
+    let line = |report: &AttemptReport| {
+        let age = now.saturating_duration_since(report.at).as_millis() as u64;
+        serde_json::to_string(&(age, report)).expect("texts and numbers") + "\n"
     };
-    news.iter().map(line).collect()
+    reports.iter().map(line).collect()
 }
 
 #[cfg(test)]

@@ -25,13 +25,13 @@ impl Rate {
     /// The minimum number of failures that are never paced, because people mistype.
     const FREE_TRIES: u32 = 3;
 
-    /// How long a client is "expected back", so that its retries are paced, if it failed after `before` other failures.
+    /// How long a client is "expected back", so that its retries are paced, given the failures before its own.
     ///
     /// The first failures are free: 30% of the limit, but at least `FREE_TRIES`. Each additional failure adds 3/4 of `window /
     /// limit`. One device then never exhausts the limit, and three rarely do.
-    fn expected_for(self, before: u32) -> Duration {
+    fn expected_for(self, earlier_failures: u32) -> Duration {
         let free = (self.limit / 10 * 3).max(Self::FREE_TRIES);
-        let paced = before.min(self.limit).saturating_sub(free);
+        let paced = earlier_failures.min(self.limit).saturating_sub(free);
         self.window * 3 / 4 * paced / self.limit.max(1)
     }
 }
@@ -44,7 +44,7 @@ pub struct FailedAttempt {
     /// Identifies the password or the attempt.
     pub mark: Mark,
     /// How often the same password was repeated.
-    pub again: u32,
+    pub repetitions: u32,
     /// The address that first sent the password.
     pub address: IpAddr,
 }
@@ -53,13 +53,14 @@ pub struct FailedAttempt {
 #[derive(Debug, Default)]
 pub struct FailureHistory {
     /// One entry for each wrong password, oldest first. There are never more than the limit.
-    wrong: VecDeque<FailedAttempt>,
+    failures: VecDeque<FailedAttempt>,
     /// For each client that failed and left, the time until which it is expected back.
-    expected: Vec<Instant>,
+    expected_back_until: Vec<Instant>,
     /// Attempts in progress.
     pub in_progress: u32,
     /// The number of attempts in progress that are waiting for their password check.
     waiting: usize,
+    /// The number of attempts so far, which numbers the tickets.
     arrivals: u64,
     /// Tickets up to this number need not wait.
     admitted_up_to: u64,
@@ -73,11 +74,15 @@ impl FailureHistory {
     /// The time until the limit allows another failure; `None` if it does now.
     pub fn wait(&mut self, rate: Rate, now: Instant) -> Option<Duration> {
         let is_expired = |at: Instant| now.saturating_duration_since(at) >= rate.window;
-        while self.wrong.front().is_some_and(|first| is_expired(first.at)) {
-            self.wrong.pop_front();
+        while self
+            .failures
+            .front()
+            .is_some_and(|first| is_expired(first.at))
+        {
+            self.failures.pop_front();
         }
-        let excess = self.wrong.len().checked_sub(rate.limit as usize)?;
-        let next = self.wrong.get(excess).filter(|_| rate.limit != 0)?;
+        let excess = self.failures.len().checked_sub(rate.limit as usize)?;
+        let next = self.failures.get(excess).filter(|_| rate.limit != 0)?;
         Some(
             rate.window
                 .saturating_sub(now.saturating_duration_since(next.at)),
@@ -86,25 +91,25 @@ impl FailureHistory {
 
     /// Whether there are no recent failures.
     pub fn is_clean(&self) -> bool {
-        self.wrong.is_empty()
+        self.failures.is_empty()
     }
 
     /// Whether nothing is left to remember.
     pub fn is_idle(&self) -> bool {
-        self.is_clean() && self.expected.is_empty() && self.in_progress == 0
+        self.is_clean() && self.expected_back_until.is_empty() && self.in_progress == 0
     }
 
     /// The time of the last wrong attempt.
     pub fn last(&self) -> Option<Instant> {
-        self.wrong.back().map(|wrong| wrong.at)
+        self.failures.back().map(|failure| failure.at)
     }
 
     /// Registers an attempt, and returns a ticket if it must wait. If the attempts now outnumber the failed clients that are
     /// expected back, one attempt must be from a new client. That attempt cannot be identified, so all may proceed.
     pub fn arrive(&mut self, now: Instant) -> Option<Ticket> {
-        self.expected.retain(|until| *until > now);
+        self.expected_back_until.retain(|until| *until > now);
         self.arrivals += 1;
-        if self.waiting >= self.expected.len() {
+        if self.waiting >= self.expected_back_until.len() {
             self.admitted_up_to = self.arrivals;
             return None;
         }
@@ -114,8 +119,8 @@ impl FailureHistory {
 
     /// Whether a waiting attempt may proceed.
     pub fn may_proceed(&mut self, ticket: &Ticket, now: Instant) -> bool {
-        self.expected.retain(|until| *until > now);
-        ticket.0 <= self.admitted_up_to || self.expected.is_empty()
+        self.expected_back_until.retain(|until| *until > now);
+        ticket.0 <= self.admitted_up_to || self.expected_back_until.is_empty()
     }
 
     /// Removes a waiting attempt that has proceeded or given up.
@@ -124,64 +129,70 @@ impl FailureHistory {
     }
 
     /// Counts a failure, and returns how long its client is expected back.
-    pub fn count(&mut self, wrong: FailedAttempt, rate: Rate) -> Duration {
-        let before = u32::try_from(self.wrong.len()).unwrap_or(u32::MAX);
+    pub fn count(&mut self, failure: FailedAttempt, rate: Rate) -> Duration {
+        let earlier_failures = u32::try_from(self.failures.len()).unwrap_or(u32::MAX);
         if rate.limit == 0 {
             return Duration::ZERO;
         }
-        self.wrong.push_back(wrong);
-        rate.expected_for(before)
+        self.failures.push_back(failure);
+        rate.expected_for(earlier_failures)
     }
 
     /// Counts a failure that another cluster member has reported. Duplicate reports count once.
-    pub fn learn(&mut self, wrong: FailedAttempt, rate: Rate, now: Instant) {
-        let same = |known: &FailedAttempt| known.mark == wrong.mark;
-        if let Some(index) = self.wrong.iter().position(same) {
-            if self.wrong[index].again >= wrong.again {
+    pub fn learn(&mut self, failure: FailedAttempt, rate: Rate, now: Instant) {
+        let same = |known: &FailedAttempt| known.mark == failure.mark;
+        if let Some(index) = self.failures.iter().position(same) {
+            if self.failures[index].repetitions >= failure.repetitions {
                 return;
             }
-            self.wrong.remove(index);
+            self.failures.remove(index);
         }
-        if now.saturating_duration_since(wrong.at) < rate.window {
-            let index = self.wrong.partition_point(|known| known.at <= wrong.at);
-            self.wrong.insert(index, wrong);
+        if now.saturating_duration_since(failure.at) < rate.window {
+            let index = self
+                .failures
+                .partition_point(|known| known.at <= failure.at);
+            self.failures.insert(index, failure);
         }
         // Keep only the newest failures. Several members may each have counted up to the limit before they exchanged their results.
-        let excess = self.wrong.len().saturating_sub(rate.limit as usize);
-        self.wrong.drain(..excess);
+        let excess = self.failures.len().saturating_sub(rate.limit as usize);
+        self.failures.drain(..excess);
     }
 
     /// All wrong attempts that are remembered.
-    pub fn wrong(&self) -> impl Iterator<Item = &FailedAttempt> {
-        self.wrong.iter()
+    pub fn failures(&self) -> impl Iterator<Item = &FailedAttempt> {
+        self.failures.iter()
     }
 
     /// Removes the latest failure with this mark.
     pub fn retract_failure(&mut self, mark: Mark) {
-        if let Some(index) = self.wrong.iter().rposition(|wrong| wrong.mark == mark) {
-            self.wrong.remove(index);
+        if let Some(index) = self
+            .failures
+            .iter()
+            .rposition(|failure| failure.mark == mark)
+        {
+            self.failures.remove(index);
         }
     }
 
     /// If this password has already failed within the window, refreshes its entry and returns the number of repetitions,
     /// including this one.
-    pub fn again(&mut self, password: Mark, now: Instant) -> Option<u32> {
-        let same = |wrong: &FailedAttempt| wrong.mark == password;
-        let mut wrong = self.wrong.remove(self.wrong.iter().position(same)?)?;
-        (wrong.at, wrong.again) = (now, wrong.again.saturating_add(1));
-        self.wrong.push_back(wrong);
-        Some(wrong.again)
+    pub fn count_repetition(&mut self, password: Mark, now: Instant) -> Option<u32> {
+        let same = |failure: &FailedAttempt| failure.mark == password;
+        let mut failure = self.failures.remove(self.failures.iter().position(same)?)?;
+        (failure.at, failure.repetitions) = (now, failure.repetitions.saturating_add(1));
+        self.failures.push_back(failure);
+        Some(failure.repetitions)
     }
 
     /// Records that a client which failed has left, and is expected back until this time.
-    pub fn expect(&mut self, until: Instant) {
-        self.expected.push(until);
+    pub fn expect_back(&mut self, until: Instant) {
+        self.expected_back_until.push(until);
     }
 
     /// Forgets the failures before a successful login at `login_time`.
     pub fn clear_failures(&mut self, login_time: Instant) {
-        self.wrong.retain(|wrong| wrong.at > login_time);
-        self.expected.clear();
+        self.failures.retain(|failure| failure.at > login_time);
+        self.expected_back_until.clear();
         self.admitted_up_to = self.arrivals;
     }
 }

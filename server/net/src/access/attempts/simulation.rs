@@ -12,7 +12,7 @@ const LIMITS: AttemptLimits = AttemptLimits {
     per_address: 60,
     window: Duration::from_secs(300),
     logins_per_minute: 600,
-    account_at_once: 1_000,
+    concurrent_per_account: 1_000,
 };
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 /// These approximate the constants in `stream/check.rs`.
@@ -44,7 +44,7 @@ impl Limiter {
 
 /// A simulated client.
 #[derive(Clone)]
-struct Person {
+struct SimulatedClient {
     address: IpAddr,
     has_right_password: bool,
     retry_delay: Duration,
@@ -63,71 +63,82 @@ enum ClientState {
 /// The time until a client's next step, or `None` if it has logged in.
 type NextStepDelay = Option<Duration>;
 
-struct World {
+struct Simulation {
     limiter: Limiter,
     /// The times at which wrong passwords were checked.
-    tested: Vec<Instant>,
+    checked_at: Vec<Instant>,
 }
 
-impl World {
-    fn step(&mut self, person: &Person, state: &mut ClientState, now: Instant) -> NextStepDelay {
+impl Simulation {
+    fn step(
+        &mut self,
+        client: &SimulatedClient,
+        state: &mut ClientState,
+        now: Instant,
+    ) -> NextStepDelay {
         match &mut self.limiter {
             Limiter::Plain { start, wrong } => {
                 if now - *start >= LIMITS.window {
                     (*start, *wrong) = (now, 0);
                 }
                 let left = LIMITS.per_account - *wrong;
-                if left > 0 && person.has_right_password {
+                if left > 0 && client.has_right_password {
                     return None;
                 }
-                let tested = left.min(person.mechanisms);
-                *wrong += tested;
-                self.tested.extend((0..tested).map(|_| now));
-                Some(person.retry_delay)
+                let checked = left.min(client.mechanisms);
+                *wrong += checked;
+                self.checked_at.extend((0..checked).map(|_| now));
+                Some(client.retry_delay)
             }
             Limiter::Paced(attempts) => {
                 let (mut attempt, since) = match std::mem::replace(state, ClientState::Away) {
                     ClientState::Away => {
-                        match attempts.begin("anna@x", person.address, &LIMITS, now) {
+                        match attempts.begin("anna@x", client.address, &LIMITS, now) {
                             Ok(attempt) => (attempt, now),
-                            Err(_) => return Some(person.retry_delay),
+                            Err(_) => return Some(client.retry_delay),
                         }
                     }
                     ClientState::AwaitsTurn(attempt, since) => (attempt, since),
                     ClientState::AwaitsResponse(attempt) => {
                         drop(attempt);
-                        return Some(person.retry_delay);
+                        return Some(client.retry_delay);
                     }
                 };
                 if let Err(wait) = attempt.turn(now) {
-                    let left = person.timeout.min(TURN_TIMEOUT).checked_sub(now - since);
+                    let left = client.timeout.min(TURN_TIMEOUT).checked_sub(now - since);
                     if left.is_none_or(|left| wait > left) {
-                        return Some(person.retry_delay);
+                        return Some(client.retry_delay);
                     }
                     *state = ClientState::AwaitsTurn(attempt, since);
                     return Some(POLL_INTERVAL);
                 }
-                if person.has_right_password && attempt.may_reveal_result(now).is_ok() {
+                if client.has_right_password && attempt.may_reveal_result(now).is_ok() {
                     attempt.succeeded(now);
                     return None;
                 }
                 let mut pause = Duration::ZERO;
-                for _ in 0..person.mechanisms {
-                    if let Ok(held) = attempt.failed(None, now) {
-                        self.tested.push(now);
-                        pause += held;
+                for _ in 0..client.mechanisms {
+                    if let Ok(delay) = attempt.failed(None, now) {
+                        self.checked_at.push(now);
+                        pause += delay;
                     }
                 }
                 *state = ClientState::AwaitsResponse(attempt);
-                Some(pause.min(person.timeout))
+                Some(pause.min(client.timeout))
             }
         }
     }
 
     /// Runs the simulation until a client has logged in or `time` has passed. Returns the simulated duration.
-    fn run(&mut self, people: &[(Person, Duration)], start: Instant, time: Duration) -> Duration {
-        let mut state: Vec<ClientState> = people.iter().map(|_| ClientState::Away).collect();
-        let firsts = people.iter().enumerate();
+    /// Each client comes with the time of its first attempt.
+    fn run(
+        &mut self,
+        clients: &[(SimulatedClient, Duration)],
+        start: Instant,
+        time: Duration,
+    ) -> Duration {
+        let mut state: Vec<ClientState> = clients.iter().map(|_| ClientState::Away).collect();
+        let firsts = clients.iter().enumerate();
         let mut queue: BinaryHeap<_> = firsts
             .map(|(index, (_, at))| Reverse((*at, index)))
             .collect();
@@ -135,7 +146,7 @@ impl World {
             if at >= time {
                 break;
             }
-            match self.step(&people[index].0, &mut state[index], start + at) {
+            match self.step(&clients[index].0, &mut state[index], start + at) {
                 Some(wait) => queue.push(Reverse((at + wait, index))),
                 None => return at,
             }
@@ -143,8 +154,8 @@ impl World {
         time
     }
 
-    fn tested_within(&self, start: Instant, time: Duration) -> usize {
-        let early = self.tested.iter().filter(|at| **at - start < time);
+    fn checked_within(&self, start: Instant, time: Duration) -> usize {
+        let early = self.checked_at.iter().filter(|at| **at - start < time);
         early.count()
     }
 }
@@ -170,7 +181,7 @@ fn owners_wait(
     for owner in 0..OWNERS {
         let start = Instant::now();
         let device = |number: u32| {
-            let device = Person {
+            let device = SimulatedClient {
                 address: address(1),
                 has_right_password: false,
                 // The devices retry at slightly different intervals.
@@ -180,21 +191,21 @@ fn owners_wait(
             };
             (device, seconds(1.7 * f64::from(number)))
         };
-        let mut people: Vec<_> = (0..devices).map(device).collect();
+        let mut clients: Vec<_> = (0..devices).map(device).collect();
         let arrival = seconds(150.0 + 47.0 * f64::from(owner));
-        let owner = Person {
+        let owner = SimulatedClient {
             address: address(1 + owner % 2),
             has_right_password: true,
             retry_delay: seconds(1.0),
             timeout: seconds(10.0),
             mechanisms: 1,
         };
-        people.push((owner, arrival));
-        let mut world = World {
+        clients.push((owner, arrival));
+        let mut simulation = Simulation {
             limiter: limiter(start),
-            tested: Vec::new(),
+            checked_at: Vec::new(),
         };
-        let login_time = world.run(&people, start, arrival + seconds(600.0));
+        let login_time = simulation.run(&clients, start, arrival + seconds(600.0));
         waits.push((login_time - arrival).as_secs_f64());
     }
     waits.sort_by(f64::total_cmp);
@@ -246,7 +257,7 @@ fn guessers_learn_no_more_than_from_a_plain_limit() {
         (1_000, 1_000, 7, 900.0),
     ] {
         let guesser = |number: u32| {
-            let guesser = Person {
+            let guesser = SimulatedClient {
                 address: address(number % addresses),
                 has_right_password: false,
                 retry_delay: seconds(retry_delay),
@@ -258,30 +269,31 @@ fn guessers_learn_no_more_than_from_a_plain_limit() {
                 seconds(retry_delay * f64::from(number) / f64::from(connections)),
             )
         };
-        let people: Vec<_> = (0..connections).map(guesser).collect();
+        let clients: Vec<_> = (0..connections).map(guesser).collect();
         let both: [fn(Instant) -> Limiter; 2] = [Limiter::plain, |_| Limiter::paced()];
-        let tested = both.map(|limiter| {
+        let results = both.map(|limiter| {
             let start = Instant::now();
-            let mut world = World {
+            let mut simulation = Simulation {
                 limiter: limiter(start),
-                tested: Vec::new(),
+                checked_at: Vec::new(),
             };
-            world.run(&people, start, DAY);
-            let is_within_limit = world
-                .tested
+            simulation.run(&clients, start, DAY);
+            let is_within_limit = simulation
+                .checked_at
                 .windows(21)
                 .all(|w| w[20] - w[0] >= LIMITS.window);
             (
-                world.tested_within(start, LIMITS.window),
-                world.tested.len(),
+                simulation.checked_within(start, LIMITS.window),
+                simulation.checked_at.len(),
                 is_within_limit,
             )
         });
         println!(
-            "{connections} connections, {addresses} addresses, {mechanisms} a walk: {tested:?}"
+            "{connections} connections, {addresses} addresses, {mechanisms} a walk: {results:?}"
         );
-        let [plain, paced] = tested;
-        assert!(paced.0 <= plain.0 && paced.1 <= plain.1, "{tested:?}");
+        // Each result: the guesses checked in the first window, those in the whole day, and whether the limit always held.
+        let [plain, paced] = results;
+        assert!(paced.0 <= plain.0 && paced.1 <= plain.1, "{results:?}");
         assert!(paced.2, "never more than the limit in any window");
     }
 }

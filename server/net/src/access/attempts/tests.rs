@@ -7,14 +7,14 @@ pub(super) const LIMITS: AttemptLimits = AttemptLimits {
     per_address: 5,
     window: Duration::from_secs(300),
     logins_per_minute: 2,
-    account_at_once: 10,
+    concurrent_per_account: 10,
 };
 
 pub(super) const IP_A: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1));
 pub(super) const IP_B: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 2));
 
 /// Starts an attempt. Returns the time to wait if its password cannot be checked now.
-fn tries(
+fn may_try(
     attempts: &Arc<Attempts>,
     account: &str,
     from: IpAddr,
@@ -23,13 +23,13 @@ fn tries(
     attempts.begin(account, from, &LIMITS, now)?.turn(now)
 }
 
-fn fails(attempts: &Arc<Attempts>, account: &str, from: IpAddr, now: Instant) {
+fn fail(attempts: &Arc<Attempts>, account: &str, from: IpAddr, now: Instant) {
     let attempt = attempts.begin(account, from, &LIMITS, now);
     let outcome = attempt.expect("allowed").failed(None, now);
     outcome.expect("not held back");
 }
 
-fn logs_in(attempts: &Arc<Attempts>, account: &str, from: IpAddr, now: Instant) {
+fn log_in(attempts: &Arc<Attempts>, account: &str, from: IpAddr, now: Instant) {
     let attempt = attempts.begin(account, from, &LIMITS, now);
     attempt.expect("allowed").succeeded(now);
 }
@@ -39,22 +39,26 @@ fn tries_are_limited_per_account_and_per_address() {
     let attempts = Arc::new(Attempts::default());
     let start = Instant::now();
     for second in 0..3 {
-        fails(&attempts, "a@x", IP_A, start + Duration::from_secs(second));
+        fail(&attempts, "a@x", IP_A, start + Duration::from_secs(second));
     }
     let later = start + Duration::from_secs(100);
     let wait = Err(Duration::from_secs(200));
-    assert_eq!(tries(&attempts, "a@x", IP_B, later), wait, "from anywhere");
+    assert_eq!(
+        may_try(&attempts, "a@x", IP_B, later),
+        wait,
+        "from anywhere"
+    );
     for _ in 0..2 {
-        fails(&attempts, "b@x", IP_A, later);
+        fail(&attempts, "b@x", IP_A, later);
     }
     assert_eq!(
-        tries(&attempts, "c@x", IP_A, later),
+        may_try(&attempts, "c@x", IP_A, later),
         wait,
         "the address is full"
     );
-    assert_eq!(tries(&attempts, "c@x", IP_B, later), Ok(()));
+    assert_eq!(may_try(&attempts, "c@x", IP_B, later), Ok(()));
     let after_window = start + Duration::from_secs(300);
-    assert_eq!(tries(&attempts, "a@x", IP_A, after_window), Ok(()));
+    assert_eq!(may_try(&attempts, "a@x", IP_A, after_window), Ok(()));
 }
 
 #[test]
@@ -76,9 +80,9 @@ fn concurrent_attempts_reveal_no_more_than_sequential_ones() {
         "nor that one is right"
     );
     drop(right);
-    assert_eq!(tries(&attempts, "a@x", IP_A, now), Err(LIMITS.window));
+    assert_eq!(may_try(&attempts, "a@x", IP_A, now), Err(LIMITS.window));
     assert_eq!(
-        tries(&attempts, "b@x", IP_A, now),
+        may_try(&attempts, "b@x", IP_A, now),
         Ok(()),
         "what is held back is not counted"
     );
@@ -99,13 +103,13 @@ fn many_logins_at_once_are_not_failures() {
     let others: Vec<_> = (10..MAX_CONCURRENT_PER_ADDRESS).map(one_by_one).collect();
     assert!(others.iter().all(Result::is_ok));
     assert_eq!(
-        tries(&attempts, "b@x", IP_A, now),
+        may_try(&attempts, "b@x", IP_A, now),
         Err(RETRY_DELAY),
         "too many from one address"
     );
-    assert_eq!(tries(&attempts, "b@x", IP_B, now), Ok(()));
+    assert_eq!(may_try(&attempts, "b@x", IP_B, now), Ok(()));
     drop((pending, others));
-    assert_eq!(tries(&attempts, "a@x", IP_A, now), Ok(()));
+    assert_eq!(may_try(&attempts, "a@x", IP_A, now), Ok(()));
     let state = attempts.state.lock();
     assert!(state.accounts.histories.is_empty() && state.addresses.histories.is_empty());
 }
@@ -114,29 +118,29 @@ fn many_logins_at_once_are_not_failures() {
 fn failures_from_elsewhere_do_not_lock_out_a_known_address() {
     let attempts = Arc::new(Attempts::default());
     let now = Instant::now();
-    logs_in(&attempts, "a@x", IP_A, now);
+    log_in(&attempts, "a@x", IP_A, now);
     for _ in 0..3 {
-        fails(&attempts, "a@x", IP_B, now);
+        fail(&attempts, "a@x", IP_B, now);
     }
-    assert_eq!(tries(&attempts, "a@x", IP_B, now), Err(LIMITS.window));
-    assert_eq!(tries(&attempts, "a@x", IP_A, now), Ok(()));
+    assert_eq!(may_try(&attempts, "a@x", IP_B, now), Err(LIMITS.window));
+    assert_eq!(may_try(&attempts, "a@x", IP_A, now), Ok(()));
     for _ in 0..3 {
-        fails(&attempts, "a@x", IP_A, now);
+        fail(&attempts, "a@x", IP_A, now);
     }
-    assert_eq!(tries(&attempts, "a@x", IP_A, now), Err(LIMITS.window));
+    assert_eq!(may_try(&attempts, "a@x", IP_A, now), Err(LIMITS.window));
 }
 
 #[test]
 fn success_forgets_the_account_and_logins_are_limited_too() {
     let attempts = Arc::new(Attempts::default());
     let now = Instant::now();
-    fails(&attempts, "a@x", IP_A, now);
-    fails(&attempts, "a@x", IP_A, now);
-    logs_in(&attempts, "a@x", IP_A, now);
-    fails(&attempts, "a@x", IP_A, now);
-    assert_eq!(tries(&attempts, "a@x", IP_A, now), Ok(()));
-    logs_in(&attempts, "a@x", IP_A, now);
-    assert_eq!(tries(&attempts, "a@x", IP_A, now), Err(MINUTE));
+    fail(&attempts, "a@x", IP_A, now);
+    fail(&attempts, "a@x", IP_A, now);
+    log_in(&attempts, "a@x", IP_A, now);
+    fail(&attempts, "a@x", IP_A, now);
+    assert_eq!(may_try(&attempts, "a@x", IP_A, now), Ok(()));
+    log_in(&attempts, "a@x", IP_A, now);
+    assert_eq!(may_try(&attempts, "a@x", IP_A, now), Err(MINUTE));
     let none = AttemptLimits {
         per_account: 0,
         per_address: 0,
@@ -151,22 +155,26 @@ fn a_known_account_without_failures_is_exempt_from_the_address_limit() {
     let attempts = Arc::new(Attempts::default());
     let now = Instant::now();
     for account in ["a@x", "b@x", "c@x", "d@x"] {
-        logs_in(&attempts, account, IP_A, now);
+        log_in(&attempts, account, IP_A, now);
     }
     for stranger in 0..5 {
-        fails(&attempts, &format!("{stranger}@x"), IP_A, now);
+        fail(&attempts, &format!("{stranger}@x"), IP_A, now);
     }
-    assert_eq!(tries(&attempts, "new@x", IP_A, now), Err(LIMITS.window));
-    assert_eq!(tries(&attempts, "a@x", IP_A, now), Ok(()), "past strangers");
+    assert_eq!(may_try(&attempts, "new@x", IP_A, now), Err(LIMITS.window));
+    assert_eq!(
+        may_try(&attempts, "a@x", IP_A, now),
+        Ok(()),
+        "past strangers"
+    );
     for account in ["a@x", "a@x", "b@x", "b@x", "c@x"] {
-        fails(&attempts, account, IP_A, now);
+        fail(&attempts, account, IP_A, now);
     }
     assert_eq!(
-        tries(&attempts, "d@x", IP_A, now),
+        may_try(&attempts, "d@x", IP_A, now),
         Ok(()),
         "past the others"
     );
-    assert_eq!(tries(&attempts, "a@x", IP_A, now), Err(LIMITS.window));
+    assert_eq!(may_try(&attempts, "a@x", IP_A, now), Err(LIMITS.window));
 }
 
 #[test]
@@ -183,24 +191,27 @@ fn a_repeated_wrong_password_counts_once() {
         attempts.mark(b"new salt", &"old"),
         "it may be right now"
     );
-    assert_eq!(begin().again(old, now), None);
+    assert_eq!(begin().repeat_delay(old, now), None);
     begin().failed(Some(old), now).expect("counted");
     for seconds in [0, 1, 2, 3, 4, 4] {
-        assert_eq!(begin().again(old, now), Some(Duration::from_secs(seconds)));
+        assert_eq!(
+            begin().repeat_delay(old, now),
+            Some(Duration::from_secs(seconds))
+        );
     }
-    assert_eq!(begin().again(other, now), None);
-    assert_eq!(tries(&attempts, "a@x", IP_A, now), Ok(()));
+    assert_eq!(begin().repeat_delay(other, now), None);
+    assert_eq!(may_try(&attempts, "a@x", IP_A, now), Ok(()));
     // One round of mechanisms: two SCRAM proofs fail, and are retracted when PLAIN reveals that they had the same password.
     let mut round = begin();
     for _ in 0..2 {
         round.failed(None, now).expect("counted");
     }
-    assert_eq!(tries(&attempts, "a@x", IP_A, now), Err(LIMITS.window));
+    assert_eq!(may_try(&attempts, "a@x", IP_A, now), Err(LIMITS.window));
     for _ in 0..2 {
         round.retract_failure(now);
     }
     drop(round);
-    assert_eq!(tries(&attempts, "a@x", IP_A, now), Ok(()));
+    assert_eq!(may_try(&attempts, "a@x", IP_A, now), Ok(()));
 }
 
 #[test]

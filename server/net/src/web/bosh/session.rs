@@ -50,18 +50,17 @@ struct State {
     complete_bytes: usize,
     /// The bytes that the server has written since the oldest unfetched element was completed, including the write that completed
     /// it.
-    unfetched: usize,
+    unfetched_bytes: usize,
     writer: Option<Waker>,
     /// The stream has ended, and how.
-    end: Option<Termination>,
+    termination: Option<Termination>,
 
-    /// The number of the next request.
-    next: u64,
+    next_number: u64,
     /// Requests that arrived before one with a lower number.
     out_of_order: BTreeMap<u64, (Request, oneshot::Sender<Bytes>)>,
     /// Requests that wait for their answers, the oldest first.
-    held: VecDeque<(u64, oneshot::Sender<Bytes>)>,
-    answers: VecDeque<(u64, Bytes)>,
+    held_requests: VecDeque<(u64, oneshot::Sender<Bytes>)>,
+    cached_responses: VecDeque<(u64, Bytes)>,
     last_activity: Instant,
     max_inactivity: Duration,
     is_paused: bool,
@@ -80,13 +79,13 @@ impl Session {
             header: StreamHeader::default(),
             elements: Vec::new(),
             complete_bytes: 0,
-            unfetched: 0,
+            unfetched_bytes: 0,
             writer: None,
-            end: None,
-            next: first.number,
+            termination: None,
+            next_number: first.number,
             out_of_order: BTreeMap::new(),
-            held: VecDeque::new(),
-            answers: VecDeque::new(),
+            held_requests: VecDeque::new(),
+            cached_responses: VecDeque::new(),
             last_activity: Instant::now(),
             max_inactivity: INACTIVITY,
             is_paused: false,
@@ -99,15 +98,15 @@ impl Session {
         let (waiting, wait) = {
             let mut state = self.0.lock();
             let (answer, waiting) = oneshot::channel();
-            state.take(request, answer);
+            state.receive(request, answer);
             (waiting, Duration::from_secs(state.created.wait))
         };
         tokio::pin!(waiting);
         if let Ok(answer) = tokio::time::timeout(wait, &mut waiting).await {
-            return answer.unwrap_or_else(|_| repeated());
+            return answer.unwrap_or_else(|_| superseded_response());
         }
         self.0.lock().expire(number);
-        waiting.await.unwrap_or_else(|_| repeated())
+        waiting.await.unwrap_or_else(|_| superseded_response())
     }
 
     /// Waits until the client has been inactive for too long, then ends the session.
@@ -118,7 +117,7 @@ impl Session {
                 let has_open_request = state.has_open_request();
                 let idle_time = state.last_activity.elapsed();
                 if !has_open_request && idle_time >= state.max_inactivity {
-                    state.finish(Termination::StreamLost);
+                    state.abandon(Termination::StreamLost);
                     return;
                 }
                 if has_open_request {
@@ -133,37 +132,38 @@ impl Session {
 }
 
 /// The response to a request that was superseded by its repetition, which gets the real response.
-fn repeated() -> Bytes {
+fn superseded_response() -> Bytes {
     bosh::answer(None, Some(Termination::Repeated), b"").into()
 }
 
 impl State {
-    fn take(&mut self, request: Request, answer: oneshot::Sender<Bytes>) {
+    /// Passes requests on to the stream in the order of their numbers, and holds each until it can be answered.
+    fn receive(&mut self, request: Request, answer: oneshot::Sender<Bytes>) {
         self.last_activity = Instant::now();
         let number = request.number;
-        if number < self.next {
+        if number < self.next_number {
             return self.repeat(number, answer);
         }
-        if number - self.next >= REQUESTS as u64 {
-            self.finish(Termination::ItemNotFound);
-            let _ = answer.send(bosh::answer(None, self.end, b"").into());
+        if number - self.next_number >= REQUESTS as u64 {
+            self.abandon(Termination::ItemNotFound);
+            let _ = answer.send(bosh::answer(None, self.termination, b"").into());
             return;
         }
         self.out_of_order.insert(number, (request, answer));
-        while let Some((request, answer)) = self.out_of_order.remove(&self.next) {
-            let number = self.next;
-            self.next += 1;
+        while let Some((request, answer)) = self.out_of_order.remove(&self.next_number) {
+            let number = self.next_number;
+            self.next_number += 1;
             self.max_inactivity = request
                 .pause
                 .map_or(INACTIVITY, |pause| Duration::from_secs(pause).min(PAUSE));
             self.is_paused = request.pause.is_some();
             self.incoming.extend(request.stream);
-            self.held.push_back((number, answer));
+            self.held_requests.push_back((number, answer));
             if self.is_paused {
                 self.expire(number);
             }
             if self.incoming.len() > MAX_UNREAD_BYTES {
-                self.finish(Termination::PolicyViolation);
+                self.abandon(Termination::PolicyViolation);
             }
         }
         self.wake();
@@ -172,13 +172,13 @@ impl State {
 
     /// Handles a repeated request, whose response the client has not received.
     fn repeat(&mut self, number: u64, answer: oneshot::Sender<Bytes>) {
-        let mut held = self.held.iter_mut();
-        if let Some((_, waiting)) = held.find(|(held, _)| *held == number) {
+        let mut requests = self.held_requests.iter_mut();
+        if let Some((_, waiting)) = requests.find(|(held, _)| *held == number) {
             *waiting = answer;
             return self.answer_ready_requests();
         }
-        let mut answers = self.answers.iter();
-        let cached = answers.find(|(cached, _)| *cached == number);
+        let mut cached_responses = self.cached_responses.iter();
+        let cached = cached_responses.find(|(cached, _)| *cached == number);
         let cached = cached.map(|(_, cached)| cached.clone());
         // The client may have disconnected.
         let _ = answer
@@ -188,8 +188,8 @@ impl State {
     }
 
     /// Ends the session after a client's error or timeout.
-    fn finish(&mut self, end: Termination) {
-        self.end.get_or_insert(end);
+    fn abandon(&mut self, termination: Termination) {
+        self.termination.get_or_insert(termination);
         self.is_abandoned = true;
         self.out_of_order.clear();
         self.wake();
@@ -207,40 +207,44 @@ impl State {
 
     /// Whether the client still waits for the response to a held request.
     fn has_open_request(&self) -> bool {
-        self.held.iter().any(|(_, answer)| !answer.is_closed())
+        self.held_requests
+            .iter()
+            .any(|(_, answer)| !answer.is_closed())
     }
 
     /// Answers held requests if there is output, if the stream has ended, or if more are held than the client's `hold`.
     fn answer_ready_requests(&mut self) {
         while self.has_open_request() {
-            let is_read = self.incoming.is_empty();
-            let is_full = self.has_responded && is_read && self.held.len() > self.created.hold;
-            if self.complete_bytes == 0 && self.end.is_none() && !is_full {
+            let is_input_read = self.incoming.is_empty();
+            let holds_too_many =
+                self.has_responded && is_input_read && self.held_requests.len() > self.created.hold;
+            if self.complete_bytes == 0 && self.termination.is_none() && !holds_too_many {
                 return;
             }
-            self.answer();
+            self.answer_oldest();
         }
     }
 
     /// Answers the oldest held request with the complete elements, and caches the response.
-    fn answer(&mut self) {
-        let Some((number, waiting)) = self.held.pop_front() else {
+    fn answer_oldest(&mut self) {
+        let Some((number, waiting)) = self.held_requests.pop_front() else {
             return;
         };
         // The response to a pause request is empty (XEP-0124 §10). So is that to a closed request, because a reloaded page
         // continues with the next request instead of repeating it.
-        let byte_count = if waiting.is_closed() || (self.is_paused && self.held.is_empty()) {
+        let byte_count = if waiting.is_closed() || (self.is_paused && self.held_requests.is_empty())
+        {
             0
         } else {
             std::mem::take(&mut self.complete_bytes)
         };
         let elements: Vec<u8> = self.elements.drain(..byte_count).collect();
         let created = (!self.has_responded).then_some((&self.created, &self.header));
-        let answer = Bytes::from(bosh::answer(created, self.end, &elements));
+        let answer = Bytes::from(bosh::answer(created, self.termination, &elements));
         self.has_responded = true;
-        self.answers.push_back((number, answer.clone()));
-        if self.answers.len() > CACHED_RESPONSES {
-            self.answers.pop_front();
+        self.cached_responses.push_back((number, answer.clone()));
+        if self.cached_responses.len() > CACHED_RESPONSES {
+            self.cached_responses.pop_front();
         }
         self.last_activity = Instant::now();
         // A client that has disconnected may repeat the request.
@@ -250,8 +254,12 @@ impl State {
 
     /// Answers a request that has waited long enough, and those before it.
     fn expire(&mut self, number: u64) {
-        while self.held.front().is_some_and(|(held, _)| *held <= number) {
-            self.answer();
+        while self
+            .held_requests
+            .front()
+            .is_some_and(|(held, _)| *held <= number)
+        {
+            self.answer_oldest();
         }
     }
 }
@@ -276,7 +284,7 @@ impl AsyncRead for Stream {
                 state.incoming = VecDeque::new();
                 state.answer_ready_requests();
             }
-        } else if state.end.is_none() {
+        } else if state.termination.is_none() {
             state.reader = Some(cx.waker().clone());
             return Poll::Pending;
         }
@@ -291,22 +299,22 @@ impl AsyncWrite for Stream {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         let state = &mut *self.0.0.lock();
-        if state.end.is_some() {
+        if state.termination.is_some() {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
         if state.complete_bytes == 0 {
-            state.unfetched = 0;
+            state.unfetched_bytes = 0;
         }
         // Limit the output that the client has not fetched. A session relies on this limit: it counts a message as written once
         // enough bytes have been accepted after it (`Transport::unconfirmed_bytes`).
-        if state.unfetched >= MAX_UNFETCHED_BYTES {
+        if state.unfetched_bytes >= MAX_UNFETCHED_BYTES {
             state.writer = Some(cx.waker().clone());
             return Poll::Pending;
         }
         let bytes = &bytes[..bytes.len().min(MAX_UNFETCHED_BYTES)];
-        state.unfetched += bytes.len();
+        state.unfetched_bytes += bytes.len();
         let (elements, complete_bytes) = (&mut state.elements, &mut state.complete_bytes);
-        let (header, end) = (&mut state.header, &mut state.end);
+        let (header, termination) = (&mut state.header, &mut state.termination);
         state.outgoing.cut(bytes, |written| match written {
             Written::Open(open) => *header = open,
             Written::Element {
@@ -316,7 +324,7 @@ impl AsyncWrite for Stream {
                 ends,
             } => {
                 if name == b"<stream:error" {
-                    *end = Some(Termination::StreamError);
+                    *termination = Some(Termination::StreamError);
                 }
                 for part in [name, declared.as_bytes(), rest] {
                     elements.extend_from_slice(part);
@@ -328,7 +336,7 @@ impl AsyncWrite for Stream {
             // Responses already serve as keepalives.
             Written::Space => {}
             Written::Close => {
-                end.get_or_insert(Termination::Closed);
+                termination.get_or_insert(Termination::Closed);
             }
         });
         state.answer_ready_requests();
@@ -349,7 +357,7 @@ impl AsyncWrite for Stream {
 
     fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
         let mut state = self.0.0.lock();
-        state.end.get_or_insert(Termination::StreamLost);
+        state.termination.get_or_insert(Termination::StreamLost);
         state.answer_ready_requests();
         Poll::Ready(Ok(()))
     }
@@ -358,7 +366,7 @@ impl AsyncWrite for Stream {
 impl Drop for Stream {
     fn drop(&mut self) {
         let mut state = self.0.0.lock();
-        state.end.get_or_insert(Termination::StreamLost);
+        state.termination.get_or_insert(Termination::StreamLost);
         state.answer_ready_requests();
     }
 }

@@ -23,7 +23,7 @@ fn begin(member: &Arc<Attempts>, account: &str, from: IpAddr, now: Instant) -> A
     attempt.expect("allowed")
 }
 
-fn fails(member: &Arc<Attempts>, account: &str, from: IpAddr, now: Instant) {
+fn fail(member: &Arc<Attempts>, account: &str, from: IpAddr, now: Instant) {
     let outcome = begin(member, account, from, now).failed(None, now);
     outcome.expect("not held back");
 }
@@ -42,7 +42,7 @@ fn seconds(seconds: u64) -> Duration {
 #[test]
 fn the_json_format_is_stable() {
     let now = Instant::now();
-    let news = |what, known| AttemptReport {
+    let report = |what, known| AttemptReport {
         at: now - Duration::from_millis(250),
         account: "a@x".to_owned(),
         address: IP_A,
@@ -50,15 +50,15 @@ fn the_json_format_is_stable() {
         what,
     };
     let reports = [
-        news(Outcome::Wrong { mark: 7, again: 1 }, false),
-        news(Outcome::GivenBack { mark: u64::MAX }, true),
-        news(Outcome::LoggedIn, true),
+        report(Outcome::Wrong { mark: 7, again: 1 }, false),
+        report(Outcome::GivenBack { mark: u64::MAX }, true),
+        report(Outcome::LoggedIn, true),
     ];
     let expected = r#"[250,{"account":"a@x","address":"192.0.2.1","known":false,"what":{"wrong":{"mark":7,"again":1}}}]
 [250,{"account":"a@x","address":"192.0.2.1","known":true,"what":{"given-back":{"mark":18446744073709551615}}}]
 [250,{"account":"a@x","address":"192.0.2.1","known":true,"what":"logged-in"}]
 "#;
-    assert_eq!(lines(&reports, now), expected);
+    assert_eq!(json_lines(&reports, now), expected);
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn a_limit_applies_and_expires_on_all_members() {
     let start = Instant::now();
     let [member_a, member_b] = two_members(start);
     for second in 0..3 {
-        fails(&member_a, "a@x", IP_A, start + seconds(second));
+        fail(&member_a, "a@x", IP_A, start + seconds(second));
     }
     let later = start + seconds(10);
     let reports = member_a.news(later);
@@ -99,7 +99,7 @@ fn a_limit_applies_and_expires_on_all_members() {
         assert_eq!(wait_time(member, "b@x", IP_A, later), Duration::ZERO);
     }
     for _ in 0..2 {
-        fails(&member_b, "b@x", IP_A, later);
+        fail(&member_b, "b@x", IP_A, later);
     }
     assert_eq!(
         wait_time(&member_b, "c@x", IP_A, later),
@@ -121,8 +121,8 @@ fn many_tries_at_once_end_with_their_window() {
     let [member_a, member_b] = two_members(start);
     for tenth in 0..3 {
         let now = start + Duration::from_millis(100 * tenth);
-        fails(&member_a, "a@x", IP_A, now);
-        fails(&member_b, "a@x", IP_B, now);
+        fail(&member_a, "a@x", IP_A, now);
+        fail(&member_b, "a@x", IP_B, now);
     }
     let later = start + seconds(1);
     receive(&member_b, &member_a.news(later), later);
@@ -134,8 +134,8 @@ fn many_tries_at_once_end_with_their_window() {
 fn a_login_forgives_and_makes_an_address_known_at_all_members() {
     let now = Instant::now();
     let [member_a, member_b] = two_members(now);
-    fails(&member_a, "a@x", IP_A, now);
-    fails(&member_a, "a@x", IP_A, now + seconds(1));
+    fail(&member_a, "a@x", IP_A, now);
+    fail(&member_a, "a@x", IP_A, now + seconds(1));
     receive(
         &member_b,
         &member_a.news(now + seconds(1)),
@@ -145,7 +145,7 @@ fn a_login_forgives_and_makes_an_address_known_at_all_members() {
     begin(&member_b, "a@x", IP_A, later).succeeded(later);
     receive(&member_a, &member_b.news(later), later);
     for second in 3..6 {
-        fails(&member_a, "a@x", IP_B, now + seconds(second));
+        fail(&member_a, "a@x", IP_B, now + seconds(second));
     }
     let later = now + seconds(6);
     assert_eq!(wait_time(&member_a, "a@x", IP_B, later), seconds(297));
@@ -174,15 +174,15 @@ fn a_repeated_password_counts_once_on_all_members() {
     let later = now + seconds(1);
     round.failed(Some(mark), later).expect("counted");
     receive(&member_b, &member_a.news(later), later);
-    let pause = begin(&member_b, "a@x", IP_A, later).again(mark, later);
+    let pause = begin(&member_b, "a@x", IP_A, later).repeat_delay(mark, later);
     assert_eq!(pause, Some(Duration::ZERO));
     receive(&member_a, &member_b.news(later), later);
-    let pause = begin(&member_a, "a@x", IP_A, later).again(mark, later);
+    let pause = begin(&member_a, "a@x", IP_A, later).repeat_delay(mark, later);
     assert_eq!(pause, Some(seconds(1)), "for the second time");
     for member in [&member_a, &member_b] {
         for second in 2..4 {
             assert_eq!(wait_time(member, "a@x", IP_A, later), Duration::ZERO);
-            fails(member, "a@x", IP_A, now + seconds(second));
+            fail(member, "a@x", IP_A, now + seconds(second));
         }
         assert_ne!(wait_time(member, "a@x", IP_A, later), Duration::ZERO);
     }
@@ -194,7 +194,7 @@ fn a_flood_does_not_fill_memory() {
     let [member_a, member_b] = two_members(now);
     for number in 0..MAX_ENTRIES as u128 + 10 {
         let from = IpAddr::from((number << 64).to_be_bytes());
-        fails(&member_a, &format!("{number}@x"), from, now);
+        fail(&member_a, &format!("{number}@x"), from, now);
     }
     let reports = member_a.news(now);
     assert_eq!(reports.lines().count(), MAX_ENTRIES);
