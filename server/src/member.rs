@@ -100,7 +100,8 @@ struct Member {
     tls: Arc<TlsContext>,
     attempts: Arc<Attempts>,
     /// The ACME records, and the lock that selects the member that orders certificates.
-    records: Arc<SharedRecords>,
+    acme_records: Arc<SharedRecords>,
+    /// A description of each listener, for the startup message and `eider status`.
     listeners: Vec<String>,
     cluster_commands: Arc<MemberCommands>,
     pub store: Store,
@@ -117,16 +118,16 @@ pub(crate) async fn run(setup: Setup) -> Result<(), Error> {
         return Ok(());
     };
     let recovery = auto_recovery::start_heartbeat(&config.cluster, members.clone(), &joined);
-    let (member, streams, bound) = compose(setup, &joined, &members).await?;
+    let (member, streams, bound) = build_member(setup, &joined, &members).await?;
     member.serve_commands();
     record::keep_updated(&member, &members, &streams);
     unsupported::start_fencing(&joined, members.clone(), streams.stop.clone());
-    let (store, home) = (joined.store.clone(), member.clone());
+    let (store, callbacks) = (joined.store.clone(), member.clone());
     let started = async move {
-        let election = KeeperElection::start(store, members, joined.run, home.clone());
+        let election = KeeperElection::start(store, members, joined.run, callbacks.clone());
         // The member needs the election before the rebalancer gives it any slots.
-        let _ = home.election.set(election.clone());
-        (election.clone(), Rebalancer::start(election, home))
+        let _ = callbacks.election.set(election.clone());
+        (election.clone(), Rebalancer::start(election, callbacks))
     };
     let started = joined.runtime.spawn(started).await;
     let (election, rebalancer) = started.map_err(|e| Error::system("the cluster")(e.into()))?;
@@ -140,8 +141,8 @@ pub(crate) async fn run(setup: Setup) -> Result<(), Error> {
     let serving = member.clone();
     let serve = move |authenticated| serving.clone().serve(authenticated);
     let open = watch::Sender::new(true);
-    let (lifecycle, others) = (&setup.lifecycle, Arc::new(OtherMembers(election.clone())));
-    let bosh = listeners::bosh(&streams, lifecycle, serve.clone(), Some(others));
+    let (lifecycle, other_members) = (&setup.lifecycle, Arc::new(OtherMembers(election.clone())));
+    let bosh = listeners::bosh(&streams, lifecycle, serve.clone(), Some(other_members));
     let bosh = member.bosh.get_or_init(async || bosh).await.clone();
     let extensions = member.core().map(|core| core.extensions);
     let extensions = extensions.expect("only the shutdown takes the core");
@@ -183,7 +184,7 @@ pub(crate) async fn run(setup: Setup) -> Result<(), Error> {
 }
 
 /// Builds the parts of a member, before it has any slots or knows the keeper.
-async fn compose(
+async fn build_member(
     setup: Setup,
     joined: &eider_cluster::Joined,
     members: &Members,
@@ -214,18 +215,18 @@ async fn compose(
     let invitations = core.extensions.invitations.clone();
     let sourced = core.extensions.sourced.clone();
     let core = Arc::new(Mutex::new(Some(core)));
-    let local = core.clone();
+    let shared_core = core.clone();
     let registrations = Arc::new(Registrations {
         config: setup.reloader.watch(),
         policy: policy.clone(),
         election: election.clone(),
-        local: Arc::new(move || registration(&local)),
+        local: Arc::new(move || registration(&shared_core)),
     });
     let keys = login_keys(storage.as_ref(), &config).await?;
-    let held = eider_cluster::LeaseCheck::new(joined.store.lease());
+    let lease = eider_cluster::LeaseCheck::new(joined.store.lease());
     let (auth, signup) = ((tls, policy), (registrations as _, invitations));
     let mut streams = setup.streams(auth, storage.clone(), revocations, keys, signup, sourced);
-    streams.may_write = Some(Arc::new(move || held.is_held()));
+    streams.may_write = Some(Arc::new(move || lease.is_held()));
     let streams = Arc::new(streams);
     setup.internal.open(&streams);
     let member = Arc::new(Member {
@@ -240,7 +241,7 @@ async fn compose(
         core,
         tls: streams.tls.clone(),
         attempts: streams.attempts.clone(),
-        records,
+        acme_records: records,
         listeners,
         cluster_commands,
         store: joined.store.clone(),
@@ -298,11 +299,11 @@ fn exit_on_lease_loss(
         let lease = store.lease();
         let why = tokio::select! {
             biased;
-            failed = fatal.wait() => match failed {
-                Some(failed) => failed.to_string(),
+            error = fatal.wait() => match error {
+                Some(error) => error.to_string(),
                 None => return,
             },
-            taken = health::database_lost(&*storage) => taken.to_string(),
+            error = health::database_lost(&*storage) => error.to_string(),
             () = lease.lost() => "its lease expired because it was disconnected, paused or without a majority for too long".to_owned(),
         };
         if !stop.is_cancelled() {
@@ -318,13 +319,12 @@ async fn require_upload_store(
     mut trouble: watch::Receiver<Option<StoreProblem>>,
     lifecycle: Lifecycle,
 ) {
-    let mut has_served = false;
+    let mut has_worked = false;
     loop {
-        let found = trouble.borrow_and_update().clone();
-        has_served |= found.is_none();
-        let problem = found.filter(|found| !(has_served && found.is_away));
-        lifecycle
-            .obstruct(problem.map(|found| format!("uploaded files are not served: {}", found.why)));
+        let problem = trouble.borrow_and_update().clone();
+        has_worked |= problem.is_none();
+        let problem = problem.filter(|problem| !(has_worked && problem.is_away));
+        lifecycle.obstruct(problem.map(|p| format!("uploaded files are not served: {}", p.why)));
         if trouble.changed().await.is_err() {
             return;
         }
@@ -371,7 +371,7 @@ impl Member {
     ) {
         let lifecycle = &self.setup.lifecycle;
         let mut is_keeper = self.is_keeper.subscribe();
-        let mut found = Instant::now();
+        let mut keeper_last_seen = Instant::now();
         loop {
             tokio::select! {
                 () = tokio::time::sleep(READINESS_INTERVAL) => {}
@@ -383,11 +383,11 @@ impl Member {
                 () = lifecycle.soft_stop().cancelled() => return,
             }
             if election.found().now_or_never().is_some() {
-                found = Instant::now();
+                keeper_last_seen = Instant::now();
             }
-            let is_served = found.elapsed() < KEEPER_TIMEOUT;
-            if open.send_if_modified(|open| std::mem::replace(open, is_served) != is_served) {
-                if is_served {
+            let has_keeper = keeper_last_seen.elapsed() < KEEPER_TIMEOUT;
+            if open.send_if_modified(|open| std::mem::replace(open, has_keeper) != has_keeper) {
+                if has_keeper {
                     tracing::info!("reopened the client listeners")
                 } else {
                     tracing::warn!("{KEEPER_UNREACHABLE}: closed the client listeners")
@@ -398,7 +398,7 @@ impl Member {
             };
             let trouble = health::check(&*self.storage, &pulse, &self.setup.metrics).await;
             lifecycle.set_readiness(match trouble {
-                _ if !is_served => Readiness::Closed(KEEPER_UNREACHABLE.to_owned()),
+                _ if !has_keeper => Readiness::Closed(KEEPER_UNREACHABLE.to_owned()),
                 None => Readiness::Ready,
                 Some(trouble) => Readiness::Degraded(trouble),
             });
@@ -408,7 +408,7 @@ impl Member {
     /// Starts serving the control socket. Commands about accounts are forwarded to the keeper.
     pub fn serve_commands(&self) {
         let Some(core) = self.core() else { return };
-        let home = MemberForwarder {
+        let forwarder = MemberForwarder {
             config: self.setup.reloader.watch(),
             members: self.cluster_commands.clone(),
             election: self.election.clone(),
@@ -418,7 +418,7 @@ impl Member {
         self.setup.serve_commands(
             &self.storage,
             &core,
-            Some(Arc::new(home)),
+            Some(Arc::new(forwarder)),
             (&self.tls, &self.attempts, self.files.as_ref()),
             &self.listeners,
             (core.stream_handlers(), Some(self.cluster_commands.clone())),
@@ -470,7 +470,7 @@ impl Member {
         let hand_over = async {
             election.give_away().await;
             rebalancer.end().await;
-            self.records.leave().await;
+            self.acme_records.leave().await;
             self.pass_vote(rebalancer).await;
             if let Err(error) = store
                 .drain(tokio::time::Instant::now() + LEADERSHIP_TIMEOUT)
@@ -504,7 +504,7 @@ impl Member {
     async fn pass_vote(&self, rebalancer: &Rebalancer) {
         let mut candidates = rebalancer.staying();
         candidates.retain(|member| {
-            let part = record::of(&self.store, *member).and_then(|about| about.part);
+            let part = record::of(&self.store, *member).and_then(|details| details.part);
             part.is_some_and(|part| part.takes_vote)
         });
         let deadline = tokio::time::Instant::now() + PASS_VOTE_TIMEOUT;

@@ -147,13 +147,13 @@ async fn begin(start: Start) -> Result<Setup, Error> {
     watch_signals(&lifecycle, &reloader)?;
     let directory = lock_directory(&config.data_directory)?;
     let metrics = Arc::new(Metrics::new());
-    let (commands, waiting) = watch::channel(Answers::Nothing);
+    let (commands, answers) = watch::channel(Answers::Nothing);
     tasks::spawn(alerts::run(
-        waiting.clone(),
+        answers.clone(),
         metrics.clone(),
         lifecycle.clone(),
     ));
-    tasks::spawn(open_control(&config)?.serve(waiting, lifecycle.clone()));
+    tasks::spawn(open_control(&config)?.serve(answers, lifecycle.clone()));
     // Open these before the database, so that probes can report that the server is starting.
     let internal = Internal::new(reloader.watch(), commands.subscribe(), lifecycle.clone());
     let probes = probes::serve(&config, &internal, &metrics, &lifecycle).await?;
@@ -196,7 +196,7 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
     let (auth, revoked, peers) = ((&tls, &policy), Arc::default(), Peers::default());
     let core = build(&setup, &storage, files.as_ref(), auth, revoked, peers).await?;
     listeners.extend(listeners::start_file_proxy(&setup, &core)?);
-    let hosts = core.open_outbound().await?;
+    let handlers = core.open_outbound().await?;
     restore_sessions(&core, lifecycle).await?;
     let keys = stream::LoginKeys::in_directory(&config.data_directory, &SystemRandom::new())
         .map_err(Error::system(config.data_directory.display().to_string()))?;
@@ -218,12 +218,12 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
     let bosh = listeners::bosh(&streams, lifecycle, serve.clone(), None);
     let router = setup.pages(&streams, core.extensions.clone(), files.as_ref(), bosh);
     let open = always_open.subscribe();
-    let servers = hosts.clone().accept_stream();
+    let servers = handlers.clone().accept_stream();
     listeners::accept(bound, &open, &streams, lifecycle, router, serve, servers);
     listeners.extend(setup.probes.clone());
-    let seen = (&streams.tls, &streams.attempts, files.as_ref());
-    let others = Some(hosts);
-    setup.serve_commands(&storage, &core, None, seen, &listeners, (others, None));
+    let shared = (&streams.tls, &streams.attempts, files.as_ref());
+    let handlers = Some(handlers);
+    setup.serve_commands(&storage, &core, None, shared, &listeners, (handlers, None));
     start_maintenance(reloader, &core, files.as_ref(), lifecycle);
     certificates::order(vault, reloader, lifecycle, None);
 
@@ -282,7 +282,7 @@ pub(crate) async fn build(
     peers: Peers,
 ) -> Result<Core, Error> {
     components::load_added(&**storage, &setup.reloader).await?;
-    let ground = CoreParts {
+    let deps = CoreParts {
         config: setup.reloader.watch(),
         reloader: Some(setup.reloader.clone()),
         answers: setup.commands.subscribe(),
@@ -296,24 +296,24 @@ pub(crate) async fn build(
         revocations,
         peers,
     };
-    let core = Core::build(ground).await?;
+    let core = Core::build(deps).await?;
     measuring::start(setup, &core, tls);
     Ok(core)
 }
 
 impl Setup {
-    /// Starts serving all commands on the control socket. In a cluster, `home` forwards commands to the responsible member.
+    /// Starts serving all commands on the control socket. In a cluster, `forwarder` forwards commands to the responsible member.
     pub(crate) fn serve_commands(
         &self,
         storage: &Arc<dyn Storage>,
         core: &Core,
-        home: Option<Arc<dyn CommandForwarder>>,
+        forwarder: Option<Arc<dyn CommandForwarder>>,
         (tls, attempts, files): (&Arc<TlsContext>, &Arc<Attempts>, Option<&Arc<Files>>),
         listeners: &[String],
-        (hosts, cluster): (Option<StreamHandlers>, Option<Arc<dyn ClusterCommands>>),
+        (handlers, cluster): (Option<StreamHandlers>, Option<Arc<dyn ClusterCommands>>),
     ) {
-        let (federation, components) = match hosts {
-            Some(hosts) => (Some(hosts.servers), Some(hosts.components)),
+        let (federation, components) = match handlers {
+            Some(handlers) => (Some(handlers.servers), Some(handlers.components)),
             None => (None, None),
         };
         let live = RunningServer {
@@ -349,7 +349,7 @@ impl Setup {
             storage: storage.clone(),
             config: ConfigSource::Watched(self.reloader.watch()),
             live: Some(live),
-            home,
+            home: forwarder,
         });
         self.commands.send_replace(Answers::Everything(commands));
     }
@@ -444,10 +444,10 @@ pub(crate) async fn drain(
         () = core.drain(grace) => {}
         () = lifecycle.hard_stop().cancelled() => {}
     }
-    let rest = grace
+    let remaining = grace
         .saturating_sub(began.elapsed())
         .max(STREAM_CLOSE_TIMEOUT);
-    if !lifecycle.drained(rest).await {
+    if !lifecycle.drained(remaining).await {
         tracing::warn!("some connections were still open when the shutdown timeout expired");
     }
     core.stop().await;

@@ -16,22 +16,22 @@ use std::process::{Child, Command, Output, Stdio};
 
 use serde_json::Value;
 
-/// A folder with a data directory of its own, gone with this value.
-struct TestFolder {
-    folder: PathBuf,
+/// A temporary directory with a configuration file and a data directory. It is removed when dropped.
+struct TestDirectory {
+    path: PathBuf,
     config: PathBuf,
 }
 
-impl TestFolder {
+impl TestDirectory {
     fn new(name: &str) -> Self {
         let prefix = format!("eider-cli-{name}");
-        let folder = directory::new_directory(&std::env::temp_dir(), &prefix).unwrap();
-        let config = folder.join("eider.toml");
+        let path = directory::new_directory(&std::env::temp_dir(), &prefix).unwrap();
+        let config = path.join("eider.toml");
         let text = "data_directory = \"data\"\n[[listeners.c2s]]\naddress = \"127.0.0.1\"\nport = 0\n\
                     [[listeners.web]]\naddress = \"127.0.0.1\"\nport = 0\n[[listeners.component]]\nport = 0\n\
                     [listeners.http]\nport = 0\n[federation]\nenabled = false\n[login]\niterations = 4096\n";
         std::fs::write(&config, text).unwrap();
-        Self { folder, config }
+        Self { path, config }
     }
 
     fn eider(&self, arguments: &[&str], input: impl AsRef<[u8]>) -> Output {
@@ -47,18 +47,18 @@ impl TestFolder {
         child.wait_with_output().unwrap()
     }
 
-    /// Runs a command that must succeed; the lines it printed as JSON.
+    /// Runs a command that must succeed, and returns its lines of JSON output.
     fn json(&self, arguments: &[&str], input: impl AsRef<[u8]>) -> Vec<Value> {
         let output = self.eider(&[arguments, &["--json"]].concat(), input);
         let text = String::from_utf8(output.stdout).unwrap();
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert!(output.status.success(), "{arguments:?}: {text}{said}");
+        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert!(output.status.success(), "{arguments:?}: {text}{stderr}");
         text.lines()
             .map(|line| serde_json::from_str(line).unwrap())
             .collect()
     }
 
-    /// Runs a command that must fail; its exit code and what it said.
+    /// Runs a command, and returns its exit code and its standard error.
     fn failure(&self, arguments: &[&str], input: impl AsRef<[u8]>) -> (i32, String) {
         let output = self.eider(arguments, input);
         (
@@ -78,20 +78,23 @@ impl TestFolder {
             .stderr(Stdio::null())
             .spawn()
             .unwrap();
-        let mut said = Vec::new();
+        let mut startup_lines = Vec::new();
         for line in BufReader::new(child.stdout.take().unwrap()).lines() {
-            said.push(line.unwrap());
-            if said.last().unwrap().starts_with("Next") {
-                return Server { child, said };
+            startup_lines.push(line.unwrap());
+            if startup_lines.last().unwrap().starts_with("Next") {
+                return Server {
+                    child,
+                    startup_lines,
+                };
             }
         }
-        panic!("the server ended: {:?} {said:?}", child.wait());
+        panic!("the server ended: {:?} {startup_lines:?}", child.wait());
     }
 }
 
-impl Drop for TestFolder {
+impl Drop for TestDirectory {
     fn drop(&mut self) {
-        std::fs::remove_dir_all(&self.folder).unwrap();
+        std::fs::remove_dir_all(&self.path).unwrap();
     }
 }
 
@@ -101,10 +104,10 @@ fn command(config: &Path) -> Command {
     command
 }
 
-/// A running server; killed with this value.
+/// A running server, which is killed when dropped.
 struct Server {
     child: Child,
-    said: Vec<String>,
+    startup_lines: Vec<String>,
 }
 
 impl Server {
@@ -121,69 +124,62 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // Either can only fail where it has ended.
+        // These fail only if the server has already exited.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// What must be the same with the server running and not.
-fn accounts(place: &TestFolder, host: &str) {
+/// Exercises the `user` commands, which must behave the same with and without a running server.
+fn check_user_commands(dir: &TestDirectory, host: &str) {
     let anna = format!("anna@{host}");
-    let made = place.json(&["user", "add", &anna], "pencil\n");
-    assert_eq!(made[0]["account"], anna);
-    let (code, said) = place.failure(&["user", "add", &anna], "pencil\n");
+    let created = dir.json(&["user", "add", &anna], "pencil\n");
+    assert_eq!(created[0]["account"], anna);
+    let (code, stderr) = dir.failure(&["user", "add", &anna], "pencil\n");
     assert_eq!(code, 4);
     assert!(
-        said.contains("already exists") && said.contains("user passwd"),
-        "{said}"
+        stderr.contains("already exists") && stderr.contains("user passwd"),
+        "{stderr}"
     );
     assert_eq!(
-        place
-            .failure(&["user", "add", "bert@elsewhere.example"], "x\n")
+        dir.failure(&["user", "add", "bert@elsewhere.example"], "x\n")
             .0,
         3
     );
-    assert_eq!(place.failure(&["user", "add", "bert"], "x\n").0, 2);
-    assert_eq!(place.failure(&["user", "add", "bert@localhost"], "\n").0, 2);
+    assert_eq!(dir.failure(&["user", "add", "bert"], "x\n").0, 2);
+    assert_eq!(dir.failure(&["user", "add", "bert@localhost"], "\n").0, 2);
 
-    let file = place.folder.join("password");
+    let file = dir.path.join("password");
     std::fs::write(&file, "crayon\n").unwrap();
     let file = file.to_string_lossy().into_owned();
-    place.json(
+    dir.json(
         &["user", "add", "Bert@localhost", "--password-file", &file],
         "",
     );
-    let listed = place.json(&["user", "list"], "");
+    let listed = dir.json(&["user", "list"], "");
     let names: Vec<_> = listed
         .iter()
         .map(|a| a["account"].as_str().unwrap())
         .collect();
     assert_eq!(names, [anna.as_str(), "bert@localhost"]);
-    assert_eq!(
-        place.json(&["user", "list", "--search", "ert"], "").len(),
-        1
-    );
+    assert_eq!(dir.json(&["user", "list", "--search", "ert"], "").len(), 1);
 
     let (passwd, longest) = (["user", "passwd", &anna], "ä".repeat(512));
-    assert_eq!(place.failure(&passwd, format!("{longest}x\n")).0, 2);
-    place.json(&passwd, format!("{longest}\r\n"));
-    place.json(&["user", "disable", &anna], "");
-    assert_eq!(
-        place.json(&["user", "show", &anna], "")[0]["enabled"],
-        false
-    );
-    place.json(&["user", "enable", &anna], "");
-    assert_eq!(place.json(&["user", "show", &anna], "")[0]["enabled"], true);
-    place.json(&["user", "remove", &anna], "");
-    let (code, said) = place.failure(&["user", "show", &anna], "");
+    assert_eq!(dir.failure(&passwd, format!("{longest}x\n")).0, 2);
+    dir.json(&passwd, format!("{longest}\r\n"));
+    dir.json(&["user", "disable", &anna], "");
+    assert_eq!(dir.json(&["user", "show", &anna], "")[0]["enabled"], false);
+    dir.json(&["user", "enable", &anna], "");
+    assert_eq!(dir.json(&["user", "show", &anna], "")[0]["enabled"], true);
+    dir.json(&["user", "remove", &anna], "");
+    let (code, stderr) = dir.failure(&["user", "show", &anna], "");
     assert_eq!(code, 3);
-    assert!(said.contains("user list"), "{said}");
-    place.json(&["user", "remove", "bert@localhost"], "");
-    assert!(place.json(&["user", "list"], "").is_empty());
+    assert!(stderr.contains("user list"), "{stderr}");
+    dir.json(&["user", "remove", "bert@localhost"], "");
+    assert!(dir.json(&["user", "list"], "").is_empty());
 }
 
-/// Both accounts see each other's presence.
+/// Gives two accounts a mutual presence subscription.
 fn befriend(database: &Path, one: &str, other: &str) {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(async {
@@ -209,13 +205,13 @@ fn befriend(database: &Path, one: &str, other: &str) {
 
 #[test]
 fn contacts_of_an_account_removed_without_a_server_are_not_subscribed_any_more() {
-    let place = TestFolder::new("removed");
+    let dir = TestDirectory::new("removed");
     for user in ["anna", "bert"] {
-        place.json(&["user", "add", &format!("{user}@localhost")], "pencil\n");
+        dir.json(&["user", "add", &format!("{user}@localhost")], "pencil\n");
     }
-    let database = place.folder.join("data/eider.sqlite");
+    let database = dir.path.join("data/eider.sqlite");
     befriend(&database, "anna", "bert");
-    place.json(&["user", "remove", "bert@localhost"], "");
+    dir.json(&["user", "remove", "bert@localhost"], "");
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let left = runtime.block_on(async {
         let config = eider_storage::SqliteConfig::new(database);
@@ -231,8 +227,8 @@ fn contacts_of_an_account_removed_without_a_server_are_not_subscribed_any_more()
 
 #[test]
 fn accounts_without_a_server() {
-    let place = TestFolder::new("offline");
-    accounts(&place, "localhost");
+    let dir = TestDirectory::new("offline");
+    check_user_commands(&dir, "localhost");
     for command in [
         &["status"][..],
         &["session", "list"],
@@ -240,110 +236,113 @@ fn accounts_without_a_server() {
         &["trace", "a@localhost"],
         &["reload"],
     ] {
-        let (code, said) = place.failure(command, "");
+        let (code, stderr) = dir.failure(command, "");
         assert_eq!(code, 5, "{command:?}");
-        assert!(said.contains("eider serve"), "{said}");
+        assert!(stderr.contains("eider serve"), "{stderr}");
     }
 }
 
 #[test]
 fn the_server_is_asked_while_it_runs() {
-    let place = TestFolder::new("running");
-    let server = place.serve();
-    assert!(server.said[0].contains("localhost"), "{:?}", server.said);
+    let dir = TestDirectory::new("running");
+    let server = dir.serve();
     assert!(
-        server.said.iter().any(|line| line.contains("ca.pem")),
+        server.startup_lines[0].contains("localhost"),
         "{:?}",
-        server.said
+        server.startup_lines
     );
     assert!(
         server
-            .said
+            .startup_lines
+            .iter()
+            .any(|line| line.contains("ca.pem")),
+        "{:?}",
+        server.startup_lines
+    );
+    assert!(
+        server
+            .startup_lines
             .last()
             .unwrap()
             .contains("user add anna@localhost")
     );
-    let socket = place.folder.join("data/eider.sock").metadata().unwrap();
+    let socket = dir.path.join("data/eider.sock").metadata().unwrap();
     assert_eq!(socket.permissions().mode() & 0o777, 0o600);
-    let data = place.folder.join("data").metadata().unwrap();
+    let data = dir.path.join("data").metadata().unwrap();
     assert_eq!(data.permissions().mode() & 0o777, 0o700);
 
-    let status = &place.json(&["status"], "")[0];
+    let status = &dir.json(&["status"], "")[0];
     assert_eq!(status["state"], "ready");
     assert_eq!(status["process_id"], server.child.id());
-    accounts(&place, "localhost");
-    assert!(place.json(&["session", "list"], "").is_empty());
-    assert_eq!(
-        place.failure(&["session", "kick", "anna@localhost"], "").0,
-        3
-    );
+    check_user_commands(&dir, "localhost");
+    assert!(dir.json(&["session", "list"], "").is_empty());
+    assert_eq!(dir.failure(&["session", "kick", "anna@localhost"], "").0, 3);
 
-    let levels = place.json(&["log", "debug", "eider::stream", "--for", "10m"], "");
+    let levels = dir.json(&["log", "debug", "eider::stream", "--for", "10m"], "");
     assert_eq!(levels[0]["levels"], "info, eider::stream=debug");
-    assert_eq!(place.failure(&["log", "loud"], "").0, 2);
-    assert_eq!(place.failure(&["trace", "nobody@localhost"], "").0, 3);
+    assert_eq!(dir.failure(&["log", "loud"], "").0, 2);
+    assert_eq!(dir.failure(&["trace", "nobody@localhost"], "").0, 3);
 
-    let second = place.eider(&["serve"], "");
+    let second = dir.eider(&["serve"], "");
     assert_eq!(second.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&second.stderr).contains("another eider"));
     assert_eq!(server.terminate(), Some(0));
-    assert!(!place.folder.join("data/eider.sock").exists());
+    assert!(!dir.path.join("data/eider.sock").exists());
 }
 
 #[test]
 fn a_reload_says_what_changed_and_keeps_the_old_one_where_it_is_wrong() {
-    let place = TestFolder::new("reload");
-    let server = place.serve();
-    let text = std::fs::read_to_string(&place.config).unwrap();
+    let dir = TestDirectory::new("reload");
+    let server = dir.serve();
+    let text = std::fs::read_to_string(&dir.config).unwrap();
     std::fs::write(
-        &place.config,
+        &dir.config,
         format!("{text}[archive]\nretention_days = 30\n"),
     )
     .unwrap();
-    let changed = place.json(&["reload"], "");
+    let changed = dir.json(&["reload"], "");
     assert_eq!(changed[0]["applied"][0], "archive.retention_days");
     server.signal(rustix::process::Signal::HUP);
-    std::fs::write(&place.config, format!("{text}[archive]\nretention = 30\n")).unwrap();
+    std::fs::write(&dir.config, format!("{text}[archive]\nretention = 30\n")).unwrap();
     // The command reads the file too, before it asks the server.
-    let (code, said) = place.failure(&["reload"], "");
+    let (code, stderr) = dir.failure(&["reload"], "");
     assert_eq!(code, 6);
     assert!(
-        said.contains("eider.toml:17: archive.retention = 30"),
-        "{said}"
+        stderr.contains("eider.toml:17: archive.retention = 30"),
+        "{stderr}"
     );
-    std::fs::write(&place.config, format!("{text}[not TOML\n")).unwrap();
-    assert_eq!(place.json(&["status"], "")[0]["state"], "ready");
-    assert!(place.eider(&["backup", "-"], "").status.success());
+    std::fs::write(&dir.config, format!("{text}[not TOML\n")).unwrap();
+    assert_eq!(dir.json(&["status"], "")[0]["state"], "ready");
+    assert!(dir.eider(&["backup", "-"], "").status.success());
     assert_eq!(server.terminate(), Some(0));
 }
 
 #[test]
 fn a_reload_needs_no_access_to_the_credentials() {
-    let place = TestFolder::new("reload-credentials");
-    let text = std::fs::read_to_string(&place.config).unwrap();
+    let dir = TestDirectory::new("reload-credentials");
+    let text = std::fs::read_to_string(&dir.config).unwrap();
     let first = "[first_account]\naddress = 'anna@localhost'\n";
-    std::fs::write(&place.config, text + first).unwrap();
-    std::fs::write(place.folder.join("first_account.password"), "pencil").unwrap();
-    assert_eq!(place.failure(&["reload"], "").0, 6);
-    let _server =
-        place.serve_with(command(&place.config).env("CREDENTIALS_DIRECTORY", &place.folder));
-    place.json(&["reload"], "");
+    std::fs::write(&dir.config, text + first).unwrap();
+    std::fs::write(dir.path.join("first_account.password"), "pencil").unwrap();
+    assert_eq!(dir.failure(&["reload"], "").0, 6);
+    let _server = dir.serve_with(command(&dir.config).env("CREDENTIALS_DIRECTORY", &dir.path));
+    dir.json(&["reload"], "");
 }
 
 #[test]
 fn a_reload_says_which_certificates_cannot_be_read() {
-    let place = TestFolder::new("reload-certificates");
-    let server = place.serve();
-    let directory = place.folder.join("data/certificates");
+    let dir = TestDirectory::new("reload-certificates");
+    let server = dir.serve();
+    let directory = dir.path.join("data/certificates");
     std::fs::create_dir_all(&directory).unwrap();
     std::fs::write(directory.join("example.org.pem"), "no certificate").unwrap();
-    let output = place.eider(&["reload"], "");
-    let said = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert_eq!(output.status.code(), Some(8), "{said}");
-    assert!(said.contains("example.org.pem"), "{said}");
+    let output = dir.eider(&["reload"], "");
+    let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+    assert_eq!(output.status.code(), Some(8), "{stdout}");
+    assert!(stdout.contains("example.org.pem"), "{stdout}");
     std::fs::remove_file(directory.join("example.org.pem")).unwrap();
     assert_eq!(
-        place.json(&["reload"], "")[0]["findings"]
+        dir.json(&["reload"], "")[0]["findings"]
             .as_array()
             .unwrap()
             .len(),
@@ -354,81 +353,81 @@ fn a_reload_says_which_certificates_cannot_be_read() {
 
 #[test]
 fn a_killed_server_leaves_nothing_to_repair() {
-    let place = TestFolder::new("killed");
-    let mut server = place.serve();
-    place.json(&["user", "add", "anna@localhost"], "pencil\n");
+    let dir = TestDirectory::new("killed");
+    let mut server = dir.serve();
+    dir.json(&["user", "add", "anna@localhost"], "pencil\n");
     server.child.kill().unwrap();
     server.child.wait().unwrap();
-    assert!(place.folder.join("data/eider.sock").exists());
-    assert_eq!(place.json(&["user", "list"], "").len(), 1);
-    let server = place.serve();
-    assert_eq!(place.json(&["user", "list"], "").len(), 1);
+    assert!(dir.path.join("data/eider.sock").exists());
+    assert_eq!(dir.json(&["user", "list"], "").len(), 1);
+    let server = dir.serve();
+    assert_eq!(dir.json(&["user", "list"], "").len(), 1);
     assert_eq!(server.terminate(), Some(0));
 }
 
 #[test]
 fn a_database_is_copied_to_another() {
-    let place = TestFolder::new("copy");
-    place.json(&["user", "add", "anna@localhost"], "pencil\n");
-    let target = place.folder.join("target.toml");
+    let dir = TestDirectory::new("copy");
+    dir.json(&["user", "add", "anna@localhost"], "pencil\n");
+    let target = dir.path.join("target.toml");
     std::fs::write(&target, "data_directory = \"other\"\n").unwrap();
     let target = target.to_string_lossy().into_owned();
-    let own = place.config.to_string_lossy().into_owned();
-    assert_eq!(place.failure(&["storage", "copy", "--to", &own], "").0, 2);
-    let copied = place.json(&["storage", "copy", "--to", &target], "");
+    let own = dir.config.to_string_lossy().into_owned();
+    assert_eq!(dir.failure(&["storage", "copy", "--to", &own], "").0, 2);
+    let copied = dir.json(&["storage", "copy", "--to", &target], "");
     assert!(copied[0]["rows"].as_u64().unwrap() >= 1);
-    assert_eq!(
-        place.failure(&["storage", "copy", "--to", &target], "").0,
-        4
-    );
-    let other = place.folder.join("other").to_string_lossy().into_owned();
-    let listed = place.json(&["--data-directory", &other, "user", "list"], "");
+    assert_eq!(dir.failure(&["storage", "copy", "--to", &target], "").0, 4);
+    let other = dir.path.join("other").to_string_lossy().into_owned();
+    let listed = dir.json(&["--data-directory", &other, "user", "list"], "");
     assert_eq!(listed[0]["account"], "anna@localhost");
 }
 
 #[test]
 fn configuration_is_checked_and_shown() {
-    let place = TestFolder::new("config");
-    let checked = place.json(&["config", "check"], "");
+    let dir = TestDirectory::new("config");
+    let checked = dir.json(&["config", "check"], "");
     assert_eq!(checked[0]["valid"], true);
     let set = checked[0]["set"].as_array().unwrap();
     let listeners = set
         .iter()
         .filter_map(|key| key.as_str()?.strip_prefix("listeners.c2s."));
     assert_eq!(listeners.collect::<Vec<_>>(), ["127.0.0.1:0"]);
-    let (code, said) = place.failure(&["config", "check", "--set", "archive.page_massages=3"], "");
+    let (code, stderr) = dir.failure(&["config", "check", "--set", "archive.page_massages=3"], "");
     assert_eq!(code, 6);
     assert!(
-        said.contains("command line: archive.page_massages = 3"),
-        "{said}"
+        stderr.contains("command line: archive.page_massages = 3"),
+        "{stderr}"
     );
-    assert!(said.contains("did you mean \"page_messages\"?"), "{said}");
-    let example = place.eider(&["config", "example"], "");
+    assert!(
+        stderr.contains("did you mean \"page_messages\"?"),
+        "{stderr}"
+    );
+    let example = dir.eider(&["config", "example"], "");
     let example = String::from_utf8(example.stdout).unwrap();
     assert!(example.contains("[storage]"), "{example}");
 }
 
 #[test]
 fn a_configuration_is_checked_without_its_secrets() {
-    let place = TestFolder::new("no-files");
+    let dir = TestDirectory::new("no-files");
     let text = "[storage]\nengine = 'postgres'\ndsn_file = '/nonexistent/dsn'\n";
-    std::fs::write(&place.config, text).unwrap();
-    assert_eq!(place.failure(&["config", "check"], "").0, 6);
-    place.json(&["config", "check", "--no-files"], "");
-    std::fs::write(&place.config, format!("{text}engin = 'x'\n")).unwrap();
-    let (code, said) = place.failure(&["config", "check", "--no-files"], "");
-    assert!(code == 6 && said.contains("storage.engin"), "{said}");
+    std::fs::write(&dir.config, text).unwrap();
+    assert_eq!(dir.failure(&["config", "check"], "").0, 6);
+    dir.json(&["config", "check", "--no-files"], "");
+    std::fs::write(&dir.config, format!("{text}engin = 'x'\n")).unwrap();
+    let (code, stderr) = dir.failure(&["config", "check", "--no-files"], "");
+    assert!(code == 6 && stderr.contains("storage.engin"), "{stderr}");
 }
 
 #[test]
 fn check_says_what_is_wrong_and_what_to_type() {
-    let place = TestFolder::new("check");
-    let output = place.eider(&["check", "--no-dns", "--json"], "");
+    let dir = TestDirectory::new("check");
+    let output = dir.eider(&["check", "--no-dns", "--json"], "");
     assert_eq!(output.status.code(), Some(8));
     let text = String::from_utf8(output.stdout).unwrap();
     assert!(text.contains("server-not-running"), "{text}");
-    let server = place.serve();
-    let output = place.eider(&["check", "--no-dns"], "");
+    let server = dir.serve();
+    let output = dir.eider(&["check", "--no-dns"], "");
     let text = String::from_utf8(output.stdout).unwrap();
     assert!(
         text.contains("the host localhost has no accounts"),
@@ -438,8 +437,8 @@ fn check_says_what_is_wrong_and_what_to_type() {
         text.contains("Fix: run `eider user add NAME@localhost`"),
         "{text}"
     );
-    place.json(&["user", "add", "anna@localhost"], "pencil\n");
-    let output = place.eider(&["check", "--no-dns"], "");
+    dir.json(&["user", "add", "anna@localhost"], "pencil\n");
+    let output = dir.eider(&["check", "--no-dns"], "");
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     assert_eq!(output.status.code(), Some(0), "{text}");
     assert!(!text.contains("no accounts"), "{text}");
@@ -448,28 +447,28 @@ fn check_says_what_is_wrong_and_what_to_type() {
 
 #[test]
 fn a_data_directory_belongs_to_one_process() {
-    let place = TestFolder::new("owned");
-    let server = place.serve();
-    // Without its socket a server is still there: while it starts, and while it stops.
-    std::fs::remove_file(place.folder.join("data/eider.sock")).unwrap();
-    let (code, said) = place.failure(&["serve"], "");
+    let dir = TestDirectory::new("owned");
+    let server = dir.serve();
+    // A server that is starting or stopping has no socket, but still owns the directory.
+    std::fs::remove_file(dir.path.join("data/eider.sock")).unwrap();
+    let (code, stderr) = dir.failure(&["serve"], "");
     assert!(
-        code != 0 && said.contains("in use by another eider"),
-        "{said}"
+        code != 0 && stderr.contains("in use by another eider"),
+        "{stderr}"
     );
-    let (code, said) = place.failure(&["user", "list"], "");
+    let (code, stderr) = dir.failure(&["user", "list"], "");
     assert!(
-        code != 0 && said.contains("in use by another eider"),
-        "{said}"
+        code != 0 && stderr.contains("in use by another eider"),
+        "{stderr}"
     );
     drop(server);
-    place.json(&["user", "list"], "");
+    dir.json(&["user", "list"], "");
 }
 
 #[test]
 fn a_database_is_never_created_to_be_read_and_never_silently() {
-    let place = TestFolder::new("missing");
-    let file = |name: &str| place.folder.join(name).to_string_lossy().into_owned();
+    let dir = TestDirectory::new("missing");
+    let file = |name: &str| dir.path.join(name).to_string_lossy().into_owned();
     let (backup, target) = (file("backup"), file("target.toml"));
     std::fs::write(&target, "data_directory = 'other'").unwrap();
     for command in [
@@ -479,58 +478,58 @@ fn a_database_is_never_created_to_be_read_and_never_silently() {
         &["room", "list"],
         &["storage", "copy", "--to", &target],
     ] {
-        let (code, said) = place.failure(command, "");
-        assert_eq!(code, 3, "{command:?}: {said}");
-        assert!(said.contains(&file("data/eider.sqlite")), "{said}");
+        let (code, stderr) = dir.failure(command, "");
+        assert_eq!(code, 3, "{command:?}: {stderr}");
+        assert!(stderr.contains(&file("data/eider.sqlite")), "{stderr}");
     }
-    assert_eq!(std::fs::read_dir(&place.folder).unwrap().count(), 2);
+    assert_eq!(std::fs::read_dir(&dir.path).unwrap().count(), 2);
 
     let dsn = "storage.dsn=postgres://db.invalid/eider";
-    let (code, said) = place.failure(&["user", "add", "anna@localhost", "--set", dsn], "pencil\n");
+    let (code, stderr) = dir.failure(&["user", "add", "anna@localhost", "--set", dsn], "pencil\n");
     assert_eq!(code, 0);
-    assert!(said.contains("creating a new database"), "{said}");
-    assert!(said.contains("storage.dsn has no effect"), "{said}");
-    let again = place.failure(&["user", "add", "bert@localhost"], "pencil\n");
+    assert!(stderr.contains("creating a new database"), "{stderr}");
+    assert!(stderr.contains("storage.dsn has no effect"), "{stderr}");
+    let again = dir.failure(&["user", "add", "bert@localhost"], "pencil\n");
     assert_eq!(again, (0, String::new()));
 }
 
 #[test]
 fn commands_find_the_file_in_their_directory() {
-    let place = TestFolder::new("found");
-    place.json(&["user", "add", "anna@localhost"], "pencil\n");
+    let dir = TestDirectory::new("found");
+    dir.json(&["user", "add", "anna@localhost"], "pencil\n");
     let list = |more: &[&str]| {
         let mut command = environment::isolated(env!("CARGO_BIN_EXE_eider"));
-        command.current_dir(&place.folder).args(["user", "list"]);
+        command.current_dir(&dir.path).args(["user", "list"]);
         let output = command.args(more).output().unwrap();
         String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
     };
     assert!(list(&[]).contains("anna@localhost"));
     let named = list(&["--data-directory", "other"]);
     assert!(named.contains("other/eider.sqlite"), "{named}");
-    std::fs::create_dir(place.folder.join("eider-data")).unwrap();
+    std::fs::create_dir(dir.path.join("eider-data")).unwrap();
     let both = list(&[]);
     assert!(both.contains("ignoring ./eider.toml"), "{both}");
 }
 
 #[test]
 fn a_list_says_when_it_is_cut_short() {
-    let place = TestFolder::new("limit");
+    let dir = TestDirectory::new("limit");
     for account in ["anna@localhost", "bert@localhost"] {
-        place.json(&["user", "add", account], "pencil\n");
+        dir.json(&["user", "add", account], "pencil\n");
     }
-    assert_eq!(place.json(&["user", "list", "--limit", "1"], "").len(), 1);
-    let warning = |limit| place.failure(&["user", "list", "--limit", limit], "").1;
+    assert_eq!(dir.json(&["user", "list", "--limit", "1"], "").len(), 1);
+    let warning = |limit| dir.failure(&["user", "list", "--limit", limit], "").1;
     assert!(warning("1").contains("raise --limit"));
     assert_eq!(warning("2"), "");
 }
 
 #[test]
 fn completions_and_man_pages_need_no_configuration() {
-    let place = TestFolder::new("manual");
-    std::fs::write(&place.config, "not TOML").unwrap();
+    let dir = TestDirectory::new("manual");
+    std::fs::write(&dir.config, "not TOML").unwrap();
     let run = |arguments: &[&str]| {
         let mut command = environment::isolated(env!("CARGO_BIN_EXE_eider"));
-        command.current_dir(&place.folder).args(arguments);
+        command.current_dir(&dir.path).args(arguments);
         command.output().unwrap()
     };
     for shell in ["bash", "elvish", "fish", "powershell", "zsh"] {
@@ -544,19 +543,19 @@ fn completions_and_man_pages_need_no_configuration() {
     assert!(run(&["man", "man/man1"]).status.success());
     let mode = |path: &Path| path.metadata().unwrap().permissions().mode();
     for name in ["eider.1", "eider-user.1", "eider-user-add.1"] {
-        let page = place.folder.join("man/man1").join(name);
+        let page = dir.path.join("man/man1").join(name);
         assert!(std::fs::read_to_string(&page).unwrap().contains(".SH NAME"));
         // The server's umask would hide the page from other users.
-        assert_eq!(mode(&page), mode(&place.config), "{name}");
+        assert_eq!(mode(&page), mode(&dir.config), "{name}");
     }
     // Only the configuration file and `man`: no data directory.
-    assert_eq!(std::fs::read_dir(&place.folder).unwrap().count(), 2);
+    assert_eq!(std::fs::read_dir(&dir.path).unwrap().count(), 2);
 }
 
 #[test]
 fn only_the_long_version_has_the_commit() {
-    let place = TestFolder::new("version");
-    let printed = |flag| String::from_utf8(place.eider(&[flag], "").stdout).unwrap();
+    let dir = TestDirectory::new("version");
+    let printed = |flag| String::from_utf8(dir.eider(&[flag], "").stdout).unwrap();
     let (short, long) = (env!("CARGO_PKG_VERSION"), env!("LONG_VERSION"));
     assert_eq!(printed("-V"), format!("eider {short}\n"));
     assert_eq!(printed("--version"), format!("eider {long}\n"));

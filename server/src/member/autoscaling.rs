@@ -37,7 +37,7 @@ impl Instance {
         let (sender, terminating) = watch::channel(None);
         if config.machine == Some(Cloud::Aws) {
             let name = config.machine_group.clone().unwrap_or_default();
-            let leave = Duration::from_secs(config.leave_seconds.into());
+            let time_limit = Duration::from_secs(config.leave_seconds.into());
             let lifecycle = lifecycle.clone();
             tasks::spawn(async move {
                 let group = retry(|| Group::of_this_machine(&name)).await;
@@ -59,7 +59,7 @@ impl Instance {
                 );
                 let group = Arc::new(group);
                 sender.send_replace(Some(group.clone()));
-                if !leave_cluster(&group, &*cluster, &lifecycle, leave).await {
+                if !leave_cluster(&group, &*cluster, &lifecycle, time_limit).await {
                     tracing::warn!(
                         "no other member took over within cluster.leave_seconds: stopping anyway"
                     );
@@ -132,11 +132,11 @@ async fn leave_cluster(
     group: &Group,
     cluster: &dyn ClusterCommands,
     lifecycle: &Lifecycle,
-    within: Duration,
+    time_limit: Duration,
 ) -> bool {
-    let stops = lifecycle.soft_stop();
+    let soft_stop = lifecycle.soft_stop();
     let began = Instant::now();
-    while began.elapsed() < within {
+    while began.elapsed() < time_limit {
         if let Err(why) = group.wait(ENDS).await {
             tracing::warn!("cannot extend the Auto Scaling lifecycle hook: {why}");
         }
@@ -144,7 +144,7 @@ async fn leave_cluster(
         if let Err(why) = cluster.remove(None).await {
             tracing::info!("this member cannot leave yet: {why}");
         }
-        if timeout(POLL_INTERVAL, stops.cancelled()).await.is_ok() {
+        if timeout(POLL_INTERVAL, soft_stop.cancelled()).await.is_ok() {
             return true;
         }
     }
@@ -153,14 +153,14 @@ async fn leave_cluster(
 
 /// Repeats a request to AWS until it succeeds. An error is logged if it differs from the previous one.
 async fn retry<T, F: Future<Output = Result<T, String>>>(request: impl Fn() -> F) -> T {
-    let mut known = String::new();
+    let mut last_error = String::new();
     loop {
         match request().await {
             Ok(result) => return result,
-            Err(why) if why == known => {}
+            Err(why) if why == last_error => {}
             Err(why) => {
                 tracing::warn!("a request to AWS Auto Scaling failed, will retry: {why}");
-                known = why;
+                last_error = why;
             }
         }
         sleep(POLL_INTERVAL).await;

@@ -48,16 +48,16 @@ pub(super) struct Redirects(Mutex<HashMap<BareJid, Instant>>);
 impl Redirects {
     /// Whether a client of this account may be redirected now. If so, records the redirect.
     fn try_redirect(&self, account: &BareJid) -> bool {
-        let (mut all, now) = (self.0.lock(), Instant::now());
-        if all.len() >= REDIRECTED_MAX {
-            all.retain(|_, at| now < *at + REDIRECT_COOLDOWN);
+        let (mut redirected_at, now) = (self.0.lock(), Instant::now());
+        if redirected_at.len() >= REDIRECTED_MAX {
+            redirected_at.retain(|_, at| now < *at + REDIRECT_COOLDOWN);
         }
-        let is_new = all
+        let is_new = redirected_at
             .get(account)
             .is_none_or(|at| now >= *at + REDIRECT_COOLDOWN);
-        let is_allowed = is_new && all.len() < REDIRECTED_MAX;
+        let is_allowed = is_new && redirected_at.len() < REDIRECTED_MAX;
         if is_allowed {
-            all.insert(account.clone(), now);
+            redirected_at.insert(account.clone(), now);
         }
         is_allowed
     }
@@ -77,69 +77,69 @@ impl Member {
     /// the client reconnects.
     pub fn serve(self: Arc<Self>, authenticated: Authenticated) -> impl Future<Output = ()> + Send {
         // Boxed and freed before the client is served, so that it does not enlarge the task of every idle client.
-        let next = Box::pin(self.clone().next(authenticated));
-        self.drive(next)
+        let routing = Box::pin(self.clone().route(authenticated));
+        self.drive(routing)
     }
 
-    /// Like [`Self::serve`], for a client forwarded by a member that has seen slot table revision `since`.
+    /// Like [`Self::serve`], for a client forwarded by a member that has seen this slot table `revision`.
     pub fn serve_relayed(
         self: Arc<Self>,
         state: Bytes,
-        since: u64,
+        revision: u64,
         socket: Transport,
     ) -> impl Future<Output = ()> + Send {
         self.clone()
-            .drive(Box::pin(self.next_for_forwarded(state, since, socket)))
+            .drive(Box::pin(self.route_forwarded(state, revision, socket)))
     }
 
-    /// Carries out the decision that `next` makes for a client. If a relayed client is given back because its slot has moved,
+    /// Carries out the decision that `routing` makes for a client. If a relayed client is given back because its slot has moved,
     /// routes the client again.
-    async fn drive(self: Arc<Self>, mut next: BoxFuture<'static, ClientHandling>) {
+    async fn drive(self: Arc<Self>, mut routing: BoxFuture<'static, ClientHandling>) {
         loop {
-            let (mut client, home) = match next.await {
+            let (mut client, home) = match routing.await {
                 ClientHandling::Session(session) => return session.await,
                 ClientHandling::Relay(client, home) => (client, home),
                 ClientHandling::Disconnect => return,
             };
             let stop = self.setup.lifecycle.soft_stop().clone();
-            let back = tokio::select! {
-                back = eider_cluster::relay(&mut client, home) => back,
+            let returned = tokio::select! {
+                returned = eider_cluster::relay(&mut client, home) => returned,
                 () = stop.cancelled() => None,
             };
-            let back = back.and_then(|mut state| Some((state.try_get_u64().ok()?, state)));
-            let Some((since, state)) = back else {
+            let returned = returned.and_then(|mut state| Some((state.try_get_u64().ok()?, state)));
+            let Some((revision, state)) = returned else {
                 return self.pace_disconnect().await;
             };
-            next = Box::pin(self.clone().next_for_forwarded(state, since, client));
+            routing = Box::pin(self.clone().route_forwarded(state, revision, client));
         }
     }
 
     /// Decides where a client goes that another member has handed over with this `state`.
-    async fn next_for_forwarded(
+    async fn route_forwarded(
         self: Arc<Self>,
         state: Bytes,
-        since: u64,
+        revision: u64,
         socket: Transport,
     ) -> ClientHandling {
-        match self.handed_on(state, since, socket).await {
+        match self.rebuild_stream(state, revision, socket).await {
             // Route it again: its slot may have moved meanwhile.
-            Some(authenticated) => self.next(authenticated).await,
+            Some(authenticated) => self.route(authenticated).await,
             None => ClientHandling::Disconnect,
         }
     }
 
-    /// Rebuilds a forwarded client's stream from its `state`, once this member has seen slot table revision `since`. `None` if that
-    /// fails or times out.
-    async fn handed_on(
+    /// Rebuilds a forwarded client's stream from its `state`, once this member has seen this slot table `revision`. `None` if
+    /// that fails or times out.
+    async fn rebuild_stream(
         &self,
         state: Bytes,
-        since: u64,
+        revision: u64,
         socket: Transport,
     ) -> Option<Authenticated> {
         // The sender may have learned of this home before the home was ready.
         let seen = timeout(
             HOME_READY_TIMEOUT,
-            self.peers.until(|view| view.revision >= since),
+            self.peers.until(|view| view.revision >= revision),
         );
         let stop = self.stop_for(socket.goes_back());
         stop.run_until_cancelled(seen).await?.ok()?;
@@ -166,21 +166,21 @@ impl Member {
 
     /// Decides where a client goes. If this member is the home, it serves the client. Otherwise it redirects the client to the
     /// home, gives the stream back to the member that has the socket, or relays the stream to the home.
-    async fn next(self: Arc<Self>, mut authenticated: Authenticated) -> ClientHandling {
+    async fn route(self: Arc<Self>, mut authenticated: Authenticated) -> ClientHandling {
         let slot = self.peers.slot(authenticated.identity.account.as_str());
         let has_request = authenticated.goes_on.is_some() || authenticated.inline.is_some();
         if self.peers.admits(slot) && !has_request {
             // Wait for the client's next request, because the slot may move before it binds or resumes.
-            let spoken = timeout_at(
+            let input = timeout_at(
                 authenticated.deadline.into(),
                 authenticated.wait_for_input(),
             );
-            self.stop_for(false).run_until_cancelled(spoken).await;
+            self.stop_for(false).run_until_cancelled(input).await;
         }
-        let found = timeout_at(authenticated.deadline.into(), self.find(slot));
+        let home_ready = timeout_at(authenticated.deadline.into(), self.wait_for_home(slot));
         let goes_back = authenticated.transport.goes_back();
         let stop = self.stop_for(goes_back && authenticated.goes_on.is_some());
-        let Some(Ok(Some((view, link)))) = stop.run_until_cancelled(found).await else {
+        let Some(Ok(Some((view, link)))) = stop.run_until_cancelled(home_ready).await else {
             return ClientHandling::Disconnect;
         };
         let Some(link) = link else {
@@ -194,12 +194,12 @@ impl Member {
             return ClientHandling::Session(Box::pin(bind::send_on(authenticated, address)));
         }
         let (state, client) = authenticated.hand_on();
-        let since = [&view.revision.to_be_bytes()[..], &state].concat();
+        let payload = [&view.revision.to_be_bytes()[..], &state].concat();
         if goes_back {
-            let given = timeout(HOME_READY_TIMEOUT, give_back(since, client));
-            return ClientHandling::Session(Box::pin(given.map(drop)));
+            let giving_back = timeout(HOME_READY_TIMEOUT, give_back(payload, client));
+            return ClientHandling::Session(Box::pin(giving_back.map(drop)));
         }
-        let purpose = requests::purpose(CLIENT_SINCE, &since);
+        let purpose = requests::purpose(CLIENT_SINCE, &payload);
         // If the socket is on a third member, bytes must count as delivered only once that member has confirmed them.
         client.confirm_writes(true);
         ClientHandling::Relay(client, link.open(purpose))
@@ -207,7 +207,7 @@ impl Member {
 
     /// Waits until a slot accepts clients. Returns the view at that time, and the link to the home unless this member is the
     /// home.
-    async fn find(&self, slot: Slot) -> Option<(Arc<View>, Option<Arc<Link>>)> {
+    async fn wait_for_home(&self, slot: Slot) -> Option<(Arc<View>, Option<Arc<Link>>)> {
         let (mut views, election) = (self.peers.views()?, self.election.get()?);
         loop {
             let view = views.borrow_and_update().clone();
@@ -236,7 +236,7 @@ impl Member {
         let is_home = |run: Option<(raft_store::ids::Incarnation, bool)>| {
             run.is_some_and(|(run, _)| run.0 == home)
         };
-        let member = members.iter().find(|one| is_home(one.run))?;
+        let member = members.iter().find(|member| is_home(member.run))?;
         let address = record::of(&self.store, member.member)?
             .part?
             .client_address?;
@@ -251,13 +251,13 @@ impl Member {
 
     /// Delays a disconnection, to keep to `DISCONNECTS_PER_SECOND`.
     async fn pace_disconnect(&self) {
-        let turn = {
+        let disconnect_at = {
             let mut next = self.next_disconnect.lock();
-            let turn = (*next).max(Instant::now());
-            *next = turn + Duration::from_secs(1) / DISCONNECTS_PER_SECOND;
-            turn
+            let disconnect_at = (*next).max(Instant::now());
+            *next = disconnect_at + Duration::from_secs(1) / DISCONNECTS_PER_SECOND;
+            disconnect_at
         };
-        tokio::time::sleep_until(turn.into()).await;
+        tokio::time::sleep_until(disconnect_at.into()).await;
     }
 }
 
@@ -280,7 +280,7 @@ impl StreamForwarder for Member {
         let tasks = self.setup.lifecycle.tasks().clone();
         tasks.spawn(self.clone().drive(Box::pin(async move {
             match stream.await {
-                Some(stream) => self.next(stream).await,
+                Some(stream) => self.route(stream).await,
                 None => ClientHandling::Disconnect,
             }
         })));

@@ -41,7 +41,7 @@ const PINS_MAX: usize = 100;
 const BUSIEST: usize = 20;
 const STILL_STARTING: &str = "this member has not loaded the slot table yet; try again in a moment";
 
-const SEEN_HERE: ClusterShow = ClusterShow { seen_here: true };
+const SHOW_LOCAL_VIEW: ClusterShow = ClusterShow { seen_here: true };
 
 /// Answers `eider cluster` commands from this member's view of the Raft store and the slot table.
 pub struct MemberCommands {
@@ -95,7 +95,7 @@ impl MemberCommands {
         let cluster_commands = Arc::downgrade(self);
         metrics.on_scrape(move |metrics| {
             let cluster_commands = cluster_commands.upgrade();
-            let status = cluster_commands.and_then(|of| Some((of.store.status().ok()?, of)));
+            let status = cluster_commands.and_then(|this| Some((this.store.status().ok()?, this)));
             if let Some((status, cluster_commands)) = status {
                 cluster_commands.measure(&status, metrics);
             }
@@ -104,30 +104,36 @@ impl MemberCommands {
 
     fn measure(&self, status: &Status, metrics: &Metrics) {
         metrics.member.get_or_init(|| status.member.to_string());
-        for of in ROLES {
-            let members = status.members.iter().filter(|member| member.role == of);
-            metrics.members(role(of), members.count() as i64);
+        for kind in ROLES {
+            let members = status.members.iter().filter(|member| member.role == kind);
+            metrics.members(role(kind), members.count() as i64);
         }
-        let seen = self.local_status(status);
-        for one in &seen.members {
-            if one.role != role(Role::Removed) {
-                metrics.cluster_member_up.set(&[&one.member], one.up.into());
+        let view = self.local_status(status);
+        for member in &view.members {
+            if member.role != role(Role::Removed) {
+                metrics
+                    .cluster_member_up
+                    .set(&[&member.member], member.up.into());
             }
         }
-        let up = seen.members.iter().filter(|member| member.up).count();
-        let behind = seen.members.iter().filter_map(|member| member.behind).max();
-        let own = record::of(&self.store, status.member).unwrap_or_default();
-        let slots = seen
+        let up = view.members.iter().filter(|member| member.up).count();
+        let behind = view.members.iter().filter_map(|member| member.behind).max();
+        let own_record = record::of(&self.store, status.member).unwrap_or_default();
+        let slots = view
             .members
             .iter()
-            .find(|one| one.member == seen.member)
-            .map(|one| one.slots);
-        let is_this = |member: &Option<String>| i64::from(member.as_ref() == Some(&seen.member));
+            .find(|member| member.member == view.member)
+            .map(|member| member.slots);
+        let is_this_member =
+            |member: &Option<String>| i64::from(member.as_ref() == Some(&view.member));
         for (gauge, value) in [
             (&metrics.cluster_members_up, up as i64),
-            (&metrics.cluster_members_unheard, own.unheard.len() as i64),
-            (&metrics.cluster_deaths_borne, seen.deaths_borne.into()),
-            (&metrics.cluster_serves, is_this(&seen.home)),
+            (
+                &metrics.cluster_members_unheard,
+                own_record.unheard.len() as i64,
+            ),
+            (&metrics.cluster_deaths_borne, view.deaths_borne.into()),
+            (&metrics.cluster_serves, is_this_member(&view.home)),
             (&metrics.cluster_slots, slots.unwrap_or(0).into()),
             (&metrics.cluster_mirrors, self.mirrors.count() as i64),
             (&metrics.cluster_leads, status.leading.into()),
@@ -163,7 +169,7 @@ impl MemberCommands {
         if id == status.member {
             return Ok(None);
         }
-        let Some(member) = status.members.iter().find(|one| one.member == id) else {
+        let Some(member) = status.members.iter().find(|member| member.member == id) else {
             let what = format!("this cluster has no member {id}");
             return Err(Failure::new(FailureKind::NotFound, what).hint("eider cluster status"));
         };
@@ -181,13 +187,13 @@ impl MemberCommands {
     }
 
     /// Parses a name that the operator typed, and returns its canonical form and its slot.
-    fn named(&self, name: &str) -> Result<(String, Slot), Failure> {
+    fn resolve_name(&self, name: &str) -> Result<(String, Slot), Failure> {
         if let Some(slot) = self.peers.named_node(name) {
             return Ok((name.to_owned(), slot));
         }
         let jid = BareJid::parse(name).ok();
-        let named = |jid: BareJid| self.peers.named(&jid.to_jid());
-        jid.and_then(named).ok_or_else(|| {
+        let resolve = |jid: BareJid| self.peers.named(&jid.to_jid());
+        jid.and_then(resolve).ok_or_else(|| {
             let what = format!(
                 "\"{name}\" is not an account, a room or a remote domain, nor a host with keep_together; use a name such as juliet@example.org"
             );
@@ -200,28 +206,31 @@ impl MemberCommands {
     }
 
     /// The cluster's status as this member sees it, without asking the leader.
+    ///
+    /// In the result, `home` is the keeper, and `deaths_borne` is the number of voters that may still fail.
     fn local_status(&self, status: &Status) -> ClusterStatus {
         let snapshot = self.snapshot();
-        let count = |member: &MemberStatus, slots: &mut dyn Iterator<Item = Slot>| {
-            let has = snapshot.as_ref().zip(member.run);
-            let has =
-                |slot: &Slot| has.is_some_and(|(snapshot, (run, _))| snapshot.home(*slot) == run.0);
-            slots.filter(has).count() as u32
+        let count_served = |member: &MemberStatus, slots: &mut dyn Iterator<Item = Slot>| {
+            let known = snapshot.as_ref().zip(member.run);
+            let is_served = |slot: &Slot| {
+                known.is_some_and(|(snapshot, (run, _))| snapshot.home(*slot) == run.0)
+            };
+            slots.filter(is_served).count() as u32
         };
-        let pinned = |member: MemberId| {
+        let pinned_names = |member: MemberId| {
             let pins = snapshot
                 .iter()
                 .flat_map(|snapshot| snapshot.table.pins.values());
-            let pins = pins.filter(|(pinned, _)| *pinned == member.0);
+            let pins = pins.filter(|(id, _)| *id == member.0);
             pins.map(|(_, name)| name.clone()).collect()
         };
-        let serving = self.election.get().and_then(|election| election.serving());
-        let serves = |run: Option<_>| run.is_some_and(|(run, up)| up && serving == Some(run));
-        let home = status.members.iter().find(|member| serves(member.run));
+        let keeper_run = self.election.get().and_then(|election| election.serving());
+        let is_keeper = |run: Option<_>| run.is_some_and(|(run, up)| up && keeper_run == Some(run));
+        let keeper = status.members.iter().find(|member| is_keeper(member.run));
         let is_up = |run: Option<(_, bool)>| run.is_some_and(|(_, up)| up);
-        let votes =
+        let has_vote =
             |member: &&raft_store::MemberStatus| matches!(member.role, Role::Leader | Role::Voter);
-        let voters = status.members.iter().filter(votes);
+        let voters = status.members.iter().filter(has_vote);
         let up = voters.clone().filter(|member| is_up(member.run)).count();
         let majority = voters.count() / 2 + 1;
         let members = status.members.iter().map(|member| ClusterMember {
@@ -232,28 +241,28 @@ impl MemberCommands {
             up: is_up(member.run),
             behind: member.seen.as_ref().and_then(|seen| seen.behind_entries),
             about: record::of(&self.store, member.member),
-            slots: count(member, &mut Slot::of_names()),
-            domain_slots: count(member, &mut Slot::of_domains()),
-            pinned: pinned(member.member),
+            slots: count_served(member, &mut Slot::of_names()),
+            domain_slots: count_served(member, &mut Slot::of_domains()),
+            pinned: pinned_names(member.member),
         });
         let cluster = status.belonging.cluster;
-        let mut seen = ClusterStatus {
+        let mut view = ClusterStatus {
             cluster: cluster.map(|id| id.to_string()).unwrap_or_default(),
             member: status.member.to_string(),
-            home: home.map(|member| member.member.to_string()),
+            home: keeper.map(|member| member.member.to_string()),
             leader: status.leader.map(|leader| leader.to_string()),
             deaths_borne: up.saturating_sub(majority) as u32,
             next: status.next_step.clone(),
             members: members.collect(),
         };
         // Two voters that cannot reach each other do not count together toward a majority.
-        let is_voter = |one: &ClusterMember| one.role == role(Role::Voter);
-        let broken_links = seen.broken_links().into_iter();
-        let broken_links = broken_links.filter(|(one, other)| is_voter(one) && is_voter(other));
-        seen.deaths_borne = seen
+        let is_voter = |member: &ClusterMember| member.role == role(Role::Voter);
+        let broken_links = view.broken_links().into_iter();
+        let broken_links = broken_links.filter(|(a, b)| is_voter(a) && is_voter(b));
+        view.deaths_borne = view
             .deaths_borne
             .saturating_sub(broken_links.count() as u32);
-        seen
+        view
     }
 }
 
@@ -274,21 +283,21 @@ impl ClusterCommands for MemberCommands {
     fn status(&self, seen_here: bool) -> BoxFuture<'_, Result<ClusterStatus, Failure>> {
         Box::pin(async move {
             let status = self.store.status().map_err(failure)?;
-            let mut seen = self.local_status(&status);
+            let mut view = self.local_status(&status);
             if !seen_here
                 && let Some(link) = self.leader(&status)
-                && let Some(leader) = ask(&link, SEEN_HERE).await
+                && let Some(leader) = ask(&link, SHOW_LOCAL_VIEW).await
             {
-                seen.next = leader.next;
-                for member in &mut seen.members {
-                    let same = leader
+                view.next = leader.next;
+                for member in &mut view.members {
+                    let leaders_view = leader
                         .members
                         .iter()
-                        .find(|one| one.member == member.member);
-                    member.behind = same.and_then(|one| one.behind);
+                        .find(|other| other.member == member.member);
+                    member.behind = leaders_view.and_then(|other| other.behind);
                 }
             }
-            Ok(seen)
+            Ok(view)
         })
     }
 
@@ -309,12 +318,14 @@ impl ClusterCommands for MemberCommands {
     ) -> BoxFuture<'a, Result<(), Failure>> {
         Box::pin(async move {
             // A pinned host may have been erased, and added again without `keep_together`.
-            let stale = || {
+            let stale_pin = || {
                 let mut pins = self.snapshot()?.table.pins.into_iter();
                 let (slot, (_, name)) = pins.find(|(_, pin)| member.is_none() && pin.1 == typed)?;
                 Some((name, slot))
             };
-            let (name, slot) = self.named(typed).or_else(|error| stale().ok_or(error))?;
+            let (name, slot) = self
+                .resolve_name(typed)
+                .or_else(|error| stale_pin().ok_or(error))?;
             let member = member.map(member_id).transpose()?;
             let (rebalancer, snapshot) = self
                 .rebalancer
@@ -332,7 +343,11 @@ impl ClusterCommands for MemberCommands {
                     let what = "one member has all slots: cluster.spread is off";
                     return Err(failure(what));
                 }
-                if snapshot.living.values().all(|one| one.member != member.0) {
+                if snapshot
+                    .living
+                    .values()
+                    .all(|living| living.member != member.0)
+                {
                     let what = format!("member {member} is down or does not exist");
                     return Err(
                         Failure::new(FailureKind::NotFound, what).hint("eider cluster status")
@@ -347,11 +362,11 @@ impl ClusterCommands for MemberCommands {
             // Find an existing pin by name: if its host was removed, the name now maps to a different slot.
             let bare = BareJid::parse(typed).map(|bare| bare.to_string()).ok();
             let changed = rebalancer.change(STORE_TIMEOUT, |table| {
-                let same = table
+                let existing = table
                     .pins
                     .iter()
                     .find(|(_, pin)| Some(&pin.1) == bare.as_ref());
-                let pinned = same.map_or(slot, |(pinned, _)| *pinned);
+                let pinned = existing.map_or(slot, |(pinned, _)| *pinned);
                 table.pins.remove(&pinned);
                 table
                     .pins
@@ -365,7 +380,7 @@ impl ClusterCommands for MemberCommands {
     fn homes(&self, names: &[String]) -> Result<Vec<NameHome>, Failure> {
         let snapshot = self.snapshot().ok_or_else(|| failure(STILL_STARTING))?;
         let home = |name: &String| {
-            let (name, slot) = self.named(name)?;
+            let (name, slot) = self.resolve_name(name)?;
             let home = snapshot.living.get(&snapshot.home(slot));
             Ok(NameHome {
                 name,
@@ -378,14 +393,14 @@ impl ClusterCommands for MemberCommands {
 
     fn member_of(&self, run: u64) -> Option<String> {
         let members = self.store.status().ok()?.members;
-        let has_run = |one: &&MemberStatus| one.run.is_some_and(|(last, _)| last.0 == run);
+        let has_run = |member: &&MemberStatus| member.run.is_some_and(|(last, _)| last.0 == run);
         Some(members.iter().find(has_run)?.member.to_string())
     }
 
     fn busiest(&self, others: Vec<(String, f64)>) -> Result<Vec<Talker>, Failure> {
         let mut rates = HashMap::<String, f64>::new();
         for (name, rate) in others.into_iter().chain(self.peers.talkers()) {
-            if let Ok((name, _)) = self.named(&name) {
+            if let Ok((name, _)) = self.resolve_name(&name) {
                 *rates.entry(name).or_default() += rate;
             }
         }

@@ -90,38 +90,40 @@ impl MessageHandler for Dispatcher {
         }
     }
 
-    fn moved(&self, homes: &Slots, dead: &[Run]) -> Vec<(Slot, messages::Back)> {
+    fn moved(&self, moved_slots: &Slots, dead_runs: &[Run]) -> Vec<(Slot, messages::Back)> {
         let sessions = &self.parts.sessions;
-        let before = sessions.peers.views().map(|views| views.borrow().clone());
-        let before = before.unwrap_or_default();
-        let is_failed = |slot: &Slot| dead.contains(&before.home(*slot));
-        let failed: Slots = Slot::all().filter(is_failed).collect();
-        if !dead.is_empty() {
-            sessions.remote_sessions.are_dead(dead);
+        let old_view = sessions.peers.views().map(|views| views.borrow().clone());
+        let old_view = old_view.unwrap_or_default();
+        let is_failed = |slot: &Slot| dead_runs.contains(&old_view.home(*slot));
+        let failed_slots: Slots = Slot::all().filter(is_failed).collect();
+        if !dead_runs.is_empty() {
+            sessions.remote_sessions.are_dead(dead_runs);
             self.parts.router.rooms().await_absent();
             // The dead members may have changed account data without invalidating our caches.
             let peers = &sessions.peers;
             self.cache
                 .forget_where(|name| !peers.serves(peers.slot(name)));
             self.rosters.forget_all();
-            self.repeat_presence(&failed);
+            self.repeat_presence(&failed_slots);
             // A room's home may have died before it requested the push notifications for its last messages.
             self.parts.presence.push.recover(Slots::new());
-            let (mirrors, dead) = (self.mirrors.clone(), dead.to_vec());
+            let (mirrors, dead_runs) = (self.mirrors.clone(), dead_runs.to_vec());
             tasks::spawn(async move {
                 tokio::time::sleep(MIRROR_RETENTION).await;
-                dead.into_iter().for_each(|run| mirrors.forget(run));
+                dead_runs.into_iter().for_each(|run| mirrors.forget(run));
             });
         }
-        self.streams_ended(homes, &before, &failed);
-        if homes.is_empty() {
+        self.streams_ended(moved_slots, &old_view, &failed_slots);
+        if moved_slots.is_empty() {
             return Vec::new();
         }
         // Drop the mirrors of dead runs for the moved slots. The new homes have restored what they could, and mirrors left here
         // could later bring back sessions that have ended.
-        let is_dead = |run| dead.contains(&run) || sessions.peers.mailboxes(run).is_none();
-        drop(self.mirrors.inherit(is_dead, homes));
-        self.seats(|room, own| homes.contains(&room) || homes.contains(&own))
+        let is_dead = |run| dead_runs.contains(&run) || sessions.peers.mailboxes(run).is_none();
+        drop(self.mirrors.inherit(is_dead, moved_slots));
+        self.seats(|room, session_slot| {
+            moved_slots.contains(&room) || moved_slots.contains(&session_slot)
+        })
     }
 
     fn successors_changed(&self, slots: &Slots) {
@@ -136,9 +138,13 @@ impl MessageHandler for Dispatcher {
 
 impl Dispatcher {
     /// Repeats the presence that the failed homes of these slots may have accepted, but not passed on.
-    fn repeat_presence(&self, failed: &Slots) {
-        if !failed.is_empty() {
-            let repeating = self.parts.presence.clone().repeat_recent(failed.clone());
+    fn repeat_presence(&self, failed_slots: &Slots) {
+        if !failed_slots.is_empty() {
+            let repeating = self
+                .parts
+                .presence
+                .clone()
+                .repeat_recent(failed_slots.clone());
             tasks::spawn(
                 self.parts
                     .draining
@@ -149,41 +155,45 @@ impl Dispatcher {
     }
 
     /// Repairs presence and room state for remote servers and components whose previous home did not hand them over cleanly.
-    /// `homes` are the slots that have moved since the view `before`, and `failed` are those whose home has died.
-    fn streams_ended(&self, homes: &Slots, before: &View, failed: &Slots) {
+    /// `moved_slots` have moved since `old_view`, and the home of `failed_slots` has died.
+    fn streams_ended(&self, moved_slots: &Slots, old_view: &View, failed_slots: &Slots) {
         let outbound_slots = Slot::of_domains().chain([Slot::KEEPER]);
-        let died: Slots = outbound_slots
-            .filter(|slot| failed.contains(slot))
+        let failed_outbound: Slots = outbound_slots
+            .filter(|slot| failed_slots.contains(slot))
             .collect();
         // The previous keeper, if it has just been replaced.
-        let keeper = (homes.contains(&Slot::KEEPER)).then(|| before.home(Slot::KEEPER));
+        let old_keeper = (moved_slots.contains(&Slot::KEEPER)).then(|| old_view.home(Slot::KEEPER));
         let has_ended = |slot: &Slot| {
-            let home = before.home(*slot);
-            died.contains(slot) || home == NOBODY || keeper == Some(home)
+            let home = old_view.home(*slot);
+            failed_outbound.contains(slot) || home == NOBODY || old_keeper == Some(home)
         };
-        let moved = Slot::of_domains().filter(|slot| homes.contains(slot));
+        let moved = Slot::of_domains().filter(|slot| moved_slots.contains(slot));
         self.parts.presence.on_outage_in(moved.filter(has_ended));
-        if !died.is_empty() {
+        if !failed_outbound.is_empty() {
             let sessions = &self.parts.sessions;
-            let is_affected = |domain: &str| died.contains(&sessions.peers.slot_of_domain(domain));
+            let is_affected =
+                |domain: &str| failed_outbound.contains(&sessions.peers.slot_of_domain(domain));
             for session in sessions.all() {
                 remote_rooms::assume_missed(&self.parts, &session, is_affected);
             }
-            self.parts.router.rooms().visitors_have_missed(died);
+            self.parts
+                .router
+                .rooms()
+                .visitors_have_missed(failed_outbound);
         }
     }
 
     /// The messages that report local sessions' seats to their rooms. `is_wanted` receives the slots of the room and the session.
     fn seats(&self, is_wanted: impl Fn(Slot, Slot) -> bool) -> Vec<(Slot, messages::Back)> {
-        let (sessions, mut all) = (&self.parts.sessions, Vec::new());
+        let (sessions, mut reports) = (&self.parts.sessions, Vec::new());
         for session in sessions.all() {
-            let own = sessions.peers.slot(session.bare.as_str());
+            let session_slot = sessions.peers.slot(session.bare.as_str());
             for seat in session.with_seats(|seats| seats.0.clone()) {
                 let room = sessions.peers.slot(seat.address.bare_str());
-                if is_wanted(room, own) && session.needs(&seat) {
+                if is_wanted(room, session_slot) && session.needs(&seat) {
                     let (who, position) = (sessions.who(&session), seat.position());
                     let address = seat.address;
-                    all.push((
+                    reports.push((
                         room,
                         messages::Back {
                             who,
@@ -194,7 +204,7 @@ impl Dispatcher {
                 }
             }
         }
-        all
+        reports
     }
 
     /// Records that a room on `run` has admitted the local session `key` as the occupant `address`.

@@ -31,9 +31,9 @@ pub(super) const FORWARDED_CHANNEL: u8 = b'P';
 /// A forwarded wire is closed after this time, so that its channel returns to the direct link once that works again.
 const FORWARD_LIFETIME: Duration = Duration::from_secs(30);
 /// The pause after a database error while taking slots or becoming the keeper.
-const RETRY: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// The key in the Raft store of the last takeover's time, in microseconds. Older versions ignore it.
-const TAKEOVER: &[u8] = b"takeover";
+const TAKEOVER_KEY: &[u8] = b"takeover";
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Creates the channels to the other members. Each uses the direct link, or goes through the leader if there is none.
@@ -122,7 +122,8 @@ impl Member {
         }
         tracing::error!("cannot start serving yet, will retry: {error}");
         let stop = self.setup.lifecycle.soft_stop();
-        stop.run_until_cancelled(tokio::time::sleep(RETRY)).await
+        stop.run_until_cancelled(tokio::time::sleep(RETRY_DELAY))
+            .await
     }
 
     /// Starts the keeper's services (components and maintenance) as soon as the database allows it.
@@ -147,14 +148,14 @@ impl Member {
     }
 
     /// Prepares to serve these slots: discards cached data about them, and restores their sessions.
-    async fn take_slots(&self, slots: &Slots, runs: &BTreeSet<Run>) -> Option<()> {
+    async fn take_slots(&self, slots: &Slots, live_runs: &BTreeSet<Run>) -> Option<()> {
         let _guard = self.takeover_lock.lock().await;
         let core = self.core()?;
         self.retry(|| self.storage.claim()).await?;
         let (domains, names): (Slots, Slots) = slots.iter().partition(|slot| slot.is_of_domains());
         let (domains, names) = (
             self.take_domains(&core, &domains),
-            self.take_names(&core, &names, runs),
+            self.take_accounts_and_rooms(&core, &names, live_runs),
         );
         let (domains, names) = tokio::join!(domains, names);
         domains.and(names)
@@ -174,8 +175,8 @@ impl Member {
 
     /// When a member last took over the slots of a failed member; the epoch if that is not known.
     fn last_takeover(&self) -> Timestamp {
-        let found = self.store.get(TAKEOVER).ok().and_then(|(found, _)| found);
-        let micros = found.and_then(|found| found.value.first_chunk().copied());
+        let entry = self.store.get(TAKEOVER_KEY).ok().and_then(|read| read.0);
+        let micros = entry.and_then(|entry| entry.value.first_chunk().copied());
         Timestamp(micros.map_or(0, i64::from_be_bytes))
     }
 
@@ -187,7 +188,7 @@ impl Member {
             let value = Bytes::copy_from_slice(&now.0.to_be_bytes());
             let deadline = Instant::now() + TAKEOVER_TIMEOUT;
             if let Err(error) = store
-                .put_if(TAKEOVER, value, Expect::Any, None, deadline)
+                .put_if(TAKEOVER_KEY, value, Expect::Any, None, deadline)
                 .await
             {
                 tracing::debug!(%error, "the time of a takeover is not recorded");
@@ -199,28 +200,33 @@ impl Member {
     /// Takes over slots of accounts and rooms. Discards cached data about them, and restores their sessions from the database and
     /// from this member's mirrors (backups of other members' sessions). Then recovers pending push notifications, and the presence
     /// of sessions that were lost.
-    async fn take_names(&self, core: &Core, slots: &Slots, runs: &BTreeSet<Run>) -> Option<()> {
+    async fn take_accounts_and_rooms(
+        &self,
+        core: &Core,
+        slots: &Slots,
+        live_runs: &BTreeSet<Run>,
+    ) -> Option<()> {
         if slots.is_empty() {
             return Some(());
         }
         let (parts, peers) = (&core.parts, &self.peers);
-        let is_new =
+        let is_in_slots =
             |name: &str| slots.contains(&peers.slot(name.split('/').next().unwrap_or(name)));
-        core.dispatcher.cache.forget_where(is_new);
+        core.dispatcher.cache.forget_where(is_in_slots);
         core.dispatcher.rosters.forget_all();
         core.extensions.avatars.forget_all();
-        parts.resends.suspect_all(is_new);
-        let mirrored = (core.dispatcher.mirrors).inherit(|run| !runs.contains(&run), slots);
+        parts.resends.suspect_all(is_in_slots);
+        let mirrored = (core.dispatcher.mirrors).inherit(|run| !live_runs.contains(&run), slots);
         let mut mirrored: Vec<_> = mirrored.collect();
-        let (mirrors, mut taken) = (mirrored.len(), Vec::new());
+        let (mirrors, mut claimed) = (mirrored.len(), Vec::new());
         while let Err(error) =
-            session_transfer::take(parts, is_new, &mut mirrored, &mut taken).await
+            session_transfer::take(parts, is_in_slots, &mut mirrored, &mut claimed).await
         {
             if self.wait_after(&error).await.is_none() {
                 break;
             }
         }
-        let sessions = session_transfer::restore(parts, taken);
+        let sessions = session_transfer::restore(parts, claimed);
         parts.presence.push.recover(slots.clone());
         tracing::info!(
             slots = slots.len(),
@@ -228,18 +234,20 @@ impl Member {
             mirrors,
             "took over slots of accounts and rooms"
         );
-        let before = peers.views()?.borrow().clone();
-        let has_moved_here = |slot, from| slots.contains(&slot) && before.home(slot) == from;
+        let previous_view = peers.views()?.borrow().clone();
+        let has_moved_here = |slot, from| slots.contains(&slot) && previous_view.home(slot) == from;
         session_transfer::restore_anonymous(parts, core.dispatcher.anonymous.take(has_moved_here));
-        let is_handover = slots.iter().all(|slot| runs.contains(&before.home(*slot)));
-        let takeover = if is_handover {
+        let is_handover = slots
+            .iter()
+            .all(|slot| live_runs.contains(&previous_view.home(*slot)));
+        let takeover_time = if is_handover {
             self.last_takeover()
         } else {
             self.note_takeover()
         };
         let notifying = parts
             .presence
-            .recover_lost_sessions(slots, is_handover, takeover);
+            .recover_lost_sessions(slots, is_handover, takeover_time);
         tasks::spawn(parts.draining.clone().run_until_cancelled_owned(notifying));
         Some(())
     }
@@ -247,8 +255,8 @@ impl Member {
 
 impl eider_cluster::Home for Member {
     fn version(&self, member: MemberId) -> Version {
-        let about = record::of(&self.store, member).unwrap_or_default();
-        Version::parse(&about.version)
+        let details = record::of(&self.store, member).unwrap_or_default();
+        Version::parse(&details.version)
     }
 
     fn end(&self, why: &str) -> ! {
@@ -277,10 +285,10 @@ impl eider_cluster::Home for Member {
             self.main_runtime.clone(),
         );
         if kind == CLIENT || kind == CLIENT_SINCE {
-            let since = (kind == CLIENT_SINCE).then(|| purpose.try_get_u64().ok());
-            let since = since.flatten();
-            let socket = Transport::relayed(end, since.is_some());
-            let serving = self.serve_relayed(purpose, since.unwrap_or_default(), socket);
+            let revision = (kind == CLIENT_SINCE).then(|| purpose.try_get_u64().ok());
+            let revision = revision.flatten();
+            let socket = Transport::relayed(end, revision.is_some());
+            let serving = self.serve_relayed(purpose, revision.unwrap_or_default(), socket);
             tasks.spawn_on(serving, &main_runtime);
         } else {
             // Not spawned on `tasks`, for which the shutdown waits, because `eider trace` runs for as long as the server does.
@@ -293,23 +301,23 @@ impl eider_cluster::Home for Member {
 
 impl Serving for Member {
     fn standing(&self, member: MemberId) -> SlotReadiness {
-        let Some(about) = record::of(&self.store, member) else {
+        let Some(details) = record::of(&self.store, member) else {
             return SlotReadiness::Unknown;
         };
-        match about.part {
+        match details.part {
             None => SlotReadiness::Unknown,
             Some(part) if !part.spreads => SlotReadiness::SpreadOff,
             // Members that cannot reach each other cannot deliver messages between their users.
-            Some(_) if !about.unheard.is_empty() => SlotReadiness::Partitioned,
-            Some(part) if part.takes && about.unheard.is_empty() => SlotReadiness::Ready,
+            Some(_) if !details.unheard.is_empty() => SlotReadiness::Partitioned,
+            Some(part) if part.takes && details.unheard.is_empty() => SlotReadiness::Ready,
             Some(_) => SlotReadiness::NotReady,
         }
     }
 
-    fn open(self: Arc<Self>, slots: Slots, runs: BTreeSet<Run>) -> BoxFuture<'static, bool> {
+    fn open(self: Arc<Self>, slots: Slots, live_runs: BTreeSet<Run>) -> BoxFuture<'static, bool> {
         Box::pin(async move {
             let this = self.clone();
-            let taken = async move { this.take_slots(&slots, &runs).await };
+            let taken = async move { this.take_slots(&slots, &live_runs).await };
             self.on_main_runtime(taken).await.is_some()
         })
     }
@@ -336,7 +344,7 @@ impl Serving for Member {
             let Some(core) = self.core() else {
                 return Slots::new();
             };
-            let onward = self.clone();
+            let forwarder = self.clone();
             let giving = async move {
                 if slots.iter().all(|slot| slot.is_of_domains()) {
                     session_transfer::give_domains(
@@ -347,7 +355,7 @@ impl Serving for Member {
                     )
                     .await
                 } else {
-                    session_transfer::give_away(&core.parts, slots, time_limit, onward).await
+                    session_transfer::give_away(&core.parts, slots, time_limit, forwarder).await
                 }
             };
             self.on_main_runtime(giving).await

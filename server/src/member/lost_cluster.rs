@@ -19,7 +19,7 @@ use raft_store::random::SystemRandom;
 use tokio::time::{Instant, sleep};
 
 /// If the database shows no activity for this long, no member is running. Each member announces its address every ten seconds.
-const SILENCE: Duration = Duration::from_secs(30);
+const SILENCE_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -27,10 +27,10 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) struct LostCluster {
     members: Arc<Members>,
     store: Store,
-    own: MemberId,
+    own_id: MemberId,
     program: String,
     /// The latest observation. `None` if the database did not answer, or belongs to no cluster.
-    watched: Mutex<Option<Observation>>,
+    observation: Mutex<Option<Observation>>,
 }
 
 /// The signs of life in the database. They are compared with earlier readings and not with a clock, so stale rows or a restored
@@ -60,9 +60,9 @@ impl Observation {
         let mut active = signs.connected.clone();
         let before = before.filter(|before| before.signs.founding == signs.founding);
         if let Some(before) = before {
-            let news = signs.announced.iter();
-            let news = news.filter(|sign| !before.signs.announced.contains(sign));
-            active.extend(news.map(|(address, _)| address.clone()));
+            let renewed = signs.announced.iter();
+            let renewed = renewed.filter(|sign| !before.signs.announced.contains(sign));
+            active.extend(renewed.map(|(address, _)| address.clone()));
             if active.is_empty() && before.signs == signs {
                 return before.clone();
             }
@@ -76,7 +76,7 @@ impl Observation {
 
     /// How much longer the silence must last until the cluster counts as lost.
     fn remaining(&self, now: Instant) -> Duration {
-        SILENCE.saturating_sub(now - self.since)
+        SILENCE_TIMEOUT.saturating_sub(now - self.since)
     }
 
     fn cluster(&self) -> ClusterId {
@@ -89,27 +89,27 @@ impl LostCluster {
         Arc::new(LostCluster {
             members,
             store: opened.store.clone(),
-            own: opened.member,
+            own_id: opened.member,
             program: program.to_owned(),
-            watched: Mutex::default(),
+            observation: Mutex::default(),
         })
     }
 
     /// Polls the database for signs of other members. The advice is logged only if no automatic recovery is expected.
     pub(super) async fn follow(&self, needs_operator: impl Fn() -> bool) -> Infallible {
-        let mut reported = false;
+        let mut was_logged = false;
         loop {
             let signs = self.signs().await.ok().flatten();
             {
-                let mut watched = self.watched.lock();
-                *watched =
-                    signs.map(|signs| Observation::new(watched.as_ref(), signs, Instant::now()));
+                let mut observation = self.observation.lock();
+                *observation = signs
+                    .map(|signs| Observation::new(observation.as_ref(), signs, Instant::now()));
             }
             let advice = self.advice().filter(|_| needs_operator());
-            if let (Some(advice), false) = (&advice, reported) {
+            if let (Some(advice), false) = (&advice, was_logged) {
                 tracing::warn!("this member is {advice}");
             }
-            reported = advice.is_some();
+            was_logged = advice.is_some();
             sleep(POLL_INTERVAL).await;
         }
     }
@@ -135,8 +135,8 @@ impl LostCluster {
 
     /// The advice for the operator, once the cluster counts as lost.
     pub(super) fn advice(&self) -> Option<String> {
-        let watched = self.watched.lock();
-        let lost = watched.as_ref().filter(|_| self.is_waiting())?;
+        let observation = self.observation.lock();
+        let lost = observation.as_ref().filter(|_| self.is_waiting())?;
         lost.remaining(Instant::now()).is_zero().then(|| {
             format!(
                 "waiting for cluster {}, but no member is running; if the disks of all members are lost, create a new \
@@ -152,9 +152,9 @@ impl LostCluster {
     async fn replace(&self, old: ClusterId) -> Result<ClusterId, Failure> {
         let new = raft_store::mint(&SystemRandom);
         self.members.kill_all(old.0).await?;
-        let replaced = self.members.refound(old.0, new.0, self.own.0).await;
+        let replaced = self.members.refound(old.0, new.0, self.own_id.0).await;
         if !matches!(replaced, Ok(true) | Err(Error::Unknown(_)))
-            || self.members.founding().await? != Some((new.0, self.own.0))
+            || self.members.founding().await? != Some((new.0, self.own_id.0))
         {
             replaced?;
             let what =
@@ -178,9 +178,11 @@ impl Recovery for LostCluster {
                 if !self.is_waiting() {
                     return Err(running("a new cluster"));
                 }
-                let watched = self.watched.lock().clone();
-                let remaining = watched.as_ref().map(|seen| seen.remaining(Instant::now()));
-                if let Some(seen) = watched {
+                let observation = self.observation.lock().clone();
+                let remaining = observation
+                    .as_ref()
+                    .map(|seen| seen.remaining(Instant::now()));
+                if let Some(seen) = observation {
                     let cluster = seen.cluster();
                     if replaces.is_some_and(|replaces| replaces != cluster.to_string()) {
                         let what = format!("the database belongs to another cluster, {cluster}");
@@ -193,7 +195,7 @@ impl Recovery for LostCluster {
                         return Err(still_running(&seen.active));
                     }
                 }
-                let seconds = remaining.unwrap_or(SILENCE).as_secs();
+                let seconds = remaining.unwrap_or(SILENCE_TIMEOUT).as_secs();
                 let what = match remaining {
                     Some(_) => "seconds until it is certain that no member is running",
                     None => "seconds to wait once the database answers",
@@ -220,7 +222,7 @@ fn still_running(active: &[String]) -> Failure {
     let what = format!("members of the cluster are running: {}", active.join(", "));
     Failure::new(FailureKind::Failed, what).hint(format!(
         "make them reachable from this machine; if their disks are lost too, stop them and retry after {} seconds",
-        SILENCE.as_secs()
+        SILENCE_TIMEOUT.as_secs()
     ))
 }
 
@@ -242,14 +244,17 @@ mod tests {
     /// Observes these signs ten seconds apart. Returns the active members, and the seconds until the cluster counts as lost.
     fn after(all: &[SignsOfLife]) -> (Vec<String>, u64) {
         let start = Instant::now();
-        let mut watched: Option<Observation> = None;
+        let mut observation: Option<Observation> = None;
         let mut now = start;
         for signs in all {
             now += Duration::from_secs(10);
-            watched = Some(Observation::new(watched.as_ref(), signs.clone(), now));
+            observation = Some(Observation::new(observation.as_ref(), signs.clone(), now));
         }
-        let watched = watched.expect("there are signs");
-        (watched.active.clone(), watched.remaining(now).as_secs())
+        let observation = observation.expect("there are signs");
+        (
+            observation.active.clone(),
+            observation.remaining(now).as_secs(),
+        )
     }
 
     #[test]

@@ -33,7 +33,7 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 const UNREACHABLE_AFTER: Duration = Duration::from_secs(10);
 const LINK_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The pause after a failed write to the Raft store.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The timeout for a write to the Raft store.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The number of hosts whose certificates are published. The size of a record is limited.
@@ -42,7 +42,7 @@ const HOSTS_MAX: usize = 200;
 const CLOCK_TOLERANCE_MS: u64 = 100;
 /// The key under which the highest feature level that all members support is saved. A member that starts while another is down has
 /// no other way to learn that level.
-const COMMON_LEVEL: &[u8] = b"level";
+const COMMON_LEVEL_KEY: &[u8] = b"level";
 
 /// The sources of this member's record.
 struct OwnRecord {
@@ -55,7 +55,7 @@ struct OwnRecord {
     election: Arc<OnceCell<Arc<KeeperElection>>>,
     readiness: watch::Receiver<Readiness>,
     /// The time from which this member accepts slots (`cluster.settle_seconds`).
-    settled: Instant,
+    takes_slots_from: Instant,
 }
 
 /// Starts a task that keeps this member's record up to date until the server stops.
@@ -65,7 +65,7 @@ pub(super) fn keep_updated(member: &Member, members: &Arc<Members>, streams: &St
     let is_shared = Box::new(move |name: &str| all_have_archive_database(&records, name));
     // A member starts its record only once.
     let _ = member.setup.is_archive_shared.set(is_shared);
-    calls.join(move || all(&store).filter_map(|about| about.turn).collect());
+    calls.join(move || all(&store).filter_map(|details| details.turn).collect());
     let mut record = OwnRecord {
         store: member.store.clone(),
         calls,
@@ -74,7 +74,7 @@ pub(super) fn keep_updated(member: &Member, members: &Arc<Members>, streams: &St
         tls: streams.tls.clone(),
         election: member.election.clone(),
         readiness: member.setup.lifecycle.readiness(),
-        settled: Instant::now()
+        takes_slots_from: Instant::now()
             + Duration::from_secs(streams.config.borrow().cluster.settle_seconds.into()),
     };
     let stop = streams.stop.clone();
@@ -92,32 +92,32 @@ pub(super) fn key(member: MemberId) -> Vec<u8> {
 
 /// A member's record, if its run is alive and its version publishes one.
 pub fn of(store: &Store, member: MemberId) -> Option<MemberDetails> {
-    let (found, _) = store.get(&key(member)).ok()?;
-    let found = found.filter(|found| !found.orphaned)?;
-    MemberDetails::decode(&found.value)
+    let (entry, _) = store.get(&key(member)).ok()?;
+    let entry = entry.filter(|entry| !entry.orphaned)?;
+    MemberDetails::decode(&entry.value)
 }
 
 /// The records of all members that have published one.
 fn all(store: &Store) -> impl Iterator<Item = MemberDetails> {
     let members = store.status().into_iter().flat_map(|status| status.members);
-    members.filter_map(|one| of(store, one.member))
+    members.filter_map(|member| of(store, member.member))
 }
 
 /// Whether every running member has this archive database in its configuration. Version 0.2.0 does not say.
 fn all_have_archive_database(store: &Store, name: &str) -> bool {
-    let mut lists = all(store).filter_map(|about| about.archive_databases);
-    lists.all(|names| names.iter().any(|one| one == name))
+    let mut lists = all(store).filter_map(|details| details.archive_databases);
+    lists.all(|names| names.iter().any(|listed| listed == name))
 }
 
 fn saved_level(store: &Store) -> FeatureLevel {
-    let found = store.get(COMMON_LEVEL).ok().and_then(|(found, _)| found);
-    let bytes = found.and_then(|found| found.value.first_chunk::<4>().copied());
+    let entry = store.get(COMMON_LEVEL_KEY).ok().and_then(|read| read.0);
+    let bytes = entry.and_then(|entry| entry.value.first_chunk::<4>().copied());
     bytes.map_or(FeatureLevel::V0_2, |b| FeatureLevel(u32::from_be_bytes(b)))
 }
 
 /// Whether all members support this level. `None` while that is unknown, because one is down or still starting.
 pub(super) fn is_supported_by_all(store: &Store, level: FeatureLevel) -> Option<bool> {
-    if all(store).any(|about| level_of(about) < Some(level)) {
+    if all(store).any(|details| level_of(details) < Some(level)) {
         return Some(false);
     }
     (saved_level(store) >= level).then_some(true)
@@ -132,17 +132,17 @@ async fn poll_common_level(store: Store, peers: Peers) {
             let others = status
                 .members
                 .iter()
-                .filter(|one| one.member != status.member);
+                .filter(|other| other.member != status.member);
             // A member without a record may be an older one that is restarting, so it keeps the level from rising.
             let published = |member| of(&store, member).and_then(level_of);
-            let levels = others.map(|one| published(one.member).unwrap_or(common));
+            let levels = others.map(|other| published(other.member).unwrap_or(common));
             common = levels.fold(FeatureLevel::CURRENT, Ord::min);
             peers.set_common_level(common);
         }
         if common != saved {
             let value = Bytes::copy_from_slice(&common.0.to_be_bytes());
             let deadline = Instant::now() + WRITE_TIMEOUT;
-            let written = store.put_if(COMMON_LEVEL, value, Expect::Any, None, deadline);
+            let written = store.put_if(COMMON_LEVEL_KEY, value, Expect::Any, None, deadline);
             if written.await.is_ok() {
                 saved = common;
             }
@@ -152,8 +152,8 @@ async fn poll_common_level(store: Store, peers: Peers) {
 }
 
 /// A member's feature level. `None` if the member is too old to run beside this one.
-pub(super) fn level_of(about: MemberDetails) -> Option<FeatureLevel> {
-    let level = FeatureLevel(about.part?.level?);
+pub(super) fn level_of(details: MemberDetails) -> Option<FeatureLevel> {
+    let level = FeatureLevel(details.part?.level?);
     (level >= FeatureLevel::V0_2).then_some(level)
 }
 
@@ -172,21 +172,23 @@ impl OwnRecord {
         let mut published = MemberDetails::default();
         loop {
             let config = self.config.borrow_and_update().clone();
-            let about = self.collect_about(&config, published.clock).await;
-            let is_degraded = about.degraded.is_some();
-            let is_settling = about.part.as_ref().is_some_and(|part| !part.takes);
-            let settles = self.settled.saturating_duration_since(Instant::now());
+            let details = self.collect_details(&config, published.clock).await;
+            let is_degraded = details.degraded.is_some();
+            let is_settling = details.part.as_ref().is_some_and(|part| !part.takes);
+            let until_settled = self
+                .takes_slots_from
+                .saturating_duration_since(Instant::now());
             let mut pause = if is_settling {
-                REFRESH_INTERVAL.min(settles)
+                REFRESH_INTERVAL.min(until_settled)
             } else {
                 REFRESH_INTERVAL
             };
-            if about != published {
-                match self.publish(&about).await {
-                    Ok(()) => published = about,
+            if details != published {
+                match self.publish(&details).await {
+                    Ok(()) => published = details,
                     Err(error) => {
                         tracing::debug!("the others do not know yet how this member is: {error}");
-                        pause = RETRY;
+                        pause = RETRY_DELAY;
                     }
                 }
             }
@@ -213,38 +215,38 @@ impl OwnRecord {
     /// Updates the record at shutdown, so that other members neither redirect clients here nor pass their Raft vote here.
     async fn withdraw(&self) {
         let own = self.store.status().ok();
-        let Some(mut about) = own.and_then(|own| of(&self.store, own.member)) else {
+        let Some(mut details) = own.and_then(|own| of(&self.store, own.member)) else {
             return;
         };
-        let Some(part) = about.part.as_mut() else {
+        let Some(part) = details.part.as_mut() else {
             return;
         };
         // Rewrite the record only if it has an address to withdraw, or if slots are not spread. If they are spread, the slot table
         // already tells the voter that this member is leaving.
-        let had_relay = about.turn.take().is_some();
+        let had_relay = details.turn.take().is_some();
         if part.client_address.take().is_some() || had_relay || !part.spreads {
             part.takes_vote = false;
             // Without a majority, this write must not delay the shutdown.
-            let _ = tokio::time::timeout(RETRY, self.publish(&about)).await;
+            let _ = tokio::time::timeout(RETRY_DELAY, self.publish(&details)).await;
         }
     }
 
-    async fn publish(&self, about: &MemberDetails) -> Result<(), raft_store::Error> {
+    async fn publish(&self, details: &MemberDetails) -> Result<(), raft_store::Error> {
         let own = self.store.status()?;
         let (key, deadline) = (key(own.member), Instant::now() + WRITE_TIMEOUT);
         let run = own.incarnation;
         let published = self
             .store
-            .put_if(&key, about.encode(), Expect::Any, run, deadline);
+            .put_if(&key, details.encode(), Expect::Any, run, deadline);
         published.await.map(drop)
     }
 
-    async fn collect_about(&self, config: &Config, clock: Option<Clock>) -> MemberDetails {
+    async fn collect_details(&self, config: &Config, clock: Option<Clock>) -> MemberDetails {
         let clock = self.clock(clock).await;
         let degraded = self.readiness.borrow().reason().map(str::to_owned);
         let archives = config.storage.archives.iter();
         MemberDetails {
-            archive_databases: Some(archives.map(|one| one.name.clone()).collect()),
+            archive_databases: Some(archives.map(|archive| archive.name.clone()).collect()),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             configuration: config.digests(),
             certificates: self.certificates(config),
@@ -252,7 +254,7 @@ impl OwnRecord {
             unheard: unreachable(&self.store, &self.election),
             part: Some(Part {
                 spreads: config.cluster.spread,
-                takes: self.settled <= Instant::now(),
+                takes: self.takes_slots_from <= Instant::now(),
                 domains: true,
                 // Version 0.2.0 fences a member that does not publish this.
                 sasl2: true,
@@ -302,10 +304,10 @@ impl OwnRecord {
         let Ok(database) = self.members.clock().await else {
             return published;
         };
-        let now = clock_offset(local, database, began.elapsed());
+        let measured = clock_offset(local, database, began.elapsed());
         published
-            .filter(|published| is_still_accurate(*published, now))
-            .or(Some(now))
+            .filter(|published| is_still_accurate(*published, measured))
+            .or(Some(measured))
     }
 }
 
@@ -320,9 +322,9 @@ fn clock_offset(local: Timestamp, database: Timestamp, took: Duration) -> Clock 
 }
 
 /// Whether the published clock offset is as accurate as the new measurement.
-fn is_still_accurate(published: Clock, now: Clock) -> bool {
-    published.ahead_ms.abs_diff(now.ahead_ms) <= CLOCK_TOLERANCE_MS
-        && published.within_ms <= now.within_ms + CLOCK_TOLERANCE_MS
+fn is_still_accurate(published: Clock, measured: Clock) -> bool {
+    published.ahead_ms.abs_diff(measured.ahead_ms) <= CLOCK_TOLERANCE_MS
+        && published.within_ms <= measured.within_ms + CLOCK_TOLERANCE_MS
 }
 
 #[cfg(test)]

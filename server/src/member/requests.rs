@@ -54,7 +54,7 @@ pub fn purpose(kind: u8, payload: &[u8]) -> Bytes {
 type SharedElection = Arc<OnceCell<Arc<KeeperElection>>>;
 
 /// A wire to the keeper. Returns `None` if no keeper is found in time, or if this member is the keeper.
-async fn wire(election: &SharedElection, kind: u8, payload: &[u8]) -> Option<WireEnd> {
+async fn wire_to_keeper(election: &SharedElection, kind: u8, payload: &[u8]) -> Option<WireEnd> {
     let election = election.get()?;
     match timeout(REQUEST_TIMEOUT, election.found()).await.ok()? {
         KeeperLocation::There(link) => Some(link.open(purpose(kind, payload))),
@@ -104,9 +104,9 @@ impl BeforeLogin for Registrations {
             };
             let payload = serde_json::to_vec(&payload).expect("texts");
             let (mut answer, mut is_complete) = (Vec::new(), false);
-            if let Some(home) = wire(&self.election, REGISTRATION, &payload).await {
-                let mut home = home.take(ANSWER_BYTES);
-                let reading = home.read_to_end(&mut answer);
+            if let Some(wire) = wire_to_keeper(&self.election, REGISTRATION, &payload).await {
+                let mut wire = wire.take(ANSWER_BYTES);
+                let reading = wire.read_to_end(&mut answer);
                 is_complete = matches!(timeout(REQUEST_TIMEOUT, reading).await, Ok(Ok(_)));
             }
             if !is_complete {
@@ -153,7 +153,7 @@ pub struct MemberForwarder {
 
 impl MemberForwarder {
     /// A wire to the member that serves an account. `None` if that is this member, and `Some(None)` if it is unreachable.
-    fn to_home(&self, account: &str) -> Option<Option<WireEnd>> {
+    fn wire_to_home(&self, account: &str) -> Option<Option<WireEnd>> {
         let slot = self.peers.slot(Jid::parse(account).ok()?.bare_str());
         let home = self.peers.views()?.borrow().home(slot);
         let link = self.election.get().and_then(|election| election.link(home));
@@ -166,8 +166,9 @@ impl CommandForwarder for MemberForwarder {
         Box::pin(async move {
             let config = self.config.borrow().clone();
             let destination = request.0.destination(&config);
+            // `None` means that the command runs here, and `Some(None)` that its member is unreachable.
             let route = match request.declaration().placement {
-                Placement::Home => destination.and_then(|name| self.to_home(name)),
+                Placement::Home => destination.and_then(|name| self.wire_to_home(name)),
                 Placement::Member => {
                     match destination.map_or(Ok(None), |id| self.members.link_to(id)) {
                         Ok(link) => link.map(|link| Some(link.open(purpose(COMMAND, &[])))),
@@ -180,7 +181,7 @@ impl CommandForwarder for MemberForwarder {
                     }
                 }
                 Placement::Keeper | Placement::SessionOrKeeper if !self.is_keeper => {
-                    Some(wire(&self.election, COMMAND, &[]).await)
+                    Some(wire_to_keeper(&self.election, COMMAND, &[]).await)
                 }
                 Placement::Here | Placement::Keeper | Placement::SessionOrKeeper => None,
             };
@@ -190,8 +191,8 @@ impl CommandForwarder for MemberForwarder {
                     let what = "the member that handles this command cannot be reached";
                     Failure::new(FailureKind::NotRunning, what).before_running()
                 }
-                Some(home) => {
-                    if command(home, request, replies).await {
+                Some(wire) => {
+                    if command(wire, request, replies).await {
                         return true;
                     }
                     let what = "lost the connection to the member that handles this command; it may or may not have taken effect";
@@ -207,12 +208,12 @@ impl CommandForwarder for MemberForwarder {
 }
 
 /// Sends a request on a [`COMMAND`] wire, and forwards the replies. Returns false if the final reply is missing.
-pub async fn command(mut member: WireEnd, request: &Request, replies: &Replies) -> bool {
+pub async fn command(mut wire: WireEnd, request: &Request, replies: &Replies) -> bool {
     let mut line = serde_json::to_vec(request).unwrap_or_default();
     line.push(b'\n');
-    let mut sent = member.write_all(&line).await.is_ok();
-    let mut lines = BufReader::new(member).lines();
-    while sent {
+    let mut is_open = wire.write_all(&line).await.is_ok();
+    let mut lines = BufReader::new(wire).lines();
+    while is_open {
         let reply = tokio::select! {
             line = lines.next_line() => line.ok().flatten(),
             () = replies.closed() => return true,
@@ -222,7 +223,7 @@ pub async fn command(mut member: WireEnd, request: &Request, replies: &Replies) 
             return false;
         };
         let is_last = matches!(reply, Reply::Done { .. } | Reply::Failed { .. });
-        sent = replies.send(reply).await.is_ok();
+        is_open = replies.send(reply).await.is_ok();
         if is_last {
             return true;
         }

@@ -36,14 +36,14 @@ struct MemberPins {
 
 impl SavedPins {
     fn of(status: ClusterStatus) -> SavedPins {
-        let size = status.members.iter().filter(|one| one.up).count();
+        let size = status.members.iter().filter(|member| member.up).count();
         let members = status
             .members
             .into_iter()
-            .filter(|one| !one.pinned.is_empty());
-        let members = members.map(|one| MemberPins {
-            address: one.address,
-            names: one.pinned,
+            .filter(|member| !member.pinned.is_empty());
+        let members = members.map(|member| MemberPins {
+            address: member.address,
+            names: member.pinned,
         });
         SavedPins {
             cluster: status.cluster,
@@ -104,17 +104,17 @@ async fn restore_and_save(member: &Member, seal: &Seal) -> Result<(), Failure> {
 
 /// Pins the names of each old member to the member at its address. If there is none, the members at other addresses take turns.
 async fn restore(member: &Member, lost: &[MemberPins]) -> Result<(), Failure> {
-    let mut up = member.cluster_commands.status(true).await?.members;
-    up.retain(|one| one.up);
-    up.sort_by_key(|one| lost.iter().any(|old| old.address == one.address));
-    let mut substitutes = up.iter().cycle();
+    let mut running = member.cluster_commands.status(true).await?.members;
+    running.retain(|new| new.up);
+    running.sort_by_key(|new| lost.iter().any(|old| old.address == new.address));
+    let mut substitutes = running.iter().cycle();
     for old in lost {
-        let same = up.iter().find(|one| one.address == old.address);
+        let same = running.iter().find(|new| new.address == old.address);
         let Some(new) = same.or_else(|| substitutes.next()) else {
             continue;
         };
         for name in &old.names {
-            if up.iter().any(|one| one.pinned.contains(name)) {
+            if running.iter().any(|new| new.pinned.contains(name)) {
                 continue;
             }
             if let Err(failure) = member.cluster_commands.pin(name, Some(&new.member)).await {

@@ -173,8 +173,8 @@ impl Member {
         let components = core.stream_handlers().map(|handlers| handlers.components);
         // Do not hold the core while the stream runs: the archive writer stops only when its last handle is dropped.
         drop(core);
-        let onward = serve(&servers, components, connection, stream_kind).await?;
-        self.hand_on(&servers, onward).await
+        let forwarded = serve(&servers, components, connection, stream_kind).await?;
+        self.hand_on(&servers, forwarded).await
     }
 
     /// Forwards the raw bytes to the keeper. If forwarding ends for any reason, both sides see a broken stream and open a new one.
@@ -197,28 +197,28 @@ impl Member {
     }
 
     /// Forwards a stream to its domain's home. Retries while the domain is moving between members.
-    async fn hand_on(&self, servers: &Federation, mut onward: StreamToForward) -> Option<()> {
+    async fn hand_on(&self, servers: &Federation, mut forwarded: StreamToForward) -> Option<()> {
         let seconds = self.setup.reloader.current().federation.attempt_seconds;
         let deadline = Instant::now() + Duration::from_secs(seconds.into());
         let (slot, _permit) = (
-            self.peers.slot_of_domain(&onward.domain),
-            onward.permit.take(),
+            self.peers.slot_of_domain(&forwarded.domain),
+            forwarded.permit.take(),
         );
         let stop = self.setup.lifecycle.soft_stop();
         while Instant::now() < deadline && !stop.is_cancelled() {
             if self.peers.serves(slot) {
-                onward = servers
-                    .accept_handed(&onward.state, onward.connection)
+                forwarded = servers
+                    .accept_handed(&forwarded.state, forwarded.connection)
                     .await?;
                 continue;
             }
             let home = self.peers.views()?.borrow().home(slot);
             if let Some(link) = self.election.get()?.link(home) {
-                let mut wire = link.open(requests::purpose(SERVER_HANDED, &onward.state));
+                let mut wire = link.open(requests::purpose(SERVER_HANDED, &forwarded.state));
                 // The first byte of the home's stream header shows that the home has accepted the stream.
-                if let Ok(first) = timeout_at(deadline, wire.read_u8()).await.ok()? {
-                    onward.connection.write_u8(first).await.ok()?;
-                    return self.relay_handed(onward, home, wire).await;
+                if let Ok(first_byte) = timeout_at(deadline, wire.read_u8()).await.ok()? {
+                    forwarded.connection.write_u8(first_byte).await.ok()?;
+                    return self.relay_handed(forwarded, home, wire).await;
                 }
             }
             sleep(POLL_INTERVAL).await;
@@ -227,12 +227,17 @@ impl Member {
     }
 
     /// Relays a stream to its domain's home. When this member stops, it asks the home to close the stream cleanly.
-    async fn relay_handed(&self, onward: StreamToForward, home: Run, wire: WireEnd) -> Option<()> {
-        drop(onward.state);
-        let mut relaying = pin!(eider_cluster::relay(onward.connection, wire));
+    async fn relay_handed(
+        &self,
+        forwarded: StreamToForward,
+        home: Run,
+        wire: WireEnd,
+    ) -> Option<()> {
+        drop(forwarded.state);
+        let mut relaying = pin!(eider_cluster::relay(forwarded.connection, wire));
         let stop = self.setup.lifecycle.soft_stop();
         if stop.run_until_cancelled(&mut relaying).await.is_none() {
-            let domain = onward.domain;
+            let domain = forwarded.domain;
             let request = FederationRequest::Close { domain };
             self.peers.tell_run(home, &messages::Federation { request });
             timeout(CLOSE_TIMEOUT, relaying).await.ok()?;

@@ -133,10 +133,10 @@ impl Core {
     ///
     /// # Errors
     /// If a database query fails.
-    pub async fn build(ground: CoreParts) -> Result<Core, eider_storage::Error> {
-        let config = ground.config.clone();
-        let remote_domains = Arc::new(RemoteDomains::new(config.clone(), ground.peers.clone()));
-        let (dispatcher, extensions, task) = parts(&ground, &remote_domains).await?;
+    pub async fn build(deps: CoreParts) -> Result<Core, eider_storage::Error> {
+        let config = deps.config.clone();
+        let remote_domains = Arc::new(RemoteDomains::new(config.clone(), deps.peers.clone()));
+        let (dispatcher, extensions, writer_task) = build_services(&deps, &remote_domains).await?;
         let (parts, dispatcher) = (dispatcher.parts.clone(), Arc::new(dispatcher));
         let outbound = Arc::new(OutboundRouter {
             config,
@@ -144,26 +144,25 @@ impl Core {
             components: OnceLock::new(),
         });
         remote_domains.open(&(outbound.clone() as Arc<dyn OutboundRoute>), &parts.writer);
-        ground
-            .peers
+        deps.peers
             .open(&(dispatcher.clone() as Arc<dyn MessageHandler>));
         tasks::spawn(reconfigure(parts.clone()));
         tasks::spawn(parts.presence.push.clone().run(parts.draining.clone()));
         let sources = extensions.sourced.sources.clone().look_after();
         tasks::spawn(parts.draining.clone().run_until_cancelled_owned(sources));
         let admins = admins::follow(
-            ground.storage.clone(),
-            ground.config.clone(),
-            ground.policy.clone(),
+            deps.storage.clone(),
+            deps.config.clone(),
+            deps.policy.clone(),
         );
         tasks::spawn(parts.draining.clone().run_until_cancelled_owned(admins));
         Ok(Core {
             parts,
             extensions: Arc::new(extensions),
             dispatcher,
-            tls: ground.tls,
+            tls: deps.tls,
             outbound,
-            writer: Arc::new(tokio::sync::Mutex::new(tasks::spawn(task.run()))),
+            writer: Arc::new(tokio::sync::Mutex::new(tasks::spawn(writer_task.run()))),
         })
     }
 
@@ -212,22 +211,22 @@ impl Core {
     /// # Errors
     /// If a database query fails.
     pub async fn restore_sessions(&self) -> Result<usize, eider_storage::Error> {
-        let mut taken = Vec::new();
-        session_transfer::take(&self.parts, |_| true, &mut Vec::new(), &mut taken).await?;
-        let waiting = session_transfer::restore(&self.parts, taken);
+        let mut claimed = Vec::new();
+        session_transfer::take(&self.parts, |_| true, &mut Vec::new(), &mut claimed).await?;
+        let resumable = session_transfer::restore(&self.parts, claimed);
         self.announce_lost_sessions(self.parts.presence.leftover_records(|_| true).await?);
         self.parts.presence.on_outage_in([Slot::KEEPER]);
         self.parts.presence.push.recover([Slot::KEEPER].into());
         self.start_background_tasks().await;
         self.parts.router.pubsub().start();
-        Ok(waiting)
+        Ok(resumable)
     }
 
     /// Sends unavailable presence for the sessions from before the restart whose users do not return in time.
-    fn announce_lost_sessions(&self, left: Vec<SessionRecord>) {
+    fn announce_lost_sessions(&self, leftovers: Vec<SessionRecord>) {
         let (presence, draining) = (self.parts.presence.clone(), self.parts.draining.clone());
         let deadline = tokio::time::Instant::now() + presence.return_time();
-        let sending = async move { presence.announce_lost_sessions(left, deadline).await };
+        let sending = async move { presence.announce_lost_sessions(leftovers, deadline).await };
         tasks::spawn(draining.run_until_cancelled_owned(sending));
     }
 
@@ -265,78 +264,78 @@ async fn reconfigure(parts: Arc<SessionParts>) {
 
 /// Builds the rosters, and the presence service that depends on them.
 fn build_presence(
-    ground: &CoreParts,
+    deps: &CoreParts,
     sessions: &Arc<Sessions>,
     cache: &Arc<AccountCache>,
     remote_domains: &Arc<RemoteDomains>,
 ) -> (Arc<Rosters>, Arc<Presence>) {
-    let accounts_max = ground.config.borrow().limits.facts_cache_entries as usize;
-    let rosters = Rosters::new(ground.storage.clone(), accounts_max, ground.peers.clone());
+    let accounts_max = deps.config.borrow().limits.facts_cache_entries as usize;
+    let rosters = Rosters::new(deps.storage.clone(), accounts_max, deps.peers.clone());
     let rosters = Arc::new(rosters);
     let presence = Presence::new(
-        ground.config.clone(),
+        deps.config.clone(),
         sessions.clone(),
         cache.clone(),
         rosters.clone(),
-        ground.storage.clone(),
-        ground.metrics.clone(),
+        deps.storage.clone(),
+        deps.metrics.clone(),
         remote_domains.clone(),
     );
     (rosters, Arc::new(presence))
 }
 
 /// Creates the archive writer's handle and its task.
-fn archive_writer(ground: &CoreParts, delivery: &Arc<LocalDelivery>) -> (Writer, WriterTask) {
-    let limits = &ground.config.borrow().limits;
+fn archive_writer(deps: &CoreParts, delivery: &Arc<LocalDelivery>) -> (Writer, WriterTask) {
+    let limits = &deps.config.borrow().limits;
     let (writer, mut task) = Writer::new(
-        ground.storage.clone(),
+        deps.storage.clone(),
         delivery.clone(),
-        ground.metrics.clone(),
+        deps.metrics.clone(),
         limits.archive_queue_stanzas as usize,
         limits.archive_queue_bytes,
     );
-    let config = ground.config.clone();
-    task.is_member = ground.peers.is_member();
+    let config = deps.config.clone();
+    task.is_member = deps.peers.is_member();
     task.is_compact = Box::new(move || config.borrow().archive.compact);
     (writer, task)
 }
 
 /// Builds the dependencies of the extensions, the presence service, and the codec for resumption ids.
-async fn base(
-    ground: &CoreParts,
+async fn build_extension_parts(
+    deps: &CoreParts,
     remote_domains: &Arc<RemoteDomains>,
 ) -> Result<(ExtensionParts, Arc<Presence>, SealedIds), eider_storage::Error> {
-    let (config, storage, peers) = (ground.config.clone(), &ground.storage, &ground.peers);
+    let (config, storage, peers) = (deps.config.clone(), &deps.storage, &deps.peers);
     let (ids, resumption_ids) = ids(storage.as_ref()).await?;
-    let mut sessions = Sessions::new(ground.revocations.clone(), peers.clone());
-    let courier = eider_admin::hook_messages::courier(ground.answers.clone());
+    let mut sessions = Sessions::new(deps.revocations.clone(), peers.clone());
+    let courier = eider_admin::hook_messages::courier(deps.answers.clone());
     sessions.hooks = Hooks::start(
         config.clone(),
         storage.clone(),
         peers.clone(),
         courier,
-        &ground.metrics,
+        &deps.metrics,
     )
     .await?;
     let sessions = Arc::new(sessions);
     let cache = AccountCache::new(storage.clone(), config.clone(), peers.clone());
-    let cache = Arc::new(cache.with_barriers(ground.policy.barriers.clone()));
-    let (rosters, presence) = build_presence(ground, &sessions, &cache, remote_domains);
+    let cache = Arc::new(cache.with_barriers(deps.policy.barriers.clone()));
+    let (rosters, presence) = build_presence(deps, &sessions, &cache, remote_domains);
     let notices = Notices::load(storage.clone(), sessions.clone()).await?;
     let base = ExtensionParts {
-        answers: ground.answers.clone(),
+        answers: deps.answers.clone(),
         notices: Arc::new(notices),
         config,
         storage: storage.clone(),
-        files: ground.files.clone(),
-        calls: ground.calls.clone(),
+        files: deps.files.clone(),
+        calls: deps.calls.clone(),
         changes: AccountChanges::new(&sessions, &cache, &presence, storage),
         sessions,
         cache,
         rosters,
         ids,
-        policy: ground.policy.clone(),
-        metrics: ground.metrics.clone(),
+        policy: deps.policy.clone(),
+        metrics: deps.metrics.clone(),
         presence: Arc::downgrade(&presence),
         remote_domains: remote_domains.clone(),
     };
@@ -344,11 +343,11 @@ async fn base(
 }
 
 /// Builds everything that sessions and other members use, in dependency order.
-async fn parts(
-    ground: &CoreParts,
+async fn build_services(
+    deps: &CoreParts,
     remote_domains: &Arc<RemoteDomains>,
 ) -> Result<(Dispatcher, Extensions, WriterTask), eider_storage::Error> {
-    let (base, presence, resumption_ids) = base(ground, remote_domains).await?;
+    let (base, presence, resumption_ids) = build_extension_parts(deps, remote_domains).await?;
     let (config, storage) = (base.config.clone(), base.storage.clone());
     let (sessions, cache, rosters) = (
         base.sessions.clone(),
@@ -357,12 +356,12 @@ async fn parts(
     );
     let delivery = LocalDelivery::new(sessions.clone(), base.ids.clone(), remote_domains.clone());
     let delivery = Arc::new(delivery.with_push(&presence.push));
-    let (writer, task) = archive_writer(ground, &delivery);
+    let (writer, writer_task) = archive_writer(deps, &delivery);
     let stanza_ids = base.ids.clone();
-    let (now, is_member) = (eider_base::clock::timestamp(), ground.peers.is_member());
+    let (now, is_member) = (eider_base::clock::timestamp(), deps.peers.is_member());
     let resends = Arc::new(Resends::new(storage.clone(), now, is_member));
     let (extensions, rooms, pubsub, routes) =
-        extend(&presence, base, &delivery, &writer, remote_domains).await?;
+        build_extensions(&presence, base, &delivery, &writer, remote_domains).await?;
     let router = Arc::new(Router::new(RouterParts {
         config: config.clone(),
         storage: storage.clone(),
@@ -377,8 +376,8 @@ async fn parts(
         rooms,
         pubsub,
         resends: resends.clone(),
-        metrics: ground.metrics.clone(),
-        policy: ground.policy.clone(),
+        metrics: deps.metrics.clone(),
+        policy: deps.policy.clone(),
         remote_domains: remote_domains.clone(),
         routes,
     }));
@@ -394,20 +393,20 @@ async fn parts(
         saver: Saver::start(storage.clone()),
         storage,
         writer,
-        policy: ground.policy.clone(),
-        metrics: ground.metrics.clone(),
-        tracer: ground.tracer.clone(),
+        policy: deps.policy.clone(),
+        metrics: deps.metrics.clone(),
+        tracer: deps.tracer.clone(),
         draining: CancellationToken::new(),
         resends,
     });
     let dispatcher =
-        build_dispatcher(ground, parts, cache, rosters, remote_domains, &extensions).await?;
-    Ok((dispatcher, extensions, task))
+        build_dispatcher(deps, parts, cache, rosters, remote_domains, &extensions).await?;
+    Ok((dispatcher, extensions, writer_task))
 }
 
 /// Starts federation, and builds the dispatcher for peer messages.
 async fn build_dispatcher(
-    ground: &CoreParts,
+    deps: &CoreParts,
     parts: Arc<SessionParts>,
     cache: Arc<AccountCache>,
     rosters: Arc<Rosters>,
@@ -416,7 +415,7 @@ async fn build_dispatcher(
 ) -> Result<Dispatcher, eider_storage::Error> {
     let servers = Federation::start(FederationParts {
         config: parts.config.clone(),
-        tls: ground.tls.clone(),
+        tls: deps.tls.clone(),
         storage: parts.storage.clone(),
         arrivals: parts.router.clone(),
         policy: parts.policy.clone(),
@@ -424,7 +423,7 @@ async fn build_dispatcher(
         ban_lists: parts.router.rooms().ban_lists().clone(),
         answers: remote_domains.answers().clone(),
         outbound: remote_domains.clone(),
-        peers: ground.peers.clone(),
+        peers: deps.peers.clone(),
     });
     Ok(Dispatcher {
         servers: Arc::new(servers.await?),
@@ -437,10 +436,10 @@ async fn build_dispatcher(
         notices: extensions.notices.clone(),
         file_proxy: extensions.file_proxy.clone(),
         groups: extensions.groups.clone(),
-        answers: ground.answers.clone(),
+        answers: deps.answers.clone(),
         mirrors: Arc::default(),
         anonymous: Anonymous::default(),
-        reloader: ground.reloader.clone(),
+        reloader: deps.reloader.clone(),
     })
 }
 
@@ -467,7 +466,7 @@ async fn build_rooms(
 }
 
 /// Builds the extensions, rooms and pubsub services, connects them to presence, and collects their IQ routes.
-async fn extend(
+async fn build_extensions(
     presence: &Arc<Presence>,
     parts: ExtensionParts,
     delivery: &Arc<LocalDelivery>,
@@ -501,15 +500,15 @@ async fn extend(
     routes.extend(blocking.routes());
     routes.extend(eider_xep::privacy::routes(&blocking));
     routes.extend(eider_xep::invisible::routes(&blocking));
-    let watcher = Arc::new(Watcher(extensions.pep.clone()));
-    let trusted = Arc::new(eider_gateways::Watcher {
+    let pep_watcher = Arc::new(Watcher(extensions.pep.clone()));
+    let gateway_watcher = Arc::new(eider_gateways::Watcher {
         config: parts.config,
         remote_domains: remote_domains.clone(),
     });
     let avatars = extensions.avatars.clone();
     let greeter = Arc::new(Greeter(parts.notices));
     presence.extend(
-        vec![watcher, pubsub.watcher(), trusted, greeter],
+        vec![pep_watcher, pubsub.watcher(), gateway_watcher, greeter],
         avatars,
         rooms.for_presence(),
     );

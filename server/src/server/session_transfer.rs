@@ -24,7 +24,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
 /// The number of saved sessions that one query reads or writes.
-const PAGE: usize = 256;
+const PAGE_SIZE: usize = 256;
 /// The timeout for those steps of a slot move that do not depend on a single session.
 const STEP_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -32,13 +32,13 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(3);
 /// `Watermark`, the stored record of the messages that the account has acknowledged.
 pub(crate) type ClaimedSessions = Vec<(SavedSession, Watermark)>;
 
-/// Moves the saved sessions of the wanted accounts from the database into `taken`, together with those in `mirrored`. If a
+/// Moves the saved sessions of the wanted accounts from the database into `claimed`, together with those in `mirrored`. If a
 /// session is in both, the saved copy is newer and wins. Progress is kept after an error, so the caller can retry.
 pub(crate) async fn take(
     parts: &SessionParts,
     is_wanted: impl Fn(&str) -> bool,
     mirrored: &mut Vec<SavedSession>,
-    taken: &mut ClaimedSessions,
+    claimed: &mut ClaimedSessions,
 ) -> Result<(), Error> {
     let storage = &parts.storage;
     let saved = storage.sessions_saved().await?.into_iter();
@@ -47,29 +47,32 @@ pub(crate) async fn take(
     mirrored.retain(|session| !ids.contains(&session.id));
     // Mirrors go through the database, which knows whether each account still exists and what it has acknowledged.
     while !mirrored.is_empty() {
-        let rest = mirrored.len().saturating_sub(PAGE);
+        let rest = mirrored.len().saturating_sub(PAGE_SIZE);
         storage.sessions_save(&mirrored[rest..]).await?;
         ids.extend(mirrored.drain(rest..).map(|session| session.id));
     }
-    for page in ids.into_iter().collect::<Vec<_>>().chunks(PAGE) {
-        taken.extend(storage.sessions_take(page).await?);
+    for page in ids.into_iter().collect::<Vec<_>>().chunks(PAGE_SIZE) {
+        claimed.extend(storage.sessions_take(page).await?);
     }
     Ok(())
 }
 
 /// Starts the sessions, so that their clients can resume them (XEP-0198 §5). Returns the number that have not expired.
-pub(crate) fn restore(parts: &Arc<SessionParts>, taken: ClaimedSessions) -> usize {
+pub(crate) fn restore(parts: &Arc<SessionParts>, claimed: ClaimedSessions) -> usize {
     let now = clock::timestamp();
     let limit = parts.config.borrow().limits.session_queue_bytes as usize;
-    let waiting = taken.iter().filter(|one| one.0.expires_at > now).count();
+    let unexpired = claimed
+        .iter()
+        .filter(|(saved, _)| saved.expires_at > now)
+        .count();
     // A single server restores nothing if all sessions have expired. Otherwise expired sessions are restored too, because the other
     // sessions have seen their presence. They then end like any session whose client does not return, so their unavailable presence
     // precedes that of a new login.
-    if waiting == 0 && !parts.sessions.peers.is_member() {
+    if unexpired == 0 && !parts.sessions.peers.is_member() {
         return 0;
     }
-    let (mut all, mut paid) = (Vec::new(), HashMap::<AccountId, Acknowledged>::new());
-    for (saved, watermark) in taken {
+    let (mut sessions, mut acknowledged) = (Vec::new(), HashMap::<AccountId, Acknowledged>::new());
+    for (saved, watermark) in claimed {
         let Some(mut restored) =
             saved::restore(&saved.id, Some(saved.account), &saved.state, limit)
         else {
@@ -80,20 +83,22 @@ pub(crate) fn restore(parts: &Arc<SessionParts>, taken: ClaimedSessions) -> usiz
             restored.sm.resume = Duration::ZERO;
             restored.handle.push.set_resume_seconds(0);
         }
-        let known = paid.entry(saved.account).or_default();
+        let known = acknowledged.entry(saved.account).or_default();
         known.add(bind::acknowledged(&watermark));
         known.add(restored.mirrored.clone().unwrap_or_default());
-        all.push((saved, restored));
+        sessions.push((saved, restored));
     }
     // If two sessions have the same full JID, the mirrored one is older and must lose.
-    all.sort_by_key(|(_, restored)| restored.mirrored.is_some());
+    sessions.sort_by_key(|(_, restored)| restored.mirrored.is_some());
     // Register all sessions before starting any: offline delivery must know which messages are already in their queues.
-    all.retain(|(saved, restored)| register(parts, &saved.id, restored, &paid[&saved.account]));
-    for (_, restored) in all {
+    sessions.retain(|(saved, restored)| {
+        register(parts, &saved.id, restored, &acknowledged[&saved.account])
+    });
+    for (_, restored) in sessions {
         let session = Session::restored(parts.clone(), restored);
         tasks::spawn(bind::run(parts.clone(), session));
     }
-    waiting
+    unexpired
 }
 
 /// Starts anonymous sessions that moved here with their slots. Their streams are forwarded afterwards.
@@ -110,16 +115,24 @@ pub(crate) fn restore_anonymous(parts: &Arc<SessionParts>, all: Vec<MovingSessio
 }
 
 /// Registers a restored session with the session table, its account's ledger of undelivered messages, resumption and presence.
-/// `paid` is what the account has acknowledged. Returns false if another session has the same full JID.
-fn register(parts: &SessionParts, id: &str, restored: &Restored, paid: &Acknowledged) -> bool {
+/// Returns false if another session has the same full JID.
+fn register(
+    parts: &SessionParts,
+    id: &str,
+    restored: &Restored,
+    acknowledged: &Acknowledged,
+) -> bool {
     let (handle, sessions) = (&restored.handle, &parts.sessions);
-    let is_young = (restored.sm.handled as usize) < parts.config.borrow().limits.uncounted();
-    if let Some(account) = handle.account.filter(|_| is_young) {
+    let has_handled_few = (restored.sm.handled as usize) < parts.config.borrow().limits.uncounted();
+    if let Some(account) = handle.account.filter(|_| has_handled_few) {
         let (lineage, now) = (parts.resumables.read(id), clock::timestamp());
         *handle.resends.lock() =
             (parts.resends).watch_saved(account, &lineage, Instant::now(), now);
     }
-    if sessions.insert(handle, paid.clone(), usize::MAX).is_err() {
+    if sessions
+        .insert(handle, acknowledged.clone(), usize::MAX)
+        .is_err()
+    {
         return false;
     }
     sessions.with(handle.bare.as_str(), |entry| {
@@ -130,7 +143,7 @@ fn register(parts: &SessionParts, id: &str, restored: &Restored, paid: &Acknowle
         }
     });
     if let Some(account) = handle.account.filter(|_| restored.mirrored.is_some()) {
-        parts.writer.paid(account, paid.clone());
+        parts.writer.paid(account, acknowledged.clone());
     }
     parts.resumables.restore(id.to_owned(), handle);
     parts.presence.taken_up(handle);
@@ -151,10 +164,13 @@ pub(crate) async fn drain_sessions(sessions: &[Arc<SessionHandle>]) {
 }
 
 /// Tells a session to stop reading, and waits until it has finished its inbox. A session that cannot move is ended.
-async fn quiesce(handle: &Arc<SessionHandle>, onward: Arc<dyn StreamForwarder>) {
+async fn quiesce(handle: &Arc<SessionHandle>, forwarder: Arc<dyn StreamForwarder>) {
     let (done, can_move) = oneshot::channel();
     let done = Some(done);
-    let _ = (handle.mailbox).control(Control::Part(Box::new(MovePreparation { done, onward })));
+    let _ = (handle.mailbox).control(Control::Part(Box::new(MovePreparation {
+        done,
+        onward: forwarder,
+    })));
     if can_move.await != Ok(true) {
         drain_sessions(std::slice::from_ref(handle)).await;
     }
@@ -166,7 +182,7 @@ pub(crate) async fn give_away(
     parts: &SessionParts,
     mut slots: Slots,
     time_limit: Duration,
-    onward: Arc<dyn StreamForwarder>,
+    forwarder: Arc<dyn StreamForwarder>,
 ) -> Slots {
     let peers = &parts.sessions.peers;
     let slot = |handle: &SessionHandle| peers.slot(handle.bare.as_str());
@@ -177,16 +193,19 @@ pub(crate) async fn give_away(
     slots = &slots - &notifying;
     // Let the sessions finish their inboxes. The slots must still be open, because these sessions may still send to each other.
     let sessions = sessions_of(parts, &slots);
-    let quiet = sessions
+    let quiescing = sessions
         .iter()
-        .map(|one| timeout(time_limit, quiesce(one, onward.clone())));
-    for (handle, quiet) in sessions.iter().zip(join_all(quiet).await) {
-        if quiet.is_err() {
+        .map(|handle| timeout(time_limit, quiesce(handle, forwarder.clone())));
+    for (handle, result) in sessions.iter().zip(join_all(quiescing).await) {
+        if result.is_err() {
             slots.remove(&slot(handle));
         }
     }
     let resume_all_except = |slots: &Slots| {
-        for handle in sessions.iter().filter(|one| !slots.contains(&slot(one))) {
+        for handle in sessions
+            .iter()
+            .filter(|handle| !slots.contains(&slot(handle)))
+        {
             let _ = handle.mailbox.control(Control::Stay);
         }
     };
@@ -216,7 +235,7 @@ async fn save_closed_slots(parts: &SessionParts, slots: &Slots) {
     parts.router.rooms().close_slots(slots).await;
     // Save disconnected sessions last, so that their state includes the final acknowledgements of the connected ones.
     let (connected, waiting): (Vec<_>, Vec<_>) =
-        (sessions_of(parts, slots).into_iter()).partition(|one| one.has_stream());
+        (sessions_of(parts, slots).into_iter()).partition(|handle| handle.has_stream());
     drain_sessions(&connected).await;
     drain_sessions(&waiting).await;
     parts

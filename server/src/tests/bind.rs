@@ -46,7 +46,7 @@ async fn core(server: &Server) -> Core {
 }
 
 /// A session whose client has gone, and its id.
-async fn session_that_waits(server: &mut Server, core: &Core) -> (Arc<SessionHandle>, String) {
+async fn hibernating_session(server: &mut Server, core: &Core) -> (Arc<SessionHandle>, String) {
     let (mut client, authenticated) = log_in(server).await;
     tokio::spawn(serve(core.parts.clone(), authenticated));
     client
@@ -76,7 +76,7 @@ async fn session_that_waits(server: &mut Server, core: &Core) -> (Arc<SessionHan
 async fn race_resumption(resume_first: bool, end: impl Fn() -> Control) {
     let mut server = Server::start(|_| {}).await;
     let core = core(&server).await;
-    let (handle, previd) = session_that_waits(&mut server, &core).await;
+    let (handle, previd) = hibernating_session(&mut server, &core).await;
     assert_eq!(handle.account, Some::<AccountId>(server.account));
     let (_client, authenticated) = log_in(&mut server).await;
     let (failed, returned) = tokio::sync::oneshot::channel();

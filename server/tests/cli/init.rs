@@ -2,17 +2,13 @@
 
 use serde_json::json;
 
-use super::TestFolder;
+use super::TestDirectory;
 
-/// A place whose configuration sets only the data directory, like that of a package.
-fn bare(name: &str) -> TestFolder {
-    let place = TestFolder::new(name);
-    std::fs::write(
-        &place.config,
-        "# Run eider init.\ndata_directory = 'data'\n",
-    )
-    .unwrap();
-    place
+/// A directory whose configuration sets only the data directory, like that of a package.
+fn bare(name: &str) -> TestDirectory {
+    let dir = TestDirectory::new(name);
+    std::fs::write(&dir.config, "# Run eider init.\ndata_directory = 'data'\n").unwrap();
+    dir
 }
 
 fn words(line: &str) -> Vec<&str> {
@@ -21,9 +17,9 @@ fn words(line: &str) -> Vec<&str> {
 
 #[test]
 fn init_writes_a_configuration_and_names_the_records_and_ports() {
-    let place = bare("init");
+    let dir = bare("init");
     let line = "init --domain Example.ORG --public-name xmpp.example.org --admin Anna --accept-terms --set archive.retention_days=30";
-    let done = &place.json(&words(line), "pencil\n")[0];
+    let done = &dir.json(&words(line), "pencil\n")[0];
     assert_eq!(
         done["tcp_ports"],
         json!([80, 443, 3478, 5222, 5223, 5269, 5270, 5349])
@@ -41,7 +37,7 @@ fn init_writes_a_configuration_and_names_the_records_and_ports() {
         "_xmpps-server._tcp.example.org. 3600 IN SRV 0 5 5270 xmpp.example.org.",
     ];
     assert_eq!(done["dns_records"], json!(records));
-    let text = std::fs::read_to_string(&place.config).unwrap();
+    let text = std::fs::read_to_string(&dir.config).unwrap();
     for setting in [
         "admins = [\"anna@example.org\"]",
         "recipients = [\"anna@example.org\"]",
@@ -50,20 +46,20 @@ fn init_writes_a_configuration_and_names_the_records_and_ports() {
     ] {
         assert!(text.contains(setting), "{text}");
     }
-    assert!(place.folder.join("data/eider.sqlite").exists());
+    assert!(dir.path.join("data/eider.sqlite").exists());
     assert_eq!(
-        place.json(&["user", "list"], "")[0]["account"],
+        dir.json(&["user", "list"], "")[0]["account"],
         "anna@example.org"
     );
 
-    assert_eq!(place.failure(&words(line), "pencil\n").0, 4);
-    std::fs::write(&place.config, text + "[storage]\nlogin_connections = 7\n").unwrap();
+    assert_eq!(dir.failure(&words(line), "pencil\n").0, 4);
+    std::fs::write(&dir.config, text + "[storage]\nlogin_connections = 7\n").unwrap();
     let again = "init --domain example.org --admin anna@example.org --certificates local --force";
-    let done = &place.json(&words(again), "other\n")[0];
+    let done = &dir.json(&words(again), "other\n")[0];
     assert_eq!(done["admin_created"], false);
-    let text = std::fs::read_to_string(&place.config).unwrap();
+    let text = std::fs::read_to_string(&dir.config).unwrap();
     assert!(text.contains("login_connections = 7"), "{text}");
-    assert!(place.folder.join("eider.toml.old").exists());
+    assert!(dir.path.join("eider.toml.old").exists());
     assert_eq!(
         done["tcp_ports"],
         json!([3478, 5222, 5223, 5269, 5270, 5349, 5443])
@@ -72,8 +68,8 @@ fn init_writes_a_configuration_and_names_the_records_and_ports() {
 
 #[test]
 fn init_changes_nothing_if_an_answer_is_missing_or_wrong() {
-    let place = bare("init-wrong");
-    let before = std::fs::read(&place.config).unwrap();
+    let dir = bare("init-wrong");
+    let before = std::fs::read(&dir.config).unwrap();
     for (line, input, expected) in [
         ("init --admin anna", "pencil", "--domain is missing"),
         (
@@ -107,9 +103,9 @@ fn init_changes_nothing_if_an_answer_is_missing_or_wrong() {
             "the password is empty",
         ),
     ] {
-        let (code, said) = place.failure(&words(line), input);
-        assert!(code != 0 && said.contains(expected), "{line}: {said}");
-        assert_eq!(std::fs::read(&place.config).unwrap(), before);
-        assert_eq!(place.folder.read_dir().unwrap().count(), 1, "{line}");
+        let (code, stderr) = dir.failure(&words(line), input);
+        assert!(code != 0 && stderr.contains(expected), "{line}: {stderr}");
+        assert_eq!(std::fs::read(&dir.config).unwrap(), before);
+        assert_eq!(dir.path.read_dir().unwrap().count(), 1, "{line}");
     }
 }

@@ -1,7 +1,7 @@
 //! The handler of each message from another cluster member. `eider_core::peers::messages` says what the messages mean.
 //!
-//! `home` holds the parts of this member, `source` names the sending process, and `receipt` sends the reply. A *doubt* marks a
-//! stanza that may be a duplicate, and a *guest* is the local stand-in for a session on another member.
+//! `source` names the sending process, and `receipt` sends the reply. A *doubt* marks a stanza that may be a duplicate, and a
+//! *guest* is the local stand-in for a session on another member.
 
 use std::sync::Arc;
 
@@ -36,9 +36,14 @@ pub(super) fn spawn_handler<K: ReplyKind>(
 }
 
 impl Handle<Dispatcher> for messages::Message {
-    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt<Self::Reply>) {
+    async fn handle(
+        self,
+        dispatcher: Arc<Dispatcher>,
+        source: Source,
+        receipt: Receipt<Self::Reply>,
+    ) {
         let doubt = doubt_of(self.doubt, source.repeated, &self.stanza);
-        let router = &home.parts.router;
+        let router = &dispatcher.parts.router;
         router
             .receive(
                 self.stanza,
@@ -53,10 +58,10 @@ impl Handle<Dispatcher> for messages::Message {
 }
 
 impl Handle<Dispatcher> for messages::RoomMessage {
-    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+    async fn handle(self, dispatcher: Arc<Dispatcher>, source: Source, receipt: Receipt) {
         let doubt = doubt_of(self.doubt, source.repeated, &self.stanza);
-        let from = home.parts.sessions.guest(source.run, self.who);
-        let router = &home.parts.router;
+        let from = dispatcher.parts.sessions.guest(source.run, self.who);
+        let router = &dispatcher.parts.router;
         router
             .receive_for_room(&from, self.stanza, self.kept, doubt, receipt)
             .await;
@@ -64,22 +69,22 @@ impl Handle<Dispatcher> for messages::RoomMessage {
 }
 
 impl Handle<Dispatcher> for messages::Whispered {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         if let Some(own) = own_side(self.stanza, self.kept) {
-            let _ = home.parts.writer.submit(own, SERVICE_WEIGHT).await;
+            let _ = dispatcher.parts.writer.submit(own, SERVICE_WEIGHT).await;
         }
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::SessionStanza {
-    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        let (router, stanza) = (&home.parts.router, self.stanza);
-        let from = home.parts.sessions.guest(source.run, self.who);
+    async fn handle(self, dispatcher: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        let (router, stanza) = (&dispatcher.parts.router, self.stanza);
+        let from = dispatcher.parts.sessions.guest(source.run, self.who);
         if stanza.kind() != Kind::Presence {
             router.answer_remote_session(from, stanza, receipt);
         } else if stanza.presence_type() == Ok(PresenceType::Probe) {
-            let presence = home.parts.presence.clone();
+            let presence = dispatcher.parts.presence.clone();
             spawn_handler(
                 receipt,
                 async move { presence.probed(&from, &stanza).await },
@@ -95,15 +100,16 @@ impl Handle<Dispatcher> for messages::SessionStanza {
 }
 
 impl Handle<Dispatcher> for messages::Bounce {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        home.parts.router.bounce_locally(&self.error);
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        dispatcher.parts.router.bounce_locally(&self.error);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Presence {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        home.parts
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        dispatcher
+            .parts
             .presence
             .tell_locally(&self.to, &self.stanza)
             .await;
@@ -112,17 +118,17 @@ impl Handle<Dispatcher> for messages::Presence {
 }
 
 impl Handle<Dispatcher> for messages::Directed {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        let presence = &home.parts.presence;
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let presence = &dispatcher.parts.presence;
         presence.deliver_locally(&self.to, &self.stanza).await;
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Show {
-    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        let viewer = home.parts.sessions.guest(source.run, self.viewer);
-        let presence = &home.parts.presence;
+    async fn handle(self, dispatcher: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        let viewer = dispatcher.parts.sessions.guest(source.run, self.viewer);
+        let presence = &dispatcher.parts.presence;
         presence
             .show_to_remote_session(&viewer, &self.contact, self.before)
             .await;
@@ -131,16 +137,21 @@ impl Handle<Dispatcher> for messages::Show {
 }
 
 impl Handle<Dispatcher> for messages::Subscription {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        if let Some(follows) = home.parts.presence.receive_subscription(&self.stanza).await {
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        if let Some(follows) = dispatcher
+            .parts
+            .presence
+            .receive_subscription(&self.stanza)
+            .await
+        {
             receipt.answer(follows);
         }
     }
 }
 
 impl Handle<Dispatcher> for messages::ShowAccount {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        let presence = home.parts.presence.clone();
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let presence = dispatcher.parts.presence.clone();
         spawn_handler(receipt, async move {
             let (from, to) = (&self.from, &self.to);
             presence
@@ -152,33 +163,38 @@ impl Handle<Dispatcher> for messages::ShowAccount {
 }
 
 impl Handle<Dispatcher> for messages::Resources {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        receipt.answer(home.pep.resources(&self.account, &self.node));
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(dispatcher.pep.resources(&self.account, &self.node));
     }
 }
 
 impl Handle<Dispatcher> for messages::Notice {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         let (to, notice) = (&self.to, &self.stanza);
         if self.is_pep {
-            home.pep.notify_here(to, notice).await
+            dispatcher.pep.notify_here(to, notice).await
         } else {
-            home.parts.router.pubsub().notify_here(to, notice).await
+            dispatcher
+                .parts
+                .router
+                .pubsub()
+                .notify_here(to, notice)
+                .await
         }
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::LastItems {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        home.pep.show_last_items(&self.viewer, &self.account);
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        dispatcher.pep.show_last_items(&self.viewer, &self.account);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::RetractMessage {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        let rooms = home.parts.router.rooms().clone();
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let rooms = dispatcher.parts.router.rooms().clone();
         spawn_handler(
             receipt,
             async move { rooms.retract_message_here(self).await },
@@ -187,8 +203,11 @@ impl Handle<Dispatcher> for messages::RetractMessage {
 }
 
 impl Handle<Dispatcher> for messages::Change {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        let (changes, config) = (home.changes.clone(), home.parts.config.borrow().clone());
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let (changes, config) = (
+            dispatcher.changes.clone(),
+            dispatcher.parts.config.borrow().clone(),
+        );
         spawn_handler(receipt, async move {
             Some(
                 changes
@@ -200,8 +219,8 @@ impl Handle<Dispatcher> for messages::Change {
 }
 
 impl Handle<Dispatcher> for messages::Kick {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        let changes = home.changes.clone();
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let changes = dispatcher.changes.clone();
         spawn_handler(receipt, async move {
             Some(changes.kick_locally(&self.jid, Kick::Administrator).await)
         });
@@ -209,8 +228,8 @@ impl Handle<Dispatcher> for messages::Kick {
 }
 
 impl Handle<Dispatcher> for messages::ResetSessions {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        let changes = home.changes.clone();
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let changes = dispatcher.changes.clone();
         spawn_handler(receipt, async move {
             Some(
                 changes
@@ -222,8 +241,8 @@ impl Handle<Dispatcher> for messages::ResetSessions {
 }
 
 impl Handle<Dispatcher> for messages::Clients {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        let clients = Clients::new(&home.changes);
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let clients = Clients::new(&dispatcher.changes);
         spawn_handler(receipt, async move {
             clients.at_home(self.account, self.revoke).await.ok()
         });
@@ -231,10 +250,10 @@ impl Handle<Dispatcher> for messages::Clients {
 }
 
 impl Handle<Dispatcher> for messages::Arrived {
-    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+    async fn handle(self, dispatcher: Arc<Dispatcher>, source: Source, receipt: Receipt) {
         // Not spawned, to keep the order: a broken stream and its successor may both have delivered this stanza.
         let doubt = doubt_of(self.doubt, source.repeated, &self.stanza);
-        let router = &home.parts.router;
+        let router = &dispatcher.parts.router;
         router
             .arrive_from_member(self.stanza, source.run, doubt)
             .await;
@@ -243,49 +262,56 @@ impl Handle<Dispatcher> for messages::Arrived {
 }
 
 impl Handle<Dispatcher> for messages::Outward {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         if self.is_kept {
-            return home.remote_domains.keep_locally(self.stanza, receipt);
+            return dispatcher.remote_domains.keep_locally(self.stanza, receipt);
         }
-        home.send_outward(&self.stanza);
+        dispatcher.send_outward(&self.stanza);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Returned {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        receipt.answer(home.parts.router.keep_locally(&self.error).await);
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(dispatcher.parts.router.keep_locally(&self.error).await);
     }
 }
 
 impl Handle<Dispatcher> for messages::Answer {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        let (router, reply) = (&home.parts.router, &self.stanza);
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let (router, reply) = (&dispatcher.parts.router, &self.stanza);
         if let Some(from) = reply.from().filter(|_| !router.is_awaited(reply)) {
-            home.pep.answered(&home.remote_domains.visitor(from), reply);
+            dispatcher
+                .pep
+                .answered(&dispatcher.remote_domains.visitor(from), reply);
         }
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Gap {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        home.parts.presence.on_outage(&self.domain);
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        dispatcher.parts.presence.on_outage(&self.domain);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Met {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        home.parts.resends.federation.stream_elsewhere(&self.domain);
-        home.parts.presence.on_stream_opened(&self.domain);
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        dispatcher
+            .parts
+            .resends
+            .federation
+            .stream_elsewhere(&self.domain);
+        dispatcher.parts.presence.on_stream_opened(&self.domain);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::NotTold {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        home.parts
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        dispatcher
+            .parts
             .presence
             .note_undelivered_presence(&self.from, &self.to);
         receipt.done();
@@ -293,34 +319,38 @@ impl Handle<Dispatcher> for messages::NotTold {
 }
 
 impl Handle<Dispatcher> for messages::FactsChanged {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        home.cache.forget_locally(self.account.as_str());
-        home.parts.sessions.remote_sessions.may_block(&self.account);
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        dispatcher.cache.forget_locally(self.account.as_str());
+        dispatcher
+            .parts
+            .sessions
+            .remote_sessions
+            .may_block(&self.account);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::RosterChanged {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        home.rosters.forget_locally(AccountId(self.account));
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        dispatcher.rosters.forget_locally(AccountId(self.account));
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::AccountGone {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        let rooms = home.parts.router.rooms();
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let rooms = dispatcher.parts.router.rooms();
         rooms.account_gone_locally(&self.account).await;
         // Wake the pubsub service, because the account's nodes may have been deleted.
-        home.parts.router.pubsub().wake_here();
+        dispatcher.parts.router.pubsub().wake_here();
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::ComponentsChanged {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        if let Some(reloader) = &home.reloader
-            && let Err(error) = components::load_added(&*home.parts.storage, reloader).await
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        if let Some(reloader) = &dispatcher.reloader
+            && let Err(error) = components::load_added(&*dispatcher.parts.storage, reloader).await
         {
             tracing::warn!(%error, "cannot load the components that were added on another member");
         }
@@ -329,33 +359,33 @@ impl Handle<Dispatcher> for messages::ComponentsChanged {
 }
 
 impl Handle<Dispatcher> for messages::NoticesChanged {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        home.notices.refresh().await;
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        dispatcher.notices.refresh().await;
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Announce {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        receipt.answer(home.notices.announce(&self.host, &self.text));
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(dispatcher.notices.announce(&self.host, &self.text));
     }
 }
 
 impl Handle<Dispatcher> for messages::AlertReport {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        receipt.answer(eider_admin::monitoring::alerts::answer(&home.answers));
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(eider_admin::monitoring::alerts::answer(&dispatcher.answers));
     }
 }
 
 impl Handle<Dispatcher> for messages::Headline {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        receipt.answer(home.notices.tell(&self.account, &self.text));
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(dispatcher.notices.tell(&self.account, &self.text));
     }
 }
 
 impl Handle<Dispatcher> for messages::BanList {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        let rooms = home.parts.router.rooms();
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let rooms = dispatcher.parts.router.rooms();
         rooms
             .ban_list_news(
                 &self.reader,
@@ -370,29 +400,30 @@ impl Handle<Dispatcher> for messages::BanList {
 }
 
 impl Handle<Dispatcher> for messages::Sessions {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
         let account = self.account.as_deref();
-        receipt.answer(listing::local(&home.parts.sessions, account));
+        receipt.answer(listing::local(&dispatcher.parts.sessions, account));
     }
 }
 
 impl Handle<Dispatcher> for messages::SessionPage {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        receipt.answer(listing::local_page(&home.parts.sessions, &self));
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(listing::local_page(&dispatcher.parts.sessions, &self));
     }
 }
 
 impl Handle<Dispatcher> for messages::Full {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        let remote_sessions = &home.parts.sessions.remote_sessions;
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let remote_sessions = &dispatcher.parts.sessions.remote_sessions;
         remote_sessions.is_full(&self.account, self.key, self.is_full);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Gone {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        home.parts
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        dispatcher
+            .parts
             .sessions
             .remote_sessions
             .is_gone(&self.account, self.key);
@@ -401,74 +432,74 @@ impl Handle<Dispatcher> for messages::Gone {
 }
 
 impl Handle<Dispatcher> for messages::Mirror {
-    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        if home.mirrors.take(source.run, self.news) {
+    async fn handle(self, dispatcher: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        if dispatcher.mirrors.take(source.run, self.news) {
             receipt.done();
         }
     }
 }
 
 impl Handle<Dispatcher> for messages::MirrorShared {
-    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        if home.mirrors.take_shared(source.run, self) {
+    async fn handle(self, dispatcher: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        if dispatcher.mirrors.take_shared(source.run, self) {
             receipt.done();
         }
     }
 }
 
 impl Handle<Dispatcher> for messages::Unmirror {
-    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        home.mirrors.remove(source.run, self.key);
+    async fn handle(self, dispatcher: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        dispatcher.mirrors.remove(source.run, self.key);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Reopened {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        for (room, back) in home.seats(|room, _| self.slots.contains(&room)) {
-            home.parts.sessions.peers.send(room, &back, drop);
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        for (room, back) in dispatcher.seats(|room, _| self.slots.contains(&room)) {
+            dispatcher.parts.sessions.peers.send(room, &back, drop);
         }
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::HalfEmpty {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         spawn_handler(receipt, async move {
-            home.remote_domains.half_empty(&self.domain).await;
+            dispatcher.remote_domains.half_empty(&self.domain).await;
             Some(())
         });
     }
 }
 
 impl Handle<Dispatcher> for messages::Anonymous {
-    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        home.anonymous.keep(source.run, self.session);
+    async fn handle(self, dispatcher: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        dispatcher.anonymous.keep(source.run, self.session);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Federation {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        receipt.answer(federation::local(&home.servers, &self.request));
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(federation::local(&dispatcher.servers, &self.request));
     }
 }
 
 impl Handle<Dispatcher> for messages::Talkers {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        receipt.answer(home.parts.sessions.peers.talkers());
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(dispatcher.parts.sessions.peers.talkers());
     }
 }
 
 impl Handle<Dispatcher> for messages::HostTraffic {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        receipt.answer(home.parts.sessions.peers.host_traffic());
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        receipt.answer(dispatcher.parts.sessions.peers.host_traffic());
     }
 }
 
 impl Handle<Dispatcher> for messages::Scrape {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        let metrics = home.parts.metrics.clone();
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let metrics = dispatcher.parts.metrics.clone();
         spawn_handler(receipt, async move {
             let text = metrics.render();
             Some((metrics.member.get().cloned(), text))
@@ -477,24 +508,27 @@ impl Handle<Dispatcher> for messages::Scrape {
 }
 
 impl Handle<Dispatcher> for messages::RecentMetrics {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        let metrics = &home.parts.metrics;
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let metrics = &dispatcher.parts.metrics;
         let rows = metrics.recent.rows(&self.keys, self.period);
         receipt.answer((metrics.member.get().cloned(), rows));
     }
 }
 
 impl Handle<Dispatcher> for messages::OccupantChanged {
-    async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        let rooms = home.parts.router.rooms();
+    async fn handle(self, dispatcher: Arc<Dispatcher>, source: Source, receipt: Receipt) {
+        let rooms = dispatcher.parts.router.rooms();
         rooms.occupant_changed(source.run, &self.address);
         receipt.done();
     }
 }
 
 impl Handle<Dispatcher> for messages::Redeem {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        let (changes, config) = (home.changes.clone(), home.parts.config.borrow().clone());
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let (changes, config) = (
+            dispatcher.changes.clone(),
+            dispatcher.parts.config.borrow().clone(),
+        );
         spawn_handler(receipt, async move {
             let done = changes.redeem_locally(config, &self.account, self.change, self.invitation);
             Some(done.await.map_err(ChangeError::from))
@@ -503,8 +537,8 @@ impl Handle<Dispatcher> for messages::Redeem {
 }
 
 impl Handle<Dispatcher> for messages::AddContact {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        let presence = home.parts.presence.clone();
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let presence = dispatcher.parts.presence.clone();
         spawn_handler(receipt, async move {
             let added = presence.add_contact_locally(&self.account, &self.contact, self.is_mutual);
             added.await
@@ -513,17 +547,17 @@ impl Handle<Dispatcher> for messages::AddContact {
 }
 
 impl Handle<Dispatcher> for messages::Wake {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        let push = home.parts.presence.push.clone();
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        let push = dispatcher.parts.presence.push.clone();
         spawn_handler(receipt, async move { push.receive(self).await });
     }
 }
 
 impl Handle<Dispatcher> for messages::HostsChanged {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
         spawn_handler(receipt, async move {
-            let reloader = home.reloader.as_ref()?;
-            eider_admin::hosts::load(&*home.parts.storage, reloader)
+            let reloader = dispatcher.reloader.as_ref()?;
+            eider_admin::hosts::load(&*dispatcher.parts.storage, reloader)
                 .await
                 .ok()?;
             Some(reloader.current().host(&self.host).is_some())
@@ -532,8 +566,8 @@ impl Handle<Dispatcher> for messages::HostsChanged {
 }
 
 impl Handle<Dispatcher> for messages::HookStates {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        let hooks = home.parts.sessions.hooks.clone();
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let hooks = dispatcher.parts.sessions.hooks.clone();
         spawn_handler(receipt, async move {
             if self.reload {
                 hooks.reload().await.ok()?;
@@ -544,22 +578,22 @@ impl Handle<Dispatcher> for messages::HookStates {
 }
 
 impl Handle<Dispatcher> for messages::ActivateBytestream {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        let work = async move { Some(home.file_proxy.activate_here(&self.stream).await) };
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let work = async move { Some(dispatcher.file_proxy.activate_here(&self.stream).await) };
         spawn_handler(receipt, work);
     }
 }
 
 impl Handle<Dispatcher> for messages::Notices {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        let pubsub = home.parts.router.pubsub().clone();
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
+        let pubsub = dispatcher.parts.router.pubsub().clone();
         spawn_handler(receipt, async move { pubsub.receive(self).await });
     }
 }
 
 impl Handle<Dispatcher> for messages::NoticesPending {
-    async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        home.parts.router.pubsub().wake_here();
+    async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
+        dispatcher.parts.router.pubsub().wake_here();
         receipt.done();
     }
 }

@@ -495,6 +495,7 @@ async fn pending_logins_do_not_count_but_parallel_guesses_are_limited() {
         config.login.attempts_per_address = 2;
     })
     .await;
+    // Five guesses for romeo stop after the challenge. They have not failed yet, so juliet can still log in.
     let mut parked = Vec::new();
     for _ in 0..5 {
         let mut client = server.connect_tls().await;
@@ -504,10 +505,11 @@ async fn pending_logins_do_not_count_but_parallel_guesses_are_limited() {
     }
     let mut client = server.connect_tls().await;
     let challenge = client.auth("SCRAM-SHA-256", "n,,n=juliet,r=abc").await;
-    let late = super::client::text_of(&challenge);
+    let late_challenge = super::client::text_of(&challenge);
     let mut other = server.connect_tls().await;
     let reply = other.scram("juliet", PASSWORD, None).await;
     assert!(reply.contains("<success"), "{reply}");
+    // Only two of the guesses are checked. The address is then at its limit, even for a right password.
     let mut was_checked = Vec::new();
     for (client, challenge) in &mut parked {
         let nonce = challenge.split(',').next().expect("a nonce");
@@ -516,7 +518,8 @@ async fn pending_logins_do_not_count_but_parallel_guesses_are_limited() {
         was_checked.push(reply.contains("<not-authorized/>"));
     }
     assert_eq!(was_checked, [true, true, false, false, false]);
-    let (last, _) = super::client::client_final("n=juliet,r=abc", &late, "biws", PASSWORD);
+    let (last, _) =
+        super::client::client_final("n=juliet,r=abc", &late_challenge, "biws", PASSWORD);
     let reply = client.respond(&last).await;
     assert!(
         reply.contains("<temporary-auth-failure/>") && reply.contains("wait 300 seconds"),

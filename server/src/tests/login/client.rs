@@ -249,14 +249,14 @@ pub fn credentials(password: &str) -> Credentials {
 /// The client's end of a stream, with the input that the test has not consumed yet.
 pub struct Client<S> {
     pub stream: S,
-    read: String,
+    unread: String,
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     pub fn new(stream: S) -> Self {
         Client {
             stream,
-            read: String::new(),
+            unread: String::new(),
         }
     }
 
@@ -271,25 +271,25 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     /// Reads up to and including the text `end`.
     pub async fn until(&mut self, end: &str) -> String {
         loop {
-            if let Some(at) = self.read.find(end) {
-                let rest = self.read.split_off(at + end.len());
-                return std::mem::replace(&mut self.read, rest);
+            if let Some(at) = self.unread.find(end) {
+                let rest = self.unread.split_off(at + end.len());
+                return std::mem::replace(&mut self.unread, rest);
             }
-            assert!(self.more().await, "{end} is not in {}", self.read);
+            assert!(self.read_more().await, "{end} is not in {}", self.unread);
         }
     }
 
     /// Reads to the end of the connection.
     pub async fn rest(&mut self) -> String {
-        while self.more().await {}
-        std::mem::take(&mut self.read)
+        while self.read_more().await {}
+        std::mem::take(&mut self.unread)
     }
 
-    async fn more(&mut self) -> bool {
+    async fn read_more(&mut self) -> bool {
         let mut buffer = [0; 4096];
         let reading = tokio::time::timeout(Duration::from_secs(20), self.stream.read(&mut buffer));
         let read = reading.await.expect("something within 20 s").unwrap_or(0);
-        self.read
+        self.unread
             .push_str(std::str::from_utf8(&buffer[..read]).expect("UTF-8"));
         read > 0
     }
@@ -328,11 +328,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
                 "sasl'/>",
                 "</stream:stream>",
             ] {
-                if self.read.contains(end) {
+                if self.unread.contains(end) {
                     return self.until(end).await;
                 }
             }
-            assert!(self.more().await, "the stream ended after {}", self.read);
+            assert!(
+                self.read_more().await,
+                "the stream ended after {}",
+                self.unread
+            );
         }
     }
 
@@ -369,7 +373,12 @@ pub fn text_of(answer: &str) -> String {
 }
 
 /// client-final-message, and the verifier that must come back.
-pub fn client_final(bare: &str, server_first: &str, c: &str, password: &str) -> (String, String) {
+pub fn client_final(
+    first_bare: &str,
+    server_first: &str,
+    binding_data: &str,
+    password: &str,
+) -> (String, String) {
     let part = |name: &str| {
         let value = server_first
             .split(',')
@@ -389,8 +398,8 @@ pub fn client_final(bare: &str, server_first: &str, c: &str, password: &str) -> 
     };
     let client_key = mac(&salted, "Client Key");
     let stored_key = digest::digest(&digest::SHA256, &client_key);
-    let without = format!("c={c},r={}", part("r="));
-    let message = format!("{bare},{server_first},{without}");
+    let without_proof = format!("c={binding_data},r={}", part("r="));
+    let message = format!("{first_bare},{server_first},{without_proof}");
     let signature = mac(stored_key.as_ref(), &message);
     let proof: Vec<u8> = client_key
         .iter()
@@ -399,7 +408,7 @@ pub fn client_final(bare: &str, server_first: &str, c: &str, password: &str) -> 
         .collect();
     let verifier = mac(&mac(&salted, "Server Key"), &message);
     (
-        format!("{without},p={}", STANDARD.encode(proof)),
+        format!("{without_proof},p={}", STANDARD.encode(proof)),
         format!("v={}", STANDARD.encode(verifier)),
     )
 }
