@@ -41,17 +41,18 @@ impl CertificateSet {
     pub(crate) fn load(
         config: &Config,
         factory: &ConfigFactory,
-        (old, ordered): (&CertificateSet, &[Arc<HostCertificate>]),
+        old: &CertificateSet,
+        ordered: &[Arc<HostCertificate>],
         now: SystemTime,
     ) -> Result<(Self, Vec<Error>), Error> {
         let hosts: Vec<String> = config.hosts.iter().map(|host| ascii(&host.name)).collect();
-        let found = Directory::read(config, now)?;
-        let (broken_files, ignored_files): (Vec<_>, Vec<_>) = found
+        let directory = Directory::read(config, now)?;
+        let (broken_files, ignored_files): (Vec<_>, Vec<_>) = directory
             .passed_over
             .into_iter()
             .partition(|file| file.is_fault);
         let mut set = CertificateSet {
-            last_listing: found.listed,
+            last_listing: directory.listed,
             ignored_files,
             ..CertificateSet::default()
         };
@@ -60,14 +61,14 @@ impl CertificateSet {
         let unreadable = broken_files.iter().find(|file| file.is_unreadable);
         let unreadable = unreadable.filter(|_| !config.acme.agree_terms).cloned();
         let mut problems = Vec::new();
-        for usable in found.usable {
-            let one = HostCertificate::new(usable, Origin::File, factory)?;
-            set.add(Arc::new(one), now);
+        for usable in directory.usable {
+            let certificate = HostCertificate::new(usable, Origin::File, factory)?;
+            set.add(Arc::new(certificate), now);
         }
-        for one in ordered {
-            set.add(one.clone(), now);
+        for certificate in ordered {
+            set.add(certificate.clone(), now);
         }
-        let files = old.all.iter().filter(|one| one.origin == Origin::File);
+        let files = old.all.iter().filter(|old| old.origin == Origin::File);
         set.keep_previous(files, &hosts, &broken_files, now, &mut problems);
         problems.extend(broken_files.into_iter().map(Error::from));
         for (host, host_name) in config.hosts.iter().zip(&hosts) {
@@ -75,12 +76,11 @@ impl CertificateSet {
                 set.external.insert(host_name.clone());
             }
             let components = config.components_of(&host.name).map(ascii);
-            let services = host.service_domains().map(|one| ascii(&one));
+            let services = host.service_domains().map(|domain| ascii(&domain));
             let services: Vec<String> = services.chain(components).collect();
             for name in acme::names_of(config, &host.name) {
-                let is_certified = set
-                    .find(host_name)
-                    .is_some_and(|one| one.origin != Origin::Local);
+                let current = set.find(host_name);
+                let is_certified = current.is_some_and(|current| current.origin != Origin::Local);
                 let issued = match set.find(&name) {
                     Some(_) => continue,
                     // Issue no local certificate for a service of a host with a real certificate. More remote servers accept the
@@ -112,8 +112,8 @@ impl CertificateSet {
     /// Reports the hosts' certificates that are in use although they are outside their validity period.
     fn expired(&self, hosts: &[String], now: SystemTime) -> Vec<Error> {
         let presented = hosts.iter().filter_map(|host| self.find(host));
-        let invalid = presented.filter(|one| !one.is_valid_at(now));
-        let invalid: BTreeSet<&PathBuf> = invalid.map(|one| &one.source).collect();
+        let invalid = presented.filter(|certificate| !certificate.is_valid_at(now));
+        let invalid: BTreeSet<&PathBuf> = invalid.map(|certificate| &certificate.source).collect();
         let invalid = invalid.into_iter();
         invalid
             .map(|path| Error::Expired { path: path.clone() })
@@ -138,26 +138,30 @@ impl CertificateSet {
         now: SystemTime,
         problems: &mut Vec<Error>,
     ) {
-        let presented = hosts.iter().map(|host| {
-            let presented = self.choice.find(host);
-            (host, presented.map(|(rank, _)| rank.is_valid))
+        // For each host, whether its certificate is valid; `None` if it has none.
+        let validity = hosts.iter().map(|host| {
+            let best = self.choice.find(host);
+            (host, best.map(|(rank, _)| rank.is_valid))
         });
-        let unserved: Vec<_> = presented
-            .filter(|(_, presented)| *presented != Some(true))
+        let unserved: Vec<_> = validity
+            .filter(|(_, is_valid)| *is_valid != Some(true))
             .collect();
-        for one in old {
-            let is_broken = broken_files.iter().any(|file| file.path == one.source);
-            let is_needed = unserved.iter().any(|(host, presented)| {
-                covers(&one.names, host) && (presented.is_none() || one.is_valid_at(now))
+        for certificate in old {
+            let is_broken = broken_files
+                .iter()
+                .any(|file| file.path == certificate.source);
+            let is_needed = unserved.iter().any(|(host, is_valid)| {
+                covers(&certificate.names, host)
+                    && (is_valid.is_none() || certificate.is_valid_at(now))
             });
             if !is_broken && !is_needed {
                 continue;
             }
             if !is_broken {
-                let path = one.source.clone();
+                let path = certificate.source.clone();
                 problems.push(Error::Vanished { path });
             }
-            self.add(one.clone(), now);
+            self.add(certificate.clone(), now);
         }
     }
 

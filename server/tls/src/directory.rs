@@ -90,12 +90,10 @@ impl Directory {
         }
         let (usable, used) = pool.usable(&config.certificate_directory(), now);
         let mut choice = Choice::default();
-        for (at, one) in usable.iter().enumerate() {
-            choice.offer(
-                &one.info.names,
-                one.info.rank(Origin::File, one.has_preferred_name, now),
-                &at,
-            );
+        for (at, usable) in usable.iter().enumerate() {
+            let info = &usable.info;
+            let rank = info.rank(Origin::File, usable.has_preferred_name, now);
+            choice.offer(&info.names, rank, &at);
         }
         let in_use = CertificatesInUse {
             hosts: config.hosts.iter().map(|host| ascii(&host.name)).collect(),
@@ -103,7 +101,7 @@ impl Directory {
             choice: &choice,
             now,
         };
-        let passed_over = pool.passed_over(&in_use, &used);
+        let passed_over = pool.ignored_files(&in_use, &used);
         Ok(Directory {
             usable,
             passed_over,
@@ -144,7 +142,7 @@ impl CertificatesInUse<'_> {
         let is_better = |host: &String| {
             self.choice
                 .find(host)
-                .is_none_or(|(shown, _)| *shown < rank)
+                .is_none_or(|(presented, _)| *presented < rank)
         };
         let mut hosts = self.hosts.iter();
         hosts.any(|host| covers(&info.names, host) && is_better(host))
@@ -176,7 +174,7 @@ pub(crate) fn read_bytes(
 #[derive(Default)]
 struct Pool {
     /// In the order of their paths.
-    files: Vec<Content>,
+    files: Vec<ScannedFile>,
     certificates: Vec<Certificate>,
     by_der: HashMap<CertificateDer<'static>, usize>,
     /// The private keys, indexed by their public keys.
@@ -189,7 +187,7 @@ struct Key {
 }
 
 /// The certificates and keys in one file.
-struct Content {
+struct ScannedFile {
     path: PathBuf,
     certificates: Vec<usize>,
     /// The public parts of its keys.
@@ -252,7 +250,7 @@ impl Pool {
     }
 
     fn add_unusable(&mut self, path: &Path, verdict: Verdict) {
-        self.files.push(Content {
+        self.files.push(ScannedFile {
             path: path.to_owned(),
             certificates: Vec::new(),
             keys: Vec::new(),
@@ -293,7 +291,7 @@ impl Pool {
         for &at in &certificates {
             self.certificates[at].files.push(self.files.len());
         }
-        self.files.push(Content {
+        self.files.push(ScannedFile {
             path: path.to_owned(),
             certificates,
             keys,
@@ -329,15 +327,17 @@ impl Pool {
         now: SystemTime,
     ) -> (Vec<UsableCertificate>, HashSet<usize>) {
         let mut by_subject: HashMap<&[u8], Vec<usize>> = HashMap::new();
-        for (at, one) in self.certificates.iter().enumerate() {
-            by_subject.entry(&one.subject).or_default().push(at);
+        for (at, certificate) in self.certificates.iter().enumerate() {
+            by_subject.entry(&certificate.subject).or_default().push(at);
         }
-        let mut found = Vec::new();
-        for (at, one) in self.certificates.iter().enumerate() {
-            let (Some(key), Ok(info)) = (self.keys.get(&one.public_key), &one.info) else {
+        let mut candidates = Vec::new();
+        for (at, certificate) in self.certificates.iter().enumerate() {
+            let (Some(key), Ok(info)) = (self.keys.get(&certificate.public_key), &certificate.info)
+            else {
                 continue;
             };
-            let source = one.files.iter().map(|&file| {
+            // Of the files that contain it, choose one with a preferred name, then the one with the most certificates.
+            let source = certificate.files.iter().map(|&file| {
                 let file = &self.files[file];
                 (
                     self.has_preferred_name(directory, file, at),
@@ -346,23 +346,26 @@ impl Pool {
                 )
             });
             let Some((has_preferred_name, _, file)) =
-                source.max_by_key(|(named, length, file)| (*named, *length, Reverse(&file.path)))
+                source.max_by_key(|(is_preferred, length, file)| {
+                    (*is_preferred, *length, Reverse(&file.path))
+                })
             else {
                 continue;
             };
             let rank = info.rank(Origin::File, has_preferred_name, now);
-            found.push((rank, at, file, key, info));
+            candidates.push((rank, at, file, key, info));
         }
-        found.sort_by(|a, b| (b.0.cmp(&a.0)).then_with(|| a.2.path.cmp(&b.2.path)));
+        // The best rank first, then by the path of the file.
+        candidates.sort_by(|a, b| (b.0.cmp(&a.0)).then_with(|| a.2.path.cmp(&b.2.path)));
         let (mut choice, mut used) = (Choice::default(), HashSet::new());
-        for (rank, at, _, _, info) in &found {
+        for (rank, at, _, _, info) in &candidates {
             choice.offer(&info.names, *rank, at);
         }
-        found.retain(|(_, at, _, _, info)| {
-            let shown = |name: &String| choice.find(name).is_some_and(|(_, shown)| shown == at);
-            info.names.iter().any(shown)
+        candidates.retain(|(_, at, _, _, info)| {
+            let is_best = |name: &String| choice.find(name).is_some_and(|(_, best)| best == at);
+            info.names.iter().any(is_best)
         });
-        let usable = found.into_iter().map(|(rank, at, file, key, info)| {
+        let usable = candidates.into_iter().map(|(rank, at, file, key, info)| {
             let chain = self.chain(at, file, &by_subject);
             used.extend(&chain);
             UsableCertificate {
@@ -382,9 +385,9 @@ impl Pool {
 
     /// Whether the file has one of the three preferred layouts: `<host>.pem` that includes the key, `<host>.crt` with
     /// `<host>.key`, or `<host>/fullchain.pem` with `<host>/privkey.pem`.
-    fn has_preferred_name(&self, directory: &Path, file: &Content, certificate: usize) -> bool {
+    fn has_preferred_name(&self, directory: &Path, file: &ScannedFile, certificate: usize) -> bool {
         let (path, is_top) = (&file.path, file.path.parent() == Some(directory));
-        let key_file = match path.extension().and_then(|ending| ending.to_str()) {
+        let key_file = match path.extension().and_then(|extension| extension.to_str()) {
             Some("pem") if is_top => path.clone(),
             Some("crt") if is_top => path.with_extension("key"),
             _ if !is_top && path.ends_with("fullchain.pem") => path.with_file_name("privkey.pem"),
@@ -401,7 +404,7 @@ impl Pool {
     fn chain(
         &self,
         leaf: usize,
-        file: &Content,
+        file: &ScannedFile,
         by_subject: &HashMap<&[u8], Vec<usize>>,
     ) -> Vec<usize> {
         let mut chain = vec![leaf];
@@ -436,29 +439,29 @@ impl Pool {
     }
 
     /// Lists the files that are not used, each with the reason. `used` contains the indices of the certificates that are presented.
-    fn passed_over(
+    fn ignored_files(
         &self,
         in_use: &CertificatesInUse<'_>,
         used: &HashSet<usize>,
     ) -> Vec<IgnoredFile> {
         let has_unserved_host = in_use.has_unserved_host();
-        let shown_keys: HashSet<&Vec<u8>> = used
+        let presented_keys: HashSet<&Vec<u8>> = used
             .iter()
             .map(|&at| &self.certificates[at].public_key)
             .collect();
-        let is_of_use = |file: &Content| {
+        let is_used = |file: &ScannedFile| {
             file.certificates.iter().any(|at| used.contains(at))
-                || file.keys.iter().any(|key| shown_keys.contains(key))
+                || file.keys.iter().any(|key| presented_keys.contains(key))
         };
-        let explain = |file: &Content| {
+        let explain = |file: &ScannedFile| {
             let (reason, is_fault) = match &file.verdict {
                 Verdict::Broken(reason) | Verdict::Unreadable(reason) => (reason.clone(), true),
                 Verdict::Unsupported(reason) => (reason.clone(), has_unserved_host),
                 Verdict::Ignored(reason) => (reason.clone(), false),
                 Verdict::Good => match self.lacks_key(file, in_use) {
                     Some(reason) => (reason, true),
-                    None if is_of_use(file) => return None,
-                    None => self.unused(file, in_use, has_unserved_host),
+                    None if is_used(file) => return None,
+                    None => self.why_unused(file, in_use, has_unserved_host),
                 },
             };
             Some(IgnoredFile {
@@ -473,19 +476,20 @@ impl Pool {
 
     /// The message for a file whose certificate would be presented if it had a key. It applies even if the file's intermediates
     /// are in use.
-    fn lacks_key(&self, file: &Content, in_use: &CertificatesInUse<'_>) -> Option<String> {
+    fn lacks_key(&self, file: &ScannedFile, in_use: &CertificatesInUse<'_>) -> Option<String> {
         let certificates = file.certificates.iter().map(|&at| &self.certificates[at]);
-        let mut keyless = certificates.filter(|one| !self.keys.contains_key(&one.public_key));
-        keyless.find_map(|one| {
-            let info = one.info.as_ref().ok()?;
+        let mut keyless =
+            certificates.filter(|certificate| !self.keys.contains_key(&certificate.public_key));
+        keyless.find_map(|certificate| {
+            let info = certificate.info.as_ref().ok()?;
             in_use.would_be_presented(info).then(|| without_key(info))
         })
     }
 
     /// Why a valid file is not used, and whether that is an error.
-    fn unused(
+    fn why_unused(
         &self,
-        file: &Content,
+        file: &ScannedFile,
         in_use: &CertificatesInUse<'_>,
         has_unserved_host: bool,
     ) -> (String, bool) {
@@ -494,9 +498,9 @@ impl Pool {
                 "no certificate matches its private key; add the certificate to the directory";
             return (message.to_owned(), has_unserved_host);
         };
-        let one = &self.certificates[at];
-        let has_key = self.keys.contains_key(&one.public_key);
-        match &one.info {
+        let certificate = &self.certificates[at];
+        let has_key = self.keys.contains_key(&certificate.public_key);
+        match &certificate.info {
             Ok(info) if has_key => {
                 let better = in_use.choice.find(&info.names[0]);
                 let better = better.map(|(_, at)| in_use.usable[*at].source.display().to_string());
@@ -528,9 +532,9 @@ fn verdict(path: &Path, contents: &pem::Contents) -> Verdict {
     if !contents.is_empty() {
         return Verdict::Good;
     }
-    let ending = path
+    let extension = path
         .extension()
-        .and_then(|ending| ending.to_str())
+        .and_then(|extension| extension.to_str())
         .unwrap_or_default();
     match &contents.other {
         Some(other) if other == "PKCS12" => {
@@ -542,23 +546,23 @@ fn verdict(path: &Path, contents: &pem::Contents) -> Verdict {
                 .to_owned(),
         ),
         Some(other) => Verdict::Ignored(format!("it contains no certificate or key, only {other}")),
-        None if EXTENSIONS.contains(&ending.to_lowercase().as_str()) => {
+        None if EXTENSIONS.contains(&extension.to_lowercase().as_str()) => {
             Verdict::Broken("it contains no certificate or key".to_owned())
         }
         None => Verdict::Ignored("it contains no certificate or key".to_owned()),
     }
 }
 
-/// Whether `child` was signed with the key of `by`.
-fn is_signed(child: &CertificateDer<'_>, by: &CertificateDer<'_>) -> bool {
-    let (Ok((_, child)), Ok((_, by))) = (
+/// Whether `child` was signed with the key of `issuer`.
+fn is_signed(child: &CertificateDer<'_>, issuer: &CertificateDer<'_>) -> bool {
+    let (Ok((_, child)), Ok((_, issuer))) = (
         X509Certificate::from_der(child),
-        X509Certificate::from_der(by),
+        X509Certificate::from_der(issuer),
     ) else {
         return false;
     };
     let (key, signature) = (
-        &by.public_key().subject_public_key.data,
+        &issuer.public_key().subject_public_key.data,
         &child.signature_value.data,
     );
     let signed: &[u8] = child.tbs_certificate.as_ref();

@@ -166,7 +166,7 @@ impl TlsContext {
         let authorities = ServerAuthorities::load(config)?;
         make_directory(config);
         let empty = CertificateSet::default();
-        let (set, mut problems) = CertificateSet::load(config, &factory, (&empty, &[]), now)?;
+        let (set, mut problems) = CertificateSet::load(config, &factory, &empty, &[], now)?;
         if set.is_empty()
             && let Some(problem) = problems.pop()
         {
@@ -196,7 +196,7 @@ impl TlsContext {
         let ordered = self.ordered.read().clone().into_iter();
         let ordered = ordered.filter(|(host, _)| config.host(host).is_some());
         let ordered: Vec<_> = ordered.flat_map(|(_, all)| all).collect();
-        let (set, problems) = CertificateSet::load(config, &self.factory, (&old, &ordered), now)?;
+        let (set, problems) = CertificateSet::load(config, &self.factory, &old, &ordered, now)?;
         log_ignored(&old, &set);
         *self.current.write() = Arc::new(set);
         *self.server_authorities.write() = Arc::new(authorities);
@@ -215,8 +215,8 @@ impl TlsContext {
         now: SystemTime,
     ) -> Result<Vec<Error>, Error> {
         let path = PathBuf::from(format!("the public certificate of {host}"));
-        let usable = |one: &Issued| {
-            let pem = format!("{}\n{}", one.chain, one.key);
+        let usable = |issued: &Issued| {
+            let pem = format!("{}\n{}", issued.chain, issued.key);
             let found = directory::read_bytes(&path, pem.as_bytes(), now);
             let found = found.map_err(|reason| Error::BadFile {
                 path: path.clone(),

@@ -46,7 +46,10 @@ impl<T> ServerTls<T> {
         stream.get_mut().0.forbid_renegotiation();
         let connection: &CommonState = stream.get_ref().1;
         let chain = connection.peer_certificates().unwrap_or_default();
-        let chain = chain.iter().map(|one| one.clone().into_owned()).collect();
+        let chain = chain
+            .iter()
+            .map(|certificate| certificate.clone().into_owned())
+            .collect();
         let unknown = ProtocolVersion::Unknown(0);
         ServerTls {
             shown: PeerChain(chain),
@@ -213,7 +216,10 @@ impl PeerChain {
 
     /// The certificates in DER, for sending to another member.
     pub fn chain(&self) -> Vec<Vec<u8>> {
-        self.0.iter().map(|one| one.to_vec()).collect()
+        self.0
+            .iter()
+            .map(|certificate| certificate.to_vec())
+            .collect()
     }
 
     /// Validates the certificate for this domain. It is checked as a server certificate in both directions, because CAs issue
@@ -281,7 +287,7 @@ impl PeerChain {
         let constrained: Vec<_> = constrained.collect();
         self.0
             .iter()
-            .any(|one| match X509Certificate::from_der(one) {
+            .any(|certificate| match X509Certificate::from_der(certificate) {
                 Ok((_, x509)) => {
                     let issuer = x509.issuer().as_raw();
                     // Compare only the end, because a trust anchor's subject is stored without its DER tag and length.

@@ -49,9 +49,9 @@ impl Drop for Directory {
 fn write_pem(file: &Path, names: &[&str]) -> String {
     fs::create_dir_all(file.parent().expect("a parent")).expect("directory");
     let names: Vec<String> = names.iter().map(|&name| name.to_owned()).collect();
-    let made = rcgen::generate_simple_self_signed(names).expect("a certificate");
-    let pem = made.cert.pem();
-    fs::write(file, format!("{pem}{}", made.signing_key.serialize_pem())).expect("written");
+    let signed = rcgen::generate_simple_self_signed(names).expect("a certificate");
+    let pem = signed.cert.pem();
+    fs::write(file, format!("{pem}{}", signed.signing_key.serialize_pem())).expect("written");
     pem
 }
 
@@ -113,8 +113,8 @@ fn every_layout_of_the_directory_is_read() {
     )
     .expect("key");
     let config = directory.config(&["one.example", "two.example", "bücher.example"]);
-    let (context, findings) = TlsContext::load(&config, clock::now()).expect("loads");
-    assert!(findings.is_empty(), "{findings:?}");
+    let (context, problems) = TlsContext::load(&config, clock::now()).expect("loads");
+    assert!(problems.is_empty(), "{problems:?}");
     assert!(
         !directory.0.join("ca.pem").exists(),
         "no local authority was needed"
@@ -167,12 +167,12 @@ fn a_broken_file_keeps_the_old_certificate() {
     for broken in [&b"not a certificate"[..], &good[..good.len() / 2]] {
         fs::write(&file, broken).expect("written");
         assert!(context.is_stale(&config));
-        let findings = context
+        let problems = context
             .reload(&config, clock::now())
             .expect("directory is there");
         assert!(
-            matches!(findings[..], [Error::BadFile { .. }]),
-            "{findings:?}"
+            matches!(problems[..], [Error::BadFile { .. }]),
+            "{problems:?}"
         );
         assert_eq!(presented(), first);
     }
@@ -187,10 +187,10 @@ fn a_broken_file_keeps_the_old_certificate() {
 
     let last = presented();
     fs::remove_file(&file).expect("removed");
-    let findings = context.reload(&config, clock::now()).expect("reads");
+    let problems = context.reload(&config, clock::now()).expect("reads");
     assert!(
-        matches!(findings[..], [Error::Vanished { .. }]),
-        "{findings:?}"
+        matches!(problems[..], [Error::Vanished { .. }]),
+        "{problems:?}"
     );
     assert_eq!(presented(), last, "clients see no other authority's");
     let mut strict = config.clone();
@@ -209,8 +209,8 @@ fn issued(days: (i64, i64)) -> (String, String) {
     let mut params = CertificateParams::new(vec!["one.example".to_owned()]).expect("params");
     let at = |days| time::OffsetDateTime::from(clock::now()) + time::Duration::days(days);
     (params.not_before, params.not_after) = (at(days.0), at(days.1));
-    let made = params.self_signed(&key).expect("signed");
-    (made.pem(), key.serialize_pem())
+    let signed = params.self_signed(&key).expect("signed");
+    (signed.pem(), key.serialize_pem())
 }
 
 #[test]
@@ -231,8 +231,8 @@ fn a_half_written_renewal_keeps_the_current_certificate() {
         };
         write(&issued((-60, 30)), &["crt", "key"]);
         let config = directory.config(&["one.example"]);
-        let (context, findings) = TlsContext::load(&config, clock::now()).expect("loads");
-        assert!(findings.is_empty(), "{findings:?}");
+        let (context, problems) = TlsContext::load(&config, clock::now()).expect("loads");
+        assert!(problems.is_empty(), "{problems:?}");
         let presented = || {
             let set = context.current();
             set.for_domain("one.example").expect("there").not_before
@@ -243,17 +243,17 @@ fn a_half_written_renewal_keeps_the_current_certificate() {
         write(&new, &[first_written]);
         // A second reload before the other file is written changes nothing either.
         for _ in 0..2 {
-            let findings = context.reload(&config, clock::now()).expect("reads");
+            let problems = context.reload(&config, clock::now()).expect("reads");
             assert_eq!(presented(), before, "{leftover_ends}, {first_written}");
             let is_named = |found: &Error| {
                 matches!(found, Error::BadFile { path, reason }
                     if path.ends_with("one.example.crt") && reason.contains("no private key matches"))
             };
-            assert!(findings.iter().any(is_named), "{findings:?}");
+            assert!(problems.iter().any(is_named), "{problems:?}");
         }
         write(&new, &["crt", "key"]);
-        let findings = context.reload(&config, clock::now()).expect("reads");
-        assert!(findings.is_empty(), "{findings:?}");
+        let problems = context.reload(&config, clock::now()).expect("reads");
+        assert!(problems.is_empty(), "{problems:?}");
         assert!(presented() > before);
     }
 }
@@ -263,8 +263,8 @@ fn the_directory_is_there_after_the_first_start() {
     let directory = Directory::new();
     let config = directory.config(&["localhost"]);
     TlsContext::load(&config, clock::now()).expect("loads");
-    let made = fs::metadata(directory.0.join("certificates")).expect("made");
-    assert_eq!(made.permissions().mode() & 0o777, 0o700);
+    let metadata = fs::metadata(directory.0.join("certificates")).expect("made");
+    assert_eq!(metadata.permissions().mode() & 0o777, 0o700);
 }
 
 /// A fallback to the local CA would hide that the host's own certificate is unreadable.
@@ -287,11 +287,11 @@ fn an_unreadable_certificate_is_not_replaced_by_a_local_one() {
 
     fs::remove_file(mount_point.join("one.example.pem")).expect("removed");
     let pem = write_pem(&mount_point.join("one.example.pem"), &["one.example"]);
-    let (tls, findings) = TlsContext::load(&config, clock::now()).expect("loads");
-    assert!(findings.is_empty(), "{findings:?}");
+    let (tls, problems) = TlsContext::load(&config, clock::now()).expect("loads");
+    assert!(problems.is_empty(), "{problems:?}");
     fs::rename(&mount_point, directory.0.join("away")).expect("unmounted");
-    let findings = tls.reload(&config, clock::now()).expect("goes on");
-    assert!(!findings.is_empty());
+    let problems = tls.reload(&config, clock::now()).expect("goes on");
+    assert!(!problems.is_empty());
     let presented = tls.current();
     let presented = presented
         .for_domain("one.example")
@@ -308,10 +308,10 @@ fn an_expired_certificate_is_reported() {
     );
     let long_ago = SystemTime::UNIX_EPOCH;
     let config = directory.config(&["one.example"]);
-    let (_, findings) = TlsContext::load(&config, long_ago).expect("loads");
+    let (_, problems) = TlsContext::load(&config, long_ago).expect("loads");
     assert!(
-        matches!(findings[..], [Error::Expired { .. }]),
-        "{findings:?}"
+        matches!(problems[..], [Error::Expired { .. }]),
+        "{problems:?}"
     );
 }
 

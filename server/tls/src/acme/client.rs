@@ -116,7 +116,7 @@ impl Http {
         let problem = serde_json::from_slice::<Problem>(answer.body());
         let why = problem.map_or_else(
             |_| String::new(),
-            |one| format!(": {}", describe_problem(&one)),
+            |problem| format!(": {}", describe_problem(&problem)),
         );
         Err(format!("{ca_host} responded with {status}{why}"))
     }
@@ -135,9 +135,9 @@ impl Http {
                 ..Refusal::other(error)
             };
         };
-        let names = problem.subproblems.iter().filter_map(|one| {
-            let name = one.identifier.as_ref()?.authorized(false).to_string();
-            Some((name, one.detail.clone().unwrap_or_default()))
+        let names = problem.subproblems.iter().filter_map(|sub| {
+            let name = sub.identifier.as_ref()?.authorized(false).to_string();
+            Some((name, sub.detail.clone().unwrap_or_default()))
         });
         Refusal {
             names: names.collect(),

@@ -22,14 +22,15 @@ use super::records::{self, Vault};
 use super::renewal_time::Window;
 use super::{dns, host_key, names_of, protocol};
 
-/// The initial and the maximum interval for polling an order.
-const POLL_INTERVALS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
+const FIRST_POLL_INTERVAL: Duration = Duration::from_secs(1);
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(30);
 /// The retry delay after a failed read or write of a record.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// The maximum sleep, because the wall clock can be changed meanwhile.
 const MAX_SLEEP: Duration = Duration::from_secs(60 * 60);
 /// The minimum and maximum interval between requests for renewal information (RFC 9773 §4.3).
-const RENEWAL_INFO_SECONDS: (u64, u64) = (60, 86_400);
+const RENEWAL_INFO_MIN_SECONDS: u64 = 60;
+const RENEWAL_INFO_MAX_SECONDS: u64 = 86_400;
 /// The interval if the CA provides no renewal information.
 const RENEWAL_INFO_DEFAULT_SECONDS: u64 = 6 * 60 * 60;
 
@@ -113,7 +114,7 @@ impl HostOrderer {
             config,
             session: None,
             ready_tokens: HashSet::new(),
-            poll_interval: POLL_INTERVALS.0,
+            poll_interval: FIRST_POLL_INTERVAL,
         }
     }
 
@@ -170,7 +171,7 @@ impl HostOrderer {
             Ok(wait) => Ok(wait),
             Err(StepError::Records(error)) => Err(error),
             Err(StepError::Refused(refusal)) => {
-                self.refused(refusal, &mut stored).await?;
+                self.record_refusal(refusal, &mut stored).await?;
                 Ok(Duration::ZERO)
             }
         }
@@ -234,14 +235,14 @@ impl HostOrderer {
         let leaf = newest.filter(|_| order.replaces).and_then(protocol::leaf);
         let replaced = leaf.as_ref();
         let replaced = replaced.and_then(|leaf| CertificateIdentifier::try_from(leaf).ok());
-        let mut wanted = NewOrder::new(&names);
+        let mut new_order = NewOrder::new(&names);
         if let Some(replaced) = &replaced {
-            wanted = wanted.replaces(replaced.clone());
+            new_order = new_order.replaces(replaced.clone());
         }
         if let Some(profile) = &acme.profile {
-            wanted = wanted.profile(profile);
+            new_order = new_order.profile(profile);
         }
-        match session.account.new_order(&wanted).await {
+        match session.account.new_order(&new_order).await {
             Ok(created) => {
                 fault::reached(Point::OrderMade);
                 order.url = Some(created.url().to_owned());
@@ -288,12 +289,12 @@ impl HostOrderer {
         let ca_state = ca_state.map_err(|error| http.refusal(error))?;
         let next = order.next(&ca_state, now);
         if next != OrderAction::Wait {
-            self.poll_interval = POLL_INTERVALS.0;
+            self.poll_interval = FIRST_POLL_INTERVAL;
         }
         match next {
             OrderAction::Wait => {
                 let wait = http.take_retry_after().unwrap_or(self.poll_interval);
-                self.poll_interval = (self.poll_interval * 2).min(POLL_INTERVALS.1);
+                self.poll_interval = (self.poll_interval * 2).min(MAX_POLL_INTERVAL);
                 return Ok(wait);
             }
             OrderAction::Answer(answers) => {
@@ -395,7 +396,7 @@ impl HostOrderer {
     }
 
     /// Records a backoff after a failure: for individual names, an unreachable CA, or a rate limit.
-    async fn refused(
+    async fn record_refusal(
         &mut self,
         refusal: Refusal,
         stored: &mut HostRecord,
@@ -449,12 +450,12 @@ impl HostOrderer {
             .as_ref()
             .is_none_or(|session| session.config != *acme)
         {
-            self.session = Some(self.open(acme).await?);
+            self.session = Some(self.open_session(acme).await?);
         }
         Ok(self.session.as_ref().expect("it was just opened"))
     }
 
-    async fn open(&self, acme: &Acme) -> Result<Session, StepError> {
+    async fn open_session(&self, acme: &Acme) -> Result<Session, StepError> {
         let http = Http::new(acme.trusted_authorities.as_deref())?;
         let key = super::account_key(acme);
         let (mut identity, mut version) = self.vault.read::<Identity>(&key).await?;
@@ -517,8 +518,8 @@ impl HostOrderer {
             let at = |time: time::OffsetDateTime| time.unix_timestamp().max(0).unsigned_abs();
             let window = info.suggested_window;
             let (start, end) = (at(window.start), at(window.end));
-            let moment = Window { start, end }.moment(Some(newest.renewed_at), random());
-            if moment <= now {
+            let renew_at = Window { start, end }.moment(Some(newest.renewed_at), random());
+            if renew_at <= now {
                 let why = info.explanation_url.unwrap_or_default();
                 tracing::info!(
                     host = self.name,
@@ -526,10 +527,10 @@ impl HostOrderer {
                     "the CA asks for the certificate to be renewed now"
                 );
             }
-            newest.renewed_at = moment;
+            newest.renewed_at = renew_at;
             seconds = interval
                 .as_secs()
-                .clamp(RENEWAL_INFO_SECONDS.0, RENEWAL_INFO_SECONDS.1);
+                .clamp(RENEWAL_INFO_MIN_SECONDS, RENEWAL_INFO_MAX_SECONDS);
         }
         newest.asked_at = Pause {
             began: now,

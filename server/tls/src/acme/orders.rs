@@ -215,18 +215,18 @@ impl Record {
     pub fn clamp_future_times(&mut self, now: u64) -> bool {
         let failures = self.unproven.values_mut().chain(&mut self.refused);
         let pauses = failures.map(|failure| &mut failure.pause.began);
-        let asked = self
+        let queries = self
             .certificates
             .iter_mut()
-            .map(|one| &mut one.asked_at.began);
+            .map(|issued| &mut issued.asked_at.began);
         let order = self.order.iter_mut().map(|order| &mut order.began);
-        let moments = pauses.chain(asked).chain(order).chain(&mut self.ordered);
-        let mut is_wrong = false;
-        for moment in moments.filter(|moment| **moment > now) {
-            *moment = now;
-            is_wrong = true;
+        let times = pauses.chain(queries).chain(order).chain(&mut self.ordered);
+        let mut has_changed = false;
+        for time in times.filter(|time| **time > now) {
+            *time = now;
+            has_changed = true;
         }
-        is_wrong
+        has_changed
     }
 
     /// Starts over if the configuration names another CA or profile. The old certificates are presented until new ones arrive.
@@ -249,7 +249,11 @@ impl Record {
 
     /// The next step for a host whose certificate must cover the `wanted` names.
     pub fn next(&self, wanted: &[String], now: u64) -> Step {
-        if let Some(refused) = self.refused.as_ref().filter(|one| !one.pause.is_over(now)) {
+        if let Some(refused) = self
+            .refused
+            .as_ref()
+            .filter(|last| !last.pause.is_over(now))
+        {
             return Step::Sleep(refused.pause.end());
         }
         match &self.order {
@@ -272,16 +276,16 @@ impl Record {
             .collect();
         let newest = self.certificates.first();
         let lacks = |name: &String| newest.is_none_or(|newest| !newest.names.contains(name));
-        let is_due = newest.is_none_or(|newest| newest.renewed_at <= now);
-        if !names.is_empty() && (is_due || self.is_wanted || names.iter().any(lacks)) {
+        let is_renewal_due = newest.is_none_or(|newest| newest.renewed_at <= now);
+        if !names.is_empty() && (is_renewal_due || self.is_wanted || names.iter().any(lacks)) {
             return self.unless_daily_limit(now, Step::Begin(names));
         }
         if newest.is_some_and(|newest| newest.asked_at.is_over(now)) {
             return Step::FetchRenewalInfo;
         }
-        let missing = wanted.iter().filter(|name| is_due || lacks(name));
+        let missing = wanted.iter().filter(|name| is_renewal_due || lacks(name));
         let retries = missing.filter_map(|name| Some(self.unproven.get(name)?.pause.end()));
-        let renewal = newest.filter(|_| !is_due);
+        let renewal = newest.filter(|_| !is_renewal_due);
         let renewal = renewal.map(|newest| newest.renewed_at.min(newest.asked_at.end()));
         Step::Sleep(retries.chain(renewal).min().unwrap_or(now + DAY))
     }
@@ -293,18 +297,18 @@ impl Record {
 
     /// When the next order may be made, if the day's orders are used up.
     pub fn limited_until(&self, now: u64) -> Option<u64> {
-        let recent = self.recent(now);
-        Some(recent[recent.len().checked_sub(ORDERS_A_DAY)?] + DAY)
+        let recent_orders = self.recent_orders(now);
+        Some(recent_orders[recent_orders.len().checked_sub(ORDERS_A_DAY)?] + DAY)
     }
 
-    fn recent(&self, now: u64) -> Vec<u64> {
+    fn recent_orders(&self, now: u64) -> Vec<u64> {
         let all = self.ordered.iter().copied();
         all.filter(|at| at.saturating_add(DAY) > now).collect()
     }
 
     /// Counts an order. Call it before the order is submitted.
     pub fn count(&mut self, now: u64) {
-        self.ordered = self.recent(now);
+        self.ordered = self.recent_orders(now);
         self.ordered.push(now);
     }
 
@@ -383,7 +387,7 @@ impl Order {
                 _ => None,
             });
         let problem = || ca_state.problem.clone();
-        let is_over = self.began.saturating_add(ORDER_TIMEOUT) <= now;
+        let has_timed_out = self.began.saturating_add(ORDER_TIMEOUT) <= now;
         match ca_state.status {
             OrderStatus::Valid => OrderAction::Fetch,
             OrderStatus::Ready => OrderAction::Finalise,
@@ -391,7 +395,7 @@ impl Order {
                 failed.collect(),
                 problem().unwrap_or_else(|| "the CA marked the order as invalid".to_owned()),
             ),
-            _ if is_over => {
+            _ if has_timed_out => {
                 let what = "the CA has not completed the order after several hours";
                 OrderAction::GiveUp(failed.collect(), what.to_owned())
             }

@@ -111,7 +111,7 @@ impl Vault {
 pub struct Rows {
     storage: Arc<dyn Storage>,
     /// A cache of the records and their versions.
-    known: Mutex<HashMap<String, Option<Versioned>>>,
+    cache: Mutex<HashMap<String, Option<Versioned>>>,
     changes: watch::Sender<()>,
 }
 
@@ -119,25 +119,25 @@ impl Rows {
     pub fn new(storage: Arc<dyn Storage>) -> Self {
         Rows {
             storage,
-            known: Mutex::default(),
+            cache: Mutex::default(),
             changes: watch::Sender::new(()),
         }
     }
 
-    async fn known<'a>(
+    async fn cached<'a>(
         &self,
-        known: &'a mut HashMap<String, Option<Versioned>>,
+        cache: &'a mut HashMap<String, Option<Versioned>>,
         key: &str,
     ) -> Result<&'a mut Option<Versioned>, Error> {
-        if !known.contains_key(key) {
+        if !cache.contains_key(key) {
             let stored = self
                 .storage
                 .meta_get(&row(key))
                 .await
                 .map_err(unavailable)?;
-            known.insert(key.to_owned(), stored.map(|value| (value, 1)));
+            cache.insert(key.to_owned(), stored.map(|value| (value, 1)));
         }
-        Ok(known.entry(key.to_owned()).or_default())
+        Ok(cache.entry(key.to_owned()).or_default())
     }
 }
 
@@ -152,13 +152,13 @@ fn unavailable(error: impl ToString) -> Error {
 #[async_trait]
 impl Records for Rows {
     async fn get(&self, key: &str) -> Result<Option<Versioned>, Error> {
-        let mut known = self.known.lock().await;
-        Ok(self.known(&mut known, key).await?.clone())
+        let mut cache = self.cache.lock().await;
+        Ok(self.cached(&mut cache, key).await?.clone())
     }
 
     async fn put(&self, key: &str, value: Vec<u8>, version: u64) -> Result<u64, Error> {
-        let mut known = self.known.lock().await;
-        let entry = self.known(&mut known, key).await?;
+        let mut cache = self.cache.lock().await;
+        let entry = self.cached(&mut cache, key).await?;
         if entry.as_ref().map_or(0, |(_, version)| *version) != version {
             return Err(Error::Changed);
         }

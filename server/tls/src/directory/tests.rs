@@ -43,7 +43,7 @@ impl TempDirectory {
     }
 
     /// The ignored files, each with the reason and whether it is an error.
-    fn passed_over(&self) -> BTreeMap<String, (String, bool)> {
+    fn ignored_files(&self) -> BTreeMap<String, (String, bool)> {
         let name = |path: &Path| {
             path.strip_prefix(&self.0)
                 .expect("in it")
@@ -171,15 +171,15 @@ fn ordinary_forms_give_the_whole_chain() {
         for (name, letters) in *files {
             dir.write(&[(*name, letters.chars().fold(String::new(), write))]);
         }
-        let found = dir.read();
-        let faults: Vec<_> = found
+        let directory = dir.read();
+        let faults: Vec<_> = directory
             .passed_over
             .iter()
             .filter(|file| file.is_fault)
             .collect();
         assert!(faults.is_empty(), "{form}: {faults:?}");
-        assert_eq!(found.usable.len(), 1, "{form}");
-        let chain: Vec<_> = found.usable[0]
+        assert_eq!(directory.usable.len(), 1, "{form}");
+        let chain: Vec<_> = directory.usable[0]
             .chain
             .iter()
             .map(|one| one.to_vec())
@@ -210,11 +210,11 @@ fn the_newest_valid_certificate_is_presented() {
         ("fullchain.pem", new),
         ("privkey.pem", new_key),
     ]);
-    let shown = |dir: &TempDirectory| dir.read().shown(HOST).expect("one").source.clone();
-    assert_eq!(shown(&dir), dir.0.join("fullchain.pem"));
+    let presented_file = |dir: &TempDirectory| dir.read().shown(HOST).expect("one").source.clone();
+    assert_eq!(presented_file(&dir), dir.0.join("fullchain.pem"));
     let (future, key) = authority.leaf_of(HOST, now + DAY, now + DAY * 90);
     dir.write(&[("future.pem", future + &key)]);
-    assert_eq!(shown(&dir), dir.0.join("fullchain.pem"));
+    assert_eq!(presented_file(&dir), dir.0.join("fullchain.pem"));
 }
 
 #[test]
@@ -227,16 +227,16 @@ fn a_valid_wildcard_comes_before_an_expired_name() {
         ("chat.example.pem", old + &old_key),
         ("wildcard.pem", wildcard + &key),
     ]);
-    let shown = |dir: &TempDirectory| dir.read().shown(HOST).expect("one").source.clone();
-    assert_eq!(shown(&dir), dir.0.join("wildcard.pem"));
-    let (reason, is_fault) = &dir.passed_over()["chat.example.pem"];
+    let presented_file = |dir: &TempDirectory| dir.read().shown(HOST).expect("one").source.clone();
+    assert_eq!(presented_file(&dir), dir.0.join("wildcard.pem"));
+    let (reason, is_fault) = &dir.ignored_files()["chat.example.pem"];
     assert!(
         reason.contains("wildcard.pem is used") && !is_fault,
         "{reason}"
     );
     let (named, key) = authority.leaf(HOST, 10);
     dir.write(&[("chat.example.pem", named + &key)]);
-    assert_eq!(shown(&dir), dir.0.join("chat.example.pem"));
+    assert_eq!(presented_file(&dir), dir.0.join("chat.example.pem"));
 }
 
 #[test]
@@ -250,7 +250,7 @@ fn a_new_certificate_without_its_key_is_a_fault() {
         ("old.pem", old + &authority.pem + &old_key),
         ("new.crt", new + &authority.pem),
     ]);
-    let ignored = dir.passed_over();
+    let ignored = dir.ignored_files();
     let (reason, is_fault) = &ignored["new.crt"];
     assert!(
         reason.contains("no private key matches") && *is_fault,
@@ -270,7 +270,7 @@ fn preferred_file_names_win_among_equally_new_certificates() {
     ]);
     let source = || dir.read().usable[0].source.clone();
     assert_eq!(source(), dir.0.join("chat.example.pem"));
-    let ignored = dir.passed_over();
+    let ignored = dir.ignored_files();
     assert_eq!(ignored.len(), 2, "{ignored:?}");
     let (reason, is_fault) = &ignored["old.pem"];
     assert!(
@@ -343,7 +343,7 @@ fn ignored_files_are_reported_with_their_reasons() {
     fs::write(dir.0.join("a.pfx"), [0x30, 0x82, 1, 0, 2, 1, 3, 0x30, 0x80]).expect("written");
     fs::write(dir.0.join("wide.crt"), utf16).expect("written");
     std::os::unix::fs::symlink("../../archive/cert1.pem", dir.0.join("cert.pem")).expect("linked");
-    let ignored = dir.passed_over();
+    let ignored = dir.ignored_files();
     for &(file, cause, is_fault) in CAUSES {
         let (reason, fault) = ignored
             .get(file)
@@ -355,7 +355,7 @@ fn ignored_files_are_reported_with_their_reasons() {
     }
     assert_eq!(ignored.len(), 11, "{ignored:?}");
     dir.write(&[("a.key", key)]);
-    let (_, is_fault) = &dir.passed_over()["encrypted.key"];
+    let (_, is_fault) = &dir.ignored_files()["encrypted.key"];
     assert!(!is_fault, "nobody lacks it");
 }
 
@@ -365,7 +365,7 @@ fn an_unreadable_directory_is_not_treated_as_empty() {
     let mut config = Config::default();
     let mut read = |place: PathBuf| {
         config.tls.certificate_directory = Some(place);
-        Directory::read(&config, clock::now()).map(|found| found.passed_over)
+        Directory::read(&config, clock::now()).map(|directory| directory.passed_over)
     };
     dir.write(&[("file", String::new())]);
     assert!(read(dir.0.join("file")).is_err());

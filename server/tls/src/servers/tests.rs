@@ -54,8 +54,8 @@ impl Authority {
 
     fn issue(&self, params: &CertificateParams) -> PeerChain {
         let key = KeyPair::generate().expect("key");
-        let made = params.signed_by(&key, &self.issuer).expect("signed");
-        PeerChain(vec![made.der().clone()])
+        let certificate = params.signed_by(&key, &self.issuer).expect("signed");
+        PeerChain(vec![certificate.der().clone()])
     }
 
     fn validate(&self, chain: &PeerChain, domain: &str) -> Result<(), CertificateRejection> {
@@ -303,11 +303,11 @@ async fn each_shows_its_certificate() {
     let (theirs, trust_theirs) = server(&["first.example", "theirs.example"]);
     let (ours, trust_ours) = server(&["first.example", "ours.example"]);
     for direct in [false, true] {
-        let (one, other) = duplex(16 * 1024);
+        let (their_socket, our_socket) = duplex(16 * 1024);
         let min = TlsVersion::V1_2;
         let (accepted, connected) = tokio::join!(
-            theirs.accept_server(one, None, direct),
-            ours.connect_server(other, "ours.example", "theirs.example", direct, min),
+            theirs.accept_server(their_socket, None, direct),
+            ours.connect_server(our_socket, "ours.example", "theirs.example", direct, min),
         );
         let (mut accepted, mut connected) =
             (accepted.expect("accepts"), connected.expect("connects"));
@@ -349,23 +349,23 @@ async fn an_odd_certificate_needs_its_key_too() {
 
 async fn needs_its_key(params: &CertificateParams, is_expected: fn(&CertificateRejection) -> bool) {
     let (context, trusted) = server(&["localhost"]);
-    let (made, other) = (
+    let (own_key, other_key) = (
         KeyPair::generate().expect("key"),
         KeyPair::generate().expect("key"),
     );
-    let certificate = params.self_signed(&made).expect("signed");
+    let certificate = params.self_signed(&own_key).expect("signed");
     let provider = Arc::new(aws_lc_rs::default_provider());
-    for (key, has_key) in [(&made, true), (&other, false)] {
+    for (key, has_key) in [(&own_key, true), (&other_key, false)] {
         let key = rustls::pki_types::PrivatePkcs8KeyDer::from(key.serialize_der()).into();
         let key = aws_lc_rs::sign::any_supported_type(&key).expect("a key");
         let key = Arc::new(CertifiedKey::new(vec![certificate.der().clone()], key));
         for version in [&TLS12, &TLS13] {
             let configs = ServerConfigs::new(&provider, &[version], &key).expect("configurations");
-            let (one, theirs) = duplex(16 * 1024);
+            let (ours, theirs) = duplex(16 * 1024);
             let connector = TlsConnector::from(configs.connecting.clone());
             let name = ServerName::try_from("localhost").expect("a name");
             let (accepted, _theirs) = tokio::join!(
-                context.accept_server(one, Some("localhost"), false),
+                context.accept_server(ours, Some("localhost"), false),
                 connector.connect(name, theirs),
             );
             assert_eq!(accepted.is_ok(), has_key, "{version:?}: {accepted:?}");
@@ -373,11 +373,11 @@ async fn needs_its_key(params: &CertificateParams, is_expected: fn(&CertificateR
                 let result = accepted.shown.proves("example.org", &trusted, clock::now());
                 assert!(result.as_ref().is_err_and(is_expected), "{result:?}");
             }
-            let (one, theirs) = duplex(16 * 1024);
+            let (ours, theirs) = duplex(16 * 1024);
             let acceptor = TlsAcceptor::from(configs.starttls.clone());
             let min = TlsVersion::V1_2;
             let (connected, _theirs) = tokio::join!(
-                context.connect_server(one, "localhost", "example.org", false, min),
+                context.connect_server(ours, "localhost", "example.org", false, min),
                 acceptor.accept(theirs),
             );
             assert_eq!(connected.is_ok(), has_key, "{version:?}: {connected:?}");

@@ -47,7 +47,7 @@ fn answer(name: &str) -> Answer {
 #[test]
 fn an_order_goes_through_all_states() {
     let mut stored = order(wanted(&["a.example", "b.example"]), START);
-    let validation = |a: Validation, b: Validation| {
+    let pending = |a: Validation, b: Validation| {
         let names = vec![("a.example".to_owned(), a), ("b.example".to_owned(), b)];
         OrderState {
             status: OrderStatus::Pending,
@@ -62,7 +62,7 @@ fn an_order_goes_through_all_states() {
     let (a, b) = ("a.example", "b.example");
     let both = vec![answer(a), answer(b)];
     let next = |stored: &Order, ca_state: OrderState| stored.next(&ca_state, START + HOUR);
-    let ca_state = validation(open(a, false), open(b, false));
+    let ca_state = pending(open(a, false), open(b, false));
     assert_eq!(
         next(&stored, ca_state.clone()),
         OrderAction::Answer(both.clone())
@@ -70,26 +70,26 @@ fn an_order_goes_through_all_states() {
     stored.answers = both;
     assert_eq!(next(&stored, ca_state), OrderAction::ReportReady);
     assert_eq!(
-        next(&stored, validation(open(a, true), open(b, false))),
+        next(&stored, pending(open(a, true), open(b, false))),
         OrderAction::ReportReady
     );
     assert_eq!(
-        next(&stored, validation(open(a, true), Validation::Valid)),
+        next(&stored, pending(open(a, true), Validation::Valid)),
         OrderAction::Wait
     );
     assert_eq!(
-        next(&stored, validation(Validation::Valid, Validation::Valid)),
+        next(&stored, pending(Validation::Valid, Validation::Valid)),
         OrderAction::Wait
     );
     // After one name fails, the order waits for the others, so that it yields a result for every name.
-    let no = || Validation::Invalid("it leads elsewhere".to_owned());
+    let invalid = || Validation::Invalid("it leads elsewhere".to_owned());
     assert_eq!(
-        next(&stored, validation(open(a, true), no())),
+        next(&stored, pending(open(a, true), invalid())),
         OrderAction::Wait
     );
     let failed = vec![(b.to_owned(), "it leads elsewhere".to_owned())];
     let end = OrderAction::GiveUp(failed, String::new());
-    assert_eq!(next(&stored, validation(Validation::Valid, no())), end);
+    assert_eq!(next(&stored, pending(Validation::Valid, invalid())), end);
 
     let of = |status| OrderState {
         status,
@@ -221,7 +221,7 @@ impl Rng {
 
 /// A simulated CA.
 #[derive(Default)]
-struct Authority {
+struct FakeCa {
     /// The real times of all orders.
     orders: Vec<u64>,
     /// The real times of failed validations, by name.
@@ -229,14 +229,14 @@ struct Authority {
     order: Option<(OrderStatus, BTreeMap<String, Validation>)>,
 }
 
-impl Authority {
-    fn assert_within_limits(&self, jumps: &[u64]) {
+impl FakeCa {
+    fn assert_within_limits(&self, clock_jumps: &[u64]) {
         let within = |all: &[u64], span: u64| {
             let last = all.last().copied().unwrap_or_default();
             all.iter().filter(|at| *at + span > last).count()
         };
         // Each jump of the clock can reset the server's counts once.
-        let allowance = 1 + within(jumps, DAY);
+        let allowance = 1 + within(clock_jumps, DAY);
         assert!(within(&self.orders, DAY) <= ORDERS_A_DAY * allowance);
         for all in self.failures.values() {
             assert!(within(all, HOUR) < 5 * allowance, "{all:?}");
@@ -285,9 +285,9 @@ impl Authority {
 /// Performs one step like the real orderer, with random failures. Returns the seconds to wait.
 fn run_step(
     record: &mut Record,
-    ca: &mut Authority,
+    ca: &mut FakeCa,
     now: u64,
-    real: u64,
+    real_time: u64,
     names: &[String],
     rng: &mut Rng,
     is_reliable: bool,
@@ -309,9 +309,9 @@ fn run_step(
                 0 => record.back_off_unreachable("away".to_owned(), now),
                 1 => record.refuse("no".to_owned(), now, Some(rng.below(HOUR))),
                 // The process crashed before it stored the order's URL.
-                2 => ca.orders.push(real),
+                2 => ca.orders.push(real_time),
                 _ => {
-                    ca.orders.push(real);
+                    ca.orders.push(real_time);
                     let stored = record.order.as_mut().expect("it was announced");
                     stored.url = Some("url".to_owned());
                     let open = |name: &String| {
@@ -336,7 +336,7 @@ fn run_step(
     0
 }
 
-fn poll_order(record: &mut Record, ca: &mut Authority, now: u64) -> u64 {
+fn poll_order(record: &mut Record, ca: &mut FakeCa, now: u64) -> u64 {
     let stored = record.order.as_mut().expect("it was asked for");
     let (status, names) = ca.order.as_mut().expect("it was made");
     let ca_state = OrderState {
@@ -373,32 +373,36 @@ fn poll_order(record: &mut Record, ca: &mut Authority, now: u64) -> u64 {
 fn the_rate_limits_of_the_ca_are_never_exceeded() {
     for seed in 1..=300 {
         let mut rng = Rng(0x9e37_79b9_7f4a_7c15_u64.wrapping_mul(seed));
-        let (mut record, mut ca) = (Record::default(), Authority::default());
+        let (mut record, mut ca) = (Record::default(), FakeCa::default());
         let names = wanted(&["a.example", "never.example", "c.example"]);
         let is_reliable = seed % 2 == 0;
-        let (mut real, mut ahead, mut jumps) = (START, 0, Vec::new());
+        let (mut real_time, mut clock_ahead, mut clock_jumps) = (START, 0, Vec::new());
         for _ in 0..3_000 {
             if rng.below(500) == 0 {
-                ahead = rng.below(3) * rng.below(400 * DAY);
-                jumps.push(real);
+                clock_ahead = rng.below(3) * rng.below(400 * DAY);
+                clock_jumps.push(real_time);
             }
-            let now = real + ahead;
+            let now = real_time + clock_ahead;
             record.clamp_future_times(now);
-            let waits = run_step(
+            let wait_seconds = run_step(
                 &mut record,
                 &mut ca,
                 now,
-                real,
+                real_time,
                 &names,
                 &mut rng,
                 is_reliable,
             );
-            ca.advance(real, &mut rng, is_reliable);
-            ca.assert_within_limits(&jumps);
+            ca.advance(real_time, &mut rng, is_reliable);
+            ca.assert_within_limits(&clock_jumps);
             // After a crash, the process restarts without waiting.
-            real += if rng.below(50) == 0 { 1 } else { waits.max(1) };
+            real_time += if rng.below(50) == 0 {
+                1
+            } else {
+                wait_seconds.max(1)
+            };
         }
-        if is_reliable && jumps.is_empty() {
+        if is_reliable && clock_jumps.is_empty() {
             let newest = record.certificates.first().expect("it has one by now");
             assert_eq!(newest.names, wanted(&["a.example", "c.example"]));
         }
