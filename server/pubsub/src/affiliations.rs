@@ -30,10 +30,10 @@ impl Engine {
             return Ok(vec![owner.clone()]);
         }
         let service = call.service.as_str();
-        let found = self.storage.pubsub_affiliations(service, Some(name), None);
-        let mut found = found.await?;
-        found.retain(|one| one.state == Affiliation::Owner.as_str());
-        let jids = found.iter().map(|one| BareJid::parse(&one.jid));
+        let rows = self.storage.pubsub_affiliations(service, Some(name), None);
+        let mut rows = rows.await?;
+        rows.retain(|row| row.state == Affiliation::Owner.as_str());
+        let jids = rows.iter().map(|row| BareJid::parse(&row.jid));
         Ok(jids.filter_map(Result::ok).collect())
     }
 
@@ -68,12 +68,12 @@ impl Engine {
                 list.push(entry(ns::PUBSUB, None, "owner").with_attr("node", name));
             }
         } else {
-            for found in self
+            for row in self
                 .storage
                 .pubsub_affiliations(service, name, Some(bare.as_str()))
                 .await?
             {
-                list.push(entry(ns::PUBSUB, None, &found.state).with_attr("node", found.node));
+                list.push(entry(ns::PUBSUB, None, &row.state).with_attr("node", row.node));
             }
         }
         Ok(Answer::with_payload(ns::PUBSUB, [list]))
@@ -87,7 +87,7 @@ impl Engine {
     ) -> Result<Answer, Problem> {
         self.owned_node(call, name).await?;
         let service = call.service.as_str();
-        let found = self
+        let rows = self
             .storage
             .pubsub_affiliations(service, Some(name), None)
             .await?;
@@ -96,8 +96,7 @@ impl Engine {
             .with_attr("node", name)
             .with_children(sole.map(|jid| entry(ns::PUBSUB_OWNER, Some(jid.as_str()), "owner")))
             .with_children(
-                found
-                    .iter()
+                rows.iter()
                     .map(|a| entry(ns::PUBSUB_OWNER, Some(&a.jid), &a.state)),
             );
         Ok(Answer::with_payload(ns::PUBSUB_OWNER, [list]))
@@ -166,7 +165,7 @@ impl Engine {
         let owns = |list: &[PubsubRelation]| {
             let mut owners = list
                 .iter()
-                .filter(|one| one.state == Affiliation::Owner.as_str());
+                .filter(|row| row.state == Affiliation::Owner.as_str());
             owners.any(|owner| node.config.roster_of.as_ref() == Some(&owner.jid))
         };
         if owns(before) || !owns(changes) {
@@ -177,13 +176,13 @@ impl Engine {
             ..node.config.clone()
         };
         let (service, bytes) = (call.service.as_str(), stored(&config));
-        let keep = retention(call, &config);
+        let limits = retention(call, &config);
         let written = self.storage.pubsub_configure(
             service,
             node.id,
             &bytes,
             node.version,
-            keep,
+            limits,
             PubsubExtraChanges::default(),
         );
         written.await.map_err(|error| match error {
@@ -196,8 +195,8 @@ impl Engine {
 
 /// How many affiliations there are once these changes are made.
 fn count_after(before: &[PubsubRelation], changes: &[PubsubRelation]) -> usize {
-    let changed: HashSet<&str> = changes.iter().map(|one| one.jid.as_str()).collect();
+    let changed: HashSet<&str> = changes.iter().map(|row| row.jid.as_str()).collect();
     let none = Affiliation::None.as_str();
-    let unchanged = before.iter().filter(|one| !changed.contains(&*one.jid));
-    unchanged.count() + changes.iter().filter(|one| one.state != none).count()
+    let unchanged = before.iter().filter(|row| !changed.contains(&*row.jid));
+    unchanged.count() + changes.iter().filter(|row| row.state != none).count()
 }

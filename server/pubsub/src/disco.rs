@@ -188,12 +188,12 @@ impl Engine {
             }
             None => None,
         };
-        let (candidates, mut end) = self.candidates(call, after).await?;
+        let (candidates, mut last_read) = self.candidates(call, after).await?;
         let (mut items, mut first, mut last) = (Vec::new(), None, None);
-        let mut is_complete = end.is_none();
+        let mut is_complete = last_read.is_none();
         for node in candidates {
             if items.len() == max_count as usize {
-                (is_complete, end) = (false, None);
+                (is_complete, last_read) = (false, None);
                 break;
             }
             if self.is_listed(call, &node).await? {
@@ -202,16 +202,16 @@ impl Engine {
             }
             last = Some(node.id);
         }
-        let last = end.or(last);
+        let last = last_read.or(last);
         let ends = last.map(|last| (first.unwrap_or(last).to_string(), last.to_string()));
         let page = Page {
             ends: ends.as_ref().map(|(first, last)| (&**first, &**last)),
             ..Page::default()
         };
-        let shown = (set.is_some() || !is_complete).then(|| page.to_element());
+        let result_set = (set.is_some() || !is_complete).then(|| page.to_element());
         Ok(Element::new("query", ns::DISCO_ITEMS)
             .with_children(items)
-            .with_children(shown))
+            .with_children(result_set))
     }
 
     /// Returns the next top-level nodes that the requester might be allowed to see, and the id of the last node read (`None` at
@@ -222,13 +222,14 @@ impl Engine {
         mut after: Option<String>,
     ) -> Result<(Vec<Node>, Option<i64>), Problem> {
         let (service, requester) = (call.service.as_str(), call.from.bare());
-        let own = self
+        let affiliated_nodes = self
             .storage
             .pubsub_affiliations(service, None, Some(requester.as_str()))
             .await?;
-        let own: HashSet<String> = own.into_iter().map(|one| one.node).collect();
+        let affiliated_nodes: HashSet<String> =
+            affiliated_nodes.into_iter().map(|row| row.node).collect();
         let is_admin = call.authority.is_owner(&requester);
-        let (mut found, mut last) = (Vec::new(), None);
+        let (mut candidates, mut last_read) = (Vec::new(), None);
         for _ in 0..READS_MAX {
             let read = self
                 .storage
@@ -238,23 +239,23 @@ impl Engine {
             after = read.last().map(|node| node.node.clone());
             for stored in read {
                 let node = Node::read(stored)?;
-                last = Some(node.id);
+                last_read = Some(node.id);
                 let is_closed = node.config.access_model == AccessModel::Whitelist
                     && !is_admin
-                    && !own.contains(&node.name);
+                    && !affiliated_nodes.contains(&node.name);
                 // Leave out a node that is in a collection, because it is listed under that collection (XEP-0248 §5.2).
                 if node.collection.is_none() && !is_closed {
-                    found.push(node);
+                    candidates.push(node);
                 }
-                if found.len() == NODES_PER_QUERY as usize {
-                    return Ok((found, last));
+                if candidates.len() == NODES_PER_QUERY as usize {
+                    return Ok((candidates, last_read));
                 }
             }
             if is_end {
-                return Ok((found, None));
+                return Ok((candidates, None));
             }
         }
-        Ok((found, last))
+        Ok((candidates, last_read))
     }
 
     /// Whether a list of nodes shows this one. A node that needs its owner's approval is private: a stranger who knows its name
@@ -289,18 +290,18 @@ impl Engine {
             return self.child_list(call, &node, set).await;
         }
         let service = call.service.as_str();
-        let mut found = self.storage.pubsub_item_heads(service, name, ALL).await?;
-        found.retain(|item| !crate::items::has_expired(&node, item.at, call.now));
+        let mut heads = self.storage.pubsub_item_heads(service, name, ALL).await?;
+        heads.retain(|item| !crate::items::has_expired(&node, item.at, call.now));
         let asked = set.map(paging::read).transpose()?;
-        let range = paging::range(&found, |item| &item.id, &asked.clone().unwrap_or_default())?;
-        let shown = &found[range.clone()];
+        let range = paging::range(&heads, |item| &item.id, &asked.clone().unwrap_or_default())?;
+        let shown = &heads[range.clone()];
         let items = shown.iter().map(|item| {
             Element::new("item", ns::DISCO_ITEMS)
                 .with_attr("jid", service)
                 .with_attr("name", item.id.as_str())
         });
         let set =
-            asked.map(|_| paging::result_set(shown, |item| &item.id, range.start, found.len()));
+            asked.map(|_| paging::result_set(shown, |item| &item.id, range.start, heads.len()));
         Ok(Element::new("query", ns::DISCO_ITEMS)
             .with_attr("node", name)
             .with_children(items)

@@ -23,7 +23,7 @@ use crate::subscriptions::{Options, is_duplicate, is_expired, state_message};
 use crate::{Engine, Problem};
 
 /// Subscribers that are checked at once, so that changes of their subscriptions share commits.
-const AT_ONCE: usize = 256;
+const CONCURRENT_CHECKS: usize = 256;
 /// The maximum attempts to notify a subscriber. If the database is unavailable after the last attempt, the count restarts.
 const ATTEMPTS_MAX: usize = 600;
 
@@ -68,14 +68,13 @@ pub(crate) fn expiry(config: &NodeConfig, now: Timestamp) -> Option<Element> {
 }
 
 /// A stored event, with the data needed to check its recipients.
-struct Event<'a> {
+struct EventContext<'a> {
     event: &'a PubsubEvent,
     /// The node that the event is about. Here its `owners` include the service's administrators.
     subject: Subject,
     admins: Vec<BareJid>,
     message: Option<Stanza>,
-    /// Whether the event is about items, not about a node.
-    is_of_items: bool,
+    is_about_items: bool,
     /// Whether the event announces the node's deletion.
     is_deletion: bool,
     /// Whether the access model allows every subscriber without an affiliation, so that these need no individual check.
@@ -83,14 +82,14 @@ struct Event<'a> {
     now: Timestamp,
 }
 
-impl Event<'_> {
+impl EventContext<'_> {
     /// Whether the access check can be skipped, as it can for most subscribers: those with one active subscription to the node
     /// itself, no options and no affiliation.
     fn needs_no_check(&self, subscriptions: &[Recipient], jid: &Jid) -> bool {
         let [only] = subscriptions else { return false };
         let subscription = &only.subscription;
         self.admits_all
-            && only.steps == 0
+            && only.levels_below == 0
             && subscription.state == SubscriptionState::Subscribed.as_str()
             && subscription.options.is_empty()
             && !is_expired(subscription, self.now)
@@ -98,7 +97,7 @@ impl Event<'_> {
     }
 }
 
-/// The value of [`Event::admits_all`] for a node.
+/// The value of [`EventContext::admits_all`] for a node.
 fn admits_all(config: &NodeConfig) -> bool {
     let subscription = SubscriptionState::Subscribed;
     let stranger = Rights {
@@ -137,14 +136,14 @@ impl Engine {
             .await;
             return Ok(true);
         };
-        let progress = Progress::parse(&event.told);
+        let progress = Progress::parse(&event.progress);
         let mut page = self.recipients_page(&subject, progress.up_to).await?;
         let is_last = page.len() < PAGE as usize;
         // A JID's subscriptions must be on one page, so leave the last JID for the next page.
         if let (false, Some(last)) = (is_last, page.last().map(|last| last.jid().to_owned()))
             && page[0].jid() != last
         {
-            page.retain(|one| one.jid() != last);
+            page.retain(|recipient| recipient.jid() != last);
         }
         let admins = carrier.admins(&event.service);
         subject.owners.extend(admins.iter().cloned());
@@ -153,11 +152,11 @@ impl Engine {
                 .as_ref()
                 .is_some_and(|message| has_event(message, names))
         };
-        let context = Event {
+        let context = EventContext {
             admits_all: admits_all(&subject.config),
             subject,
             admins,
-            is_of_items: has_event(&["items", "purge"]),
+            is_about_items: has_event(&["items", "purge"]),
             is_deletion: has_event(&["delete"]),
             message,
             now,
@@ -168,7 +167,7 @@ impl Engine {
             .await;
         let new_progress = progress.after(page.iter().map(Recipient::jid), &remaining);
         let is_done = is_last && remaining.is_empty();
-        if is_done || new_progress != event.told {
+        if is_done || new_progress != event.progress {
             let up_to = (!is_done).then_some(new_progress.as_str());
             let store = || self.storage.pubsub_event_progress(node, event.seq, up_to);
             store_progress(carrier, store).await;
@@ -179,7 +178,7 @@ impl Engine {
     /// Notifies a page, with retries. Returns the subscribers who are left if the server stops or the node moves.
     async fn notify_with_retries<'p>(
         &self,
-        context: &Event<'_>,
+        context: &EventContext<'_>,
         page: &'p [Recipient],
         progress: &Progress<'_>,
         carrier: &dyn Carrier,
@@ -214,17 +213,17 @@ impl Engine {
 
     /// Tests whether the database accepts writes, by storing the unchanged progress.
     async fn is_writable(&self, event: &PubsubEvent) -> bool {
-        let unchanged = Some(event.told.as_str());
-        let same = self
+        let unchanged = Some(event.progress.as_str());
+        let rewritten = self
             .storage
             .pubsub_event_progress(event.node.id, event.seq, unchanged);
-        same.await.is_ok()
+        rewritten.await.is_ok()
     }
 
     /// Notifies these subscribers, each given by its subscriptions. Returns the indices of the subscribers to retry.
     async fn notify_once(
         &self,
-        context: &Event<'_>,
+        context: &EventContext<'_>,
         subscribers: &[&[Recipient]],
         carrier: &dyn Carrier,
         token: &(dyn Fn() -> String + Send + Sync),
@@ -244,8 +243,9 @@ impl Engine {
         let outcomes = Mutex::new(Vec::new());
         let checked = &outcomes;
         stream::iter(unchecked)
-            .for_each_concurrent(AT_ONCE, |(index, jid)| async move {
-                let outcome = self.check(context, subscribers[index], jid, carrier, token);
+            .for_each_concurrent(CONCURRENT_CHECKS, |(index, jid)| async move {
+                let outcome =
+                    self.check_subscriber(context, subscribers[index], jid, carrier, token);
                 let outcome = outcome.await;
                 checked.lock().push((index, outcome));
             })
@@ -272,17 +272,17 @@ impl Engine {
     }
 
     /// Checks the subscriptions of one JID. If any wants the event, the JID gets it once for all of them (§6.1.6).
-    async fn check(
+    async fn check_subscriber(
         &self,
-        context: &Event<'_>,
+        context: &EventContext<'_>,
         subscriptions: &[Recipient],
         jid: Jid,
         carrier: &dyn Carrier,
         token: &(dyn Fn() -> String + Send + Sync),
     ) -> Result<Option<Addressee>, Problem> {
-        let mut wanted: Vec<&Recipient> = Vec::new();
+        let mut matching: Vec<&Recipient> = Vec::new();
         for recipient in subscriptions {
-            let is_notified = match recipient.steps {
+            let is_notified = match recipient.levels_below {
                 0 => {
                     self.is_notified_directly(context, recipient, &jid, carrier, token)
                         .await?
@@ -292,18 +292,18 @@ impl Engine {
                         .await?
                 }
             };
-            let is_repeated = wanted
+            let is_repeated = matching
                 .iter()
-                .any(|one| is_duplicate(&one.subscription, &recipient.subscription));
-            wanted.extend((is_notified && !is_repeated).then_some(recipient));
+                .any(|earlier| is_duplicate(&earlier.subscription, &recipient.subscription));
+            matching.extend((is_notified && !is_repeated).then_some(recipient));
         }
-        Ok((!wanted.is_empty()).then(|| Addressee::by(jid, &wanted)))
+        Ok((!matching.is_empty()).then(|| Addressee::for_subscriptions(jid, &matching)))
     }
 
     /// Updates the state of a subscription to the node itself. Returns whether the subscription gets the event.
     async fn is_notified_directly(
         &self,
-        context: &Event<'_>,
+        context: &EventContext<'_>,
         recipient: &Recipient,
         jid: &Jid,
         carrier: &dyn Carrier,
@@ -327,7 +327,7 @@ impl Engine {
     /// XEP-0248 §6.1: whether a subscription to a collection above the node gets the event. It grants no access to the node.
     async fn is_notified_by_collection(
         &self,
-        context: &Event<'_>,
+        context: &EventContext<'_>,
         recipient: &Recipient,
         entity: &BareJid,
     ) -> Result<bool, Problem> {
@@ -336,7 +336,7 @@ impl Engine {
         if subscription.state != SubscriptionState::Subscribed.as_str()
             || is_expired(subscription, context.now)
             || !options.deliver
-            || !options.covers(context.is_of_items, recipient.steps)
+            || !options.covers(context.is_about_items, recipient.levels_below)
         {
             return Ok(false);
         }
@@ -348,7 +348,7 @@ impl Engine {
     /// The state that a subscription should have now. It may have expired, or the access rules may have changed.
     async fn state_of(
         &self,
-        context: &Event<'_>,
+        context: &EventContext<'_>,
         recipient: &Recipient,
         entity: &BareJid,
     ) -> Result<SubscriptionState, Problem> {
@@ -365,7 +365,7 @@ impl Engine {
     /// A subscriber's rights on the node that the event is about.
     async fn rights_of(
         &self,
-        context: &Event<'_>,
+        context: &EventContext<'_>,
         subscription: SubscriptionState,
         entity: &BareJid,
     ) -> Result<Rights, Problem> {
@@ -389,7 +389,7 @@ impl Engine {
     /// Stores a subscription's new state, and notifies the subscriber (§12.14). A deleted node's subscriptions all end anyway.
     async fn change_state(
         &self,
-        context: &Event<'_>,
+        context: &EventContext<'_>,
         subscription: &PubsubRelation,
         state: SubscriptionState,
         jid: &Jid,

@@ -34,47 +34,47 @@ impl Engine {
         }
         let service = call.service.as_str();
         let mut requested = request.set.as_ref().map(paging::read).transpose()?;
-        let mut newest = request.max_items.filter(|_| request.ids.is_empty());
+        let mut newest_count = request.max_items.filter(|_| request.ids.is_empty());
         // A client that pages back from the newest items may repeat `max_items`, which is then the page size.
         if let Some(page) = &mut requested
             && matches!(page.position, Position::Before(_))
         {
-            page.max = page.max.or(newest.take());
+            page.max = page.max.or(newest_count.take());
         }
         // Payloads are read later, for the returned page only. One extra item shows whether there are older ones.
-        let limit = newest.map_or(ALL, |count| {
+        let limit = newest_count.map_or(ALL, |count| {
             count.saturating_add(u32::from(requested.is_none()))
         });
-        let mut found = self
+        let mut heads = self
             .storage
             .pubsub_item_heads(service, &node.name, limit)
             .await?;
         if !request.ids.is_empty() {
-            let mut by_id: HashMap<String, PubsubItemHead> = found
+            let mut by_id: HashMap<String, PubsubItemHead> = heads
                 .into_iter()
                 .map(|head| (head.id.clone(), head))
                 .collect();
-            found = request
+            heads = request
                 .ids
                 .iter()
                 .filter_map(|id| by_id.remove(id))
                 .collect();
         }
-        found.retain(|item| !has_expired(&node, item.at, call.now));
-        let mut unread = 0;
-        if requested.is_none() && found.len() == limit as usize {
+        heads.retain(|item| !has_expired(&node, item.at, call.now));
+        let mut older_count = 0;
+        if requested.is_none() && heads.len() == limit as usize {
             let count = self.storage.pubsub_item_count(node.id).await?;
-            unread = (count as usize).saturating_sub(found.len());
+            older_count = (count as usize).saturating_sub(heads.len());
         }
         let page = requested.unwrap_or(Request {
-            max: newest,
-            position: newest.map_or(Position::First, |_| Position::Last),
+            max: newest_count,
+            position: newest_count.map_or(Position::First, |_| Position::Last),
             until: None,
         });
-        let range = range_that_fits(&found, &page)?;
-        let (start, shown) = (unread + range.start, &found[range]);
-        let set = (request.set.is_some() || shown.len() < found.len())
-            .then(|| paging::result_set(shown, |item| &item.id, start, unread + found.len()));
+        let range = range_that_fits(&heads, &page)?;
+        let (start, shown) = (older_count + range.start, &heads[range]);
+        let set = (request.set.is_some() || shown.len() < heads.len())
+            .then(|| paging::result_set(shown, |item| &item.id, start, older_count + heads.len()));
         let ids: Vec<String> = shown.iter().map(|head| head.id.clone()).collect();
         let shown = self
             .storage
@@ -100,9 +100,9 @@ pub(crate) fn has_expired(node: &Node, at: Timestamp, now: Timestamp) -> bool {
 }
 
 /// The requested page, shortened if its payloads exceed one answer.
-fn range_that_fits(found: &[PubsubItemHead], page: &Request) -> Result<Range<usize>, Problem> {
-    let range = paging::range(found, |item| &item.id, page)?;
-    let sizes = found[range.clone()].iter().map(|item| &item.bytes);
+fn range_that_fits(heads: &[PubsubItemHead], page: &Request) -> Result<Range<usize>, Problem> {
+    let range = paging::range(heads, |item| &item.id, page)?;
+    let sizes = heads[range.clone()].iter().map(|item| &item.bytes);
     let min_len = range.len().min(1);
     Ok(if page.is_backwards() {
         range.end - count_within(sizes.rev(), MAX_ANSWER_BYTES).max(min_len)..range.end

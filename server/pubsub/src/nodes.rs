@@ -77,15 +77,18 @@ impl Engine {
         &self,
         call: &Call<'_>,
         node: &Node,
-        news: Option<&[u8]>,
+        notification: Option<&[u8]>,
         moves: &[PubsubMove],
     ) -> Result<(), Problem> {
         let (service, bytes) = (call.service.as_str(), stored(&node.config));
-        let (version, keep) = (node.version, retention(call, &node.config));
-        let along = PubsubExtraChanges { news, moves };
+        let (version, limits) = (node.version, retention(call, &node.config));
+        let extra = PubsubExtraChanges {
+            notification,
+            moves,
+        };
         let written = self
             .storage
-            .pubsub_configure(service, node.id, &bytes, version, keep, along);
+            .pubsub_configure(service, node.id, &bytes, version, limits, extra);
         match written.await {
             Ok(_) => Ok(()),
             // Another request configured the node between reading and writing.
@@ -160,9 +163,9 @@ impl Engine {
             message(call, config, changed)
         });
         // Queue an event even without a message: processing it removes subscribers who have lost access.
-        let news = queued(call, config, notification.as_ref())
+        let to_queue = queued(call, config, notification.as_ref())
             .or_else(|| call.authority.is_standalone().then(Vec::new));
-        self.write(call, &node, news.as_deref(), &moves).await?;
+        self.write(call, &node, to_queue.as_deref(), &moves).await?;
         let mut answer = Answer::default();
         if access_changed {
             self.recheck_all(call, &node, &mut answer).await?;
@@ -227,10 +230,10 @@ impl Engine {
                 .with_children(redirect);
             message(call, &node.config, deleted)
         });
-        let news = queued(call, &node.config, notification.as_ref());
-        let deleted = self
-            .storage
-            .pubsub_delete(call.service.as_str(), node.id, news.as_deref());
+        let to_queue = queued(call, &node.config, notification.as_ref());
+        let deleted =
+            self.storage
+                .pubsub_delete(call.service.as_str(), node.id, to_queue.as_deref());
         if !deleted.await? {
             return Err(Problem::NotFound);
         }

@@ -128,10 +128,10 @@ impl Engine {
         call: &Call<'_>,
         node: &Node,
     ) -> Result<Recipients, Problem> {
-        let mut found = Recipients::default();
+        let mut recipients = Recipients::default();
         let (service, name, config) = (call.service, node.name.as_str(), &node.config);
         if call.authority.is_standalone() || !config.deliver_notifications {
-            return Ok(found);
+            return Ok(recipients);
         }
         let affiliations = self
             .storage
@@ -142,10 +142,10 @@ impl Engine {
             .pubsub_subscriptions(service.as_str(), Some(name), None)
             .await?;
         let mut seen = HashSet::new();
-        let mut reached = HashSet::new();
+        let mut notified_contacts = HashSet::new();
         for resource in interested(self.audience.resources(service, name).await) {
             seen.insert(resource.clone());
-            found.trusted.push(resource);
+            recipients.trusted.push(resource);
         }
         let mut contacts = self.audience.contacts(service).await?;
         contacts.retain(|contact| {
@@ -154,16 +154,16 @@ impl Engine {
         // Query concurrently, because the contacts' sessions can be on other cluster members.
         let queries = contacts
             .iter()
-            .map(|one| self.audience.resources(&one.jid, name));
+            .map(|contact| self.audience.resources(&contact.jid, name));
         let resources = join_all(queries).await;
         for (contact, resources) in contacts.into_iter().zip(resources) {
             let resources = interested(resources);
             if !resources.is_empty() {
-                reached.insert(contact.jid);
+                notified_contacts.insert(contact.jid);
             }
             for resource in resources {
                 if seen.insert(resource.clone()) {
-                    found.trusted.push(resource);
+                    recipients.trusted.push(resource);
                 }
             }
         }
@@ -171,7 +171,7 @@ impl Engine {
             let Ok(jid) = Jid::parse(&subscription.jid) else {
                 continue;
             };
-            if jid.is_bare() && reached.contains(&jid.bare()) {
+            if jid.is_bare() && notified_contacts.contains(&jid.bare()) {
                 continue;
             }
             if !self
@@ -182,11 +182,11 @@ impl Engine {
             }
             for jid in self.addresses(name, config, jid).await {
                 if seen.insert(jid.clone()) {
-                    found.others.push(jid);
+                    recipients.others.push(jid);
                 }
             }
         }
-        Ok(found)
+        Ok(recipients)
     }
 
     /// Whether an explicit subscription is active, wants notifications and is still allowed.
@@ -312,11 +312,11 @@ pub(crate) fn last_item_message(
     node: &Node,
     item: &PubsubItem,
 ) -> Element {
-    let mut bare = item.clone();
+    let mut shown = item.clone();
     if !node.config.deliver_payloads {
-        bare.payload.clear();
+        shown.payload.clear();
     }
-    let content = item_element(&bare, &node.config, ns::PUBSUB_EVENT);
+    let content = item_element(&shown, &node.config, ns::PUBSUB_EVENT);
     let event = items_event(&node.name, [content]);
     let kind = node.config.notification_type.as_str();
     let delay =

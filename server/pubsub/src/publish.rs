@@ -203,11 +203,14 @@ impl Engine {
         let (service, config) = (call.service.as_str(), &node.config);
         let expiry = expiry(config, call.now).filter(|_| item.is_some());
         let notification = notification.clone().with_children(expiry);
-        let news = queued(call, config, Some(&notification));
-        let keep = retention(call, config);
-        let Some(item) = item.filter(|_| keep.items > 0) else {
-            if let Some(news) = news {
-                let is_queued = self.storage.pubsub_notify(service, node.id, &news).await?;
+        let queued = queued(call, config, Some(&notification));
+        let limits = retention(call, config);
+        let Some(item) = item.filter(|_| limits.items > 0) else {
+            if let Some(queued) = queued {
+                let is_queued = self
+                    .storage
+                    .pubsub_notify(service, node.id, &queued)
+                    .await?;
                 return is_queued.then(Vec::new).ok_or(Problem::NotFound);
             }
             return Ok(Vec::new());
@@ -215,30 +218,30 @@ impl Engine {
         if config.publish_node_full == NodeFull::Reject {
             let heads = self
                 .storage
-                .pubsub_item_heads(service, &node.name, keep.items);
+                .pubsub_item_heads(service, &node.name, limits.items);
             let existing = heads.await?;
             let is_new = !existing.iter().any(|head| head.id == item.id);
-            if existing.len() >= keep.items as usize && is_new {
+            if existing.len() >= limits.items as usize && is_new {
                 return Err(Problem::NodeFull);
             }
         }
-        let news = news.map(|news| PubsubNotifications {
-            message: news.into(),
+        let queued = queued.map(|queued| PubsubNotifications {
+            message: queued.into(),
             retraction: notifies_trimmed(config).map(|()| {
                 let retraction = retraction(call, node);
                 Arc::new(move |ids: &[String]| fan_out::stored(&retraction(ids)).into())
                     as Retraction
             }),
         });
-        let terms = PublishConditions {
-            keep,
+        let conditions = PublishConditions {
+            keep: limits,
             version: node.version,
             service_bytes: self.charge_quota(call, item).await?,
             replaces_others: may_replace_others,
         };
-        let written = self
-            .storage
-            .pubsub_publish(service, node.id, item, terms, news.as_ref());
+        let written =
+            self.storage
+                .pubsub_publish(service, node.id, item, conditions, queued.as_ref());
         match written.await {
             Ok(written) => Ok(written.ok_or(Problem::NotFound)?.trimmed),
             // The id belongs to another publisher's item.
@@ -295,11 +298,11 @@ impl Engine {
             let existing: Vec<String> = items.into_iter().map(|item| item.id).collect();
             retraction(call, &node)(&existing)
         });
-        let news = queued(call, &node.config, notification.as_ref());
-        let gone = self
+        let to_queue = queued(call, &node.config, notification.as_ref());
+        let retracted = self
             .storage
-            .pubsub_retract(service, node.id, ids, news.as_deref());
-        if gone.await?.is_empty() {
+            .pubsub_retract(service, node.id, ids, to_queue.as_deref());
+        if retracted.await?.is_empty() {
             return Err(Problem::NotFound);
         }
         let mut answer = Answer::default();
@@ -323,9 +326,9 @@ impl Engine {
             let purged = Element::new("purge", ns::PUBSUB_EVENT).with_attr("node", name);
             message(call, &node.config, purged)
         });
-        let news = queued(call, &node.config, notification.as_ref());
+        let to_queue = queued(call, &node.config, notification.as_ref());
         self.storage
-            .pubsub_purge(call.service.as_str(), node.id, news.as_deref())
+            .pubsub_purge(call.service.as_str(), node.id, to_queue.as_deref())
             .await?;
         let mut answer = Answer::default();
         if let Some(notification) = notification {

@@ -17,21 +17,21 @@ const REREAD_DIVISOR: u64 = 16;
 /// The running total of item bytes of each service.
 #[derive(Default)]
 pub(crate) struct Quotas {
-    counts: Mutex<HashMap<BareJid, Usage>>,
+    usages: Mutex<HashMap<BareJid, Usage>>,
     /// Other members of a cluster publish too.
     is_shared: AtomicBool,
 }
 
-/// The total that was read at `at`, and the bytes published since. Removals since then are not subtracted.
+/// The total that was read from the database, and the bytes published since. Removals since then are not subtracted.
 struct Usage {
-    read: u64,
+    stored: u64,
     added: u64,
-    at: Timestamp,
+    read_at: Timestamp,
 }
 
 impl Usage {
     fn take(&mut self, bytes: u64, quota: u64) -> bool {
-        let fits = self.added.saturating_add(bytes) <= quota.saturating_sub(self.read);
+        let fits = self.added.saturating_add(bytes) <= quota.saturating_sub(self.stored);
         if fits {
             self.added += bytes;
         }
@@ -57,12 +57,12 @@ impl Quotas {
             return Ok(fits);
         }
         let mut usage = Usage {
-            read: storage.pubsub_bytes(service.as_str()).await?,
+            stored: storage.pubsub_bytes(service.as_str()).await?,
             added: 0,
-            at: now,
+            read_at: now,
         };
         let fits = usage.take(bytes, quota);
-        self.counts.lock().insert(service.clone(), usage);
+        self.usages.lock().insert(service.clone(), usage);
         Ok(fits)
     }
 
@@ -74,14 +74,14 @@ impl Quotas {
         quota: u64,
         now: Timestamp,
     ) -> Option<bool> {
-        let mut counts = self.counts.lock();
-        let usage = counts.get_mut(service)?;
-        let is_fresh = usage.at > now.minus_seconds(MAX_AGE_SECONDS);
+        let mut usages = self.usages.lock();
+        let usage = usages.get_mut(service)?;
+        let is_fresh = usage.read_at > now.minus_seconds(MAX_AGE_SECONDS);
         if !usage.take(bytes, quota) {
             return is_fresh.then_some(false);
         }
         let is_within_share =
-            is_fresh && usage.added <= quota.saturating_sub(usage.read) / REREAD_DIVISOR;
+            is_fresh && usage.added <= quota.saturating_sub(usage.stored) / REREAD_DIVISOR;
         (is_within_share || !self.is_shared.load(Ordering::Relaxed)).then_some(true)
     }
 }

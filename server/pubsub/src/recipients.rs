@@ -25,9 +25,8 @@ const SHIM: &str = "http://jabber.org/protocol/shim";
 /// A subscription through which an address may get an event.
 pub(crate) struct Recipient {
     pub subscription: PubsubRelation,
-    /// The number of levels from the subscribed collection down to the event's node, or 0 for a subscription to that node
-    /// itself.
-    pub steps: u32,
+    /// How far the event's node is below the subscribed collection, or 0 for a subscription to that node itself.
+    pub levels_below: u32,
 }
 
 impl Recipient {
@@ -39,7 +38,7 @@ impl Recipient {
 /// A node whose subscribers get an event.
 struct Source {
     node: i64,
-    steps: u32,
+    levels_below: u32,
     /// Only subscriptions older than the event with this sequence number count.
     before: i64,
 }
@@ -74,17 +73,17 @@ impl Addressee {
     }
 
     /// An address that is notified because of these subscriptions.
-    pub(crate) fn by(jid: Jid, by: &[&Recipient]) -> Addressee {
+    pub(crate) fn for_subscriptions(jid: Jid, recipients: &[&Recipient]) -> Addressee {
         let mut addressee = Addressee::new(jid);
         for Recipient {
             subscription,
-            steps,
-        } in by.iter().copied()
+            levels_below,
+        } in recipients.iter().copied()
         {
-            if by.len() > 1 {
+            if recipients.len() > 1 {
                 addressee.subids.push(subscription.subid.clone());
             }
-            if *steps > 0 && addressee.collections.last() != Some(&subscription.node) {
+            if *levels_below > 0 && addressee.collections.last() != Some(&subscription.node) {
                 addressee.collections.push(subscription.node.clone());
             }
         }
@@ -129,11 +128,11 @@ impl Engine {
         event: &PubsubEvent,
         message: Option<&Stanza>,
     ) -> Result<Option<Subject>, Problem> {
-        let mut about = Node::read(event.node.clone())?;
-        let mut found = vec![about.id];
-        if about.collection.is_some() && message.is_some() {
-            let above = self.storage.pubsub_above(about.id).await?;
-            found.extend(above.into_iter().map(|(id, _)| id));
+        let mut subject_node = Node::read(event.node.clone())?;
+        let mut source_ids = vec![subject_node.id];
+        if subject_node.collection.is_some() && message.is_some() {
+            let above = self.storage.pubsub_above(subject_node.id).await?;
+            source_ids.extend(above.into_iter().map(|(id, _)| id));
         }
         let mut affiliations: HashMap<_, _> = event.affiliations.iter().cloned().collect();
         let child = message.and_then(child_of);
@@ -142,22 +141,28 @@ impl Engine {
             let (service, storage) = (event.service.as_str(), &self.storage);
             let child = storage.pubsub_node(service, &name).await?;
             let Some(child) = child else { return Ok(None) };
-            about = Node::read(child)?;
+            subject_node = Node::read(child)?;
             let states = storage.pubsub_affiliations(service, Some(&name), None);
             let states = states.await?.into_iter();
-            affiliations = states.map(|one| (one.jid, one.state)).collect();
+            affiliations = states.map(|row| (row.jid, row.state)).collect();
         }
-        let sources = (first..).zip(found).map(|(steps, node)| Source {
-            node,
-            steps,
-            before: if steps == first { event.seq } else { i64::MAX },
-        });
+        let sources = (first..)
+            .zip(source_ids)
+            .map(|(levels_below, node)| Source {
+                node,
+                levels_below,
+                before: if levels_below == first {
+                    event.seq
+                } else {
+                    i64::MAX
+                },
+            });
         let owners = (affiliations.iter())
             .filter(|(_, state)| state.as_str() == Affiliation::Owner.as_str())
             .filter_map(|(jid, _)| BareJid::parse(jid).ok())
             .collect();
         Ok(Some(Subject {
-            config: about.config,
+            config: subject_node.config,
             owners,
             sources: sources.collect(),
             affiliations,
@@ -177,7 +182,7 @@ impl Engine {
                 .pubsub_subscribers(source.node, source.before, after, PAGE);
             page.extend(found.await?.into_iter().map(|subscription| Recipient {
                 subscription,
-                steps: source.steps,
+                levels_below: source.levels_below,
             }));
         }
         page.sort_by(|a, b| a.jid().cmp(b.jid()));

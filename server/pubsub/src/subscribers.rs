@@ -29,10 +29,10 @@ impl Engine {
         let node = self.owned_node(call, name).await?;
         let (after, max_count) = paging::forwards(set, LISTED_MAX)?;
         let after = after.unwrap_or_default();
-        let (found, is_complete) = self
+        let (rows, is_complete) = self
             .next_subscriptions(call, node.id, &after, max_count)
             .await?;
-        let ends = found.first().zip(found.last());
+        let ends = rows.first().zip(rows.last());
         let page = Page {
             ends: ends.map(|(first, last)| (first.jid.as_str(), last.jid.as_str())),
             count: usize::try_from(node.subscriptions).ok(),
@@ -40,13 +40,13 @@ impl Engine {
         };
         let shown = (set.is_some() || !is_complete).then(|| page.to_element());
         // Pending requests are retrieved separately (§8.6, §8.7).
-        let subscribed = found.iter().filter(|one| {
-            one.state != SubscriptionState::Pending.as_str() && !is_expired(one, call.now)
+        let subscribed = rows.iter().filter(|row| {
+            row.state != SubscriptionState::Pending.as_str() && !is_expired(row, call.now)
         });
         let subscribed = distinct(subscribed).into_iter();
         let list = Element::new("subscriptions", ns::PUBSUB_OWNER)
             .with_attr("node", name)
-            .with_children(subscribed.map(|one| entry(ns::PUBSUB_OWNER, one)));
+            .with_children(subscribed.map(|row| entry(ns::PUBSUB_OWNER, row)));
         let shown = [list].into_iter().chain(shown);
         Ok(Answer::with_payload(ns::PUBSUB_OWNER, shown))
     }
@@ -63,13 +63,13 @@ impl Engine {
         let read = self
             .storage
             .pubsub_subscribers(node, i64::MAX, after, limit);
-        let mut found = read.await?;
-        let count = found.len();
-        let last = found.iter().take(max_count as usize).next_back();
-        let last = last.map(|one| one.jid.clone());
-        found.retain(|one| last.as_ref().is_some_and(|last| one.jid <= *last));
-        let is_complete = found.len() == count && count < limit as usize;
-        Ok((found, is_complete))
+        let mut rows = read.await?;
+        let count = rows.len();
+        let last = rows.iter().take(max_count as usize).next_back();
+        let last = last.map(|row| row.jid.clone());
+        rows.retain(|row| last.as_ref().is_some_and(|last| row.jid <= *last));
+        let is_complete = rows.len() == count && count < limit as usize;
+        Ok((rows, is_complete))
     }
 
     /// §8.8.2: applies either all changes or none.
@@ -80,29 +80,29 @@ impl Engine {
         changes: &[Change],
     ) -> Result<Answer, Problem> {
         let node = self.owned_node(call, name).await?;
-        let (mut next, mut new) = (Vec::new(), BTreeMap::new());
+        let (mut state_changes, mut new_subscribers) = (Vec::new(), BTreeMap::new());
         for ((jid, state), change) in parse_changes(changes, SubscriptionState::from_word)?
             .into_iter()
             .zip(changes)
         {
-            let mut found = self.subscriptions_at(call, name, &jid).await?;
+            let mut rows = self.subscriptions_at(call, name, &jid).await?;
             if let Some(id) = &change.subid {
-                found = select_rows(found, Some(id.as_str())).unwrap_or_default();
+                rows = select_rows(rows, Some(id.as_str())).unwrap_or_default();
             }
             match state {
-                _ if !found.is_empty() => {}
-                SubscriptionState::None => drop(new.remove(jid.as_str())),
+                _ if !rows.is_empty() => {}
+                SubscriptionState::None => drop(new_subscribers.remove(jid.as_str())),
                 SubscriptionState::Subscribed if change.subid.is_none() => {
                     self.may_add(call, &node, &jid).await?;
-                    new.insert(jid.as_str().to_owned(), jid);
+                    new_subscribers.insert(jid.as_str().to_owned(), jid);
                 }
                 _ => return Err(Problem::NotAcceptable),
             }
-            next.extend(found.into_iter().map(|one| (one, state)));
+            state_changes.extend(rows.into_iter().map(|row| (row, state)));
         }
-        let new: Vec<Jid> = new.into_values().collect();
-        let mut answer = self.add_subscribers(call, &node, new).await?;
-        for (subscription, state) in next {
+        let new_subscribers: Vec<Jid> = new_subscribers.into_values().collect();
+        let mut answer = self.add_subscribers(call, &node, new_subscribers).await?;
+        for (subscription, state) in state_changes {
             self.set_state(call, &node, subscription, state, &mut answer)
                 .await?;
         }
@@ -231,12 +231,12 @@ impl Engine {
             return Ok(());
         }
         let service = call.service.as_str();
-        for found in self
+        for subscription in self
             .storage
             .pubsub_subscriptions(service, Some(&node.name), None)
             .await?
         {
-            self.recheck_one(call, node, found, answer).await?;
+            self.recheck_one(call, node, subscription, answer).await?;
         }
         Ok(())
     }
@@ -271,12 +271,12 @@ impl Engine {
         answer: &mut Answer,
     ) -> Result<(), Problem> {
         let service = call.service.as_str();
-        for found in self
+        for subscription in self
             .storage
             .pubsub_subscriptions_of(service, Some(&node.name), entity.as_str())
             .await?
         {
-            self.recheck_one(call, node, found, answer).await?;
+            self.recheck_one(call, node, subscription, answer).await?;
         }
         Ok(())
     }
@@ -290,15 +290,16 @@ impl Engine {
     ) -> Result<Answer, Problem> {
         let service = call.service.as_str();
         let mut answer = Answer::default();
-        for found in self
+        for subscription in self
             .storage
             .pubsub_subscriptions_of(service, None, contact.as_str())
             .await?
         {
-            let Some(node) = self.find(call.service, &found.node).await? else {
+            let Some(node) = self.find(call.service, &subscription.node).await? else {
                 continue;
             };
-            self.recheck_one(call, &node, found, &mut answer).await?;
+            self.recheck_one(call, &node, subscription, &mut answer)
+                .await?;
         }
         Ok(answer)
     }

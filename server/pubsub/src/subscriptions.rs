@@ -96,14 +96,14 @@ impl Options {
         }
     }
 
-    /// Whether these options include an item or node event that occurs `steps` levels below the collection.
-    pub(crate) fn covers(&self, is_of_items: bool, steps: u32) -> bool {
+    /// Whether these options include an item or node event that occurs this far below the collection.
+    pub(crate) fn covers(&self, is_about_items: bool, levels_below: u32) -> bool {
         let is_wanted = match self.told {
             SubscriptionType::All => true,
-            SubscriptionType::Items => is_of_items,
-            SubscriptionType::Nodes => !is_of_items,
+            SubscriptionType::Items => is_about_items,
+            SubscriptionType::Nodes => !is_about_items,
         };
-        is_wanted && self.depth.is_none_or(|depth| steps <= depth)
+        is_wanted && self.depth.is_none_or(|depth| levels_below <= depth)
     }
 
     /// XEP-0248 §6.1.3: whether both have the same type but different depths, so that one includes the other.
@@ -140,23 +140,23 @@ impl Options {
         let Some(fields) = submission.map_err(|_| Problem::InvalidOptions)? else {
             return Ok(None);
         };
-        let (mut next, is_collection) = (self.clone(), node.config.is_collection());
+        let (mut updated, is_collection) = (self.clone(), node.config.is_collection());
         for (var, values) in &fields {
             match var.as_str() {
                 form::SUBSCRIPTION_TYPE if is_collection => {
                     let kind = values
                         .first()
                         .and_then(|word| SubscriptionType::from_word(word));
-                    next.told = kind.ok_or(Problem::InvalidOptions)?;
+                    updated.told = kind.ok_or(Problem::InvalidOptions)?;
                 }
-                form::DEPTH if is_collection => next.depth = depth(values)?,
-                "pubsub#deliver" => next.deliver = boolean(values)?,
-                "pubsub#expire" => next.ends_at = parse_expiry(values, now)?,
+                form::DEPTH if is_collection => updated.depth = depth(values)?,
+                "pubsub#deliver" => updated.deliver = boolean(values)?,
+                "pubsub#expire" => updated.ends_at = parse_expiry(values, now)?,
                 "pubsub#digest" if boolean(values)? => return Err(Problem::InvalidOptions),
                 _ => {}
             }
         }
-        Ok(Some(next))
+        Ok(Some(updated))
     }
 }
 
@@ -200,33 +200,33 @@ pub(crate) fn is_duplicate(a: &PubsubRelation, b: &PubsubRelation) -> bool {
 pub(crate) fn distinct<'a>(
     rows: impl Iterator<Item = &'a PubsubRelation>,
 ) -> Vec<&'a PubsubRelation> {
-    let mut found: Vec<&PubsubRelation> = Vec::new();
+    let mut first_rows: Vec<&PubsubRelation> = Vec::new();
     for row in rows {
-        let mut own = found
+        let mut same_subscriber = first_rows
             .iter()
             .rev()
-            .take_while(|one| one.jid == row.jid && one.node == row.node);
-        if !own.any(|one| is_duplicate(one, row)) {
-            found.push(row);
+            .take_while(|earlier| earlier.jid == row.jid && earlier.node == row.node);
+        if !same_subscriber.any(|earlier| is_duplicate(earlier, row)) {
+            first_rows.push(row);
         }
     }
-    found
+    first_rows
 }
 
 /// §6.2.3: the rows of the subscription that a request refers to. There is at least one.
 pub(crate) fn select_rows(
-    mut found: Vec<PubsubRelation>,
+    mut rows: Vec<PubsubRelation>,
     subid: Option<&str>,
 ) -> Result<Vec<PubsubRelation>, Problem> {
-    let first = found.first().ok_or(Problem::NotSubscribed)?;
-    let named = match subid {
-        Some(id) => found.iter().find(|one| one.subid == id),
-        None if found.iter().all(|one| is_duplicate(one, first)) => Some(first),
+    let first = rows.first().ok_or(Problem::NotSubscribed)?;
+    let selected = match subid {
+        Some(id) => rows.iter().find(|row| row.subid == id),
+        None if rows.iter().all(|row| is_duplicate(row, first)) => Some(first),
         None => return Err(Problem::SubidRequired),
     };
-    let named = named.cloned().ok_or(Problem::InvalidSubid)?;
-    found.retain(|one| is_duplicate(one, &named));
-    Ok(found)
+    let selected = selected.cloned().ok_or(Problem::InvalidSubid)?;
+    rows.retain(|row| is_duplicate(row, &selected));
+    Ok(rows)
 }
 
 impl Engine {
@@ -238,12 +238,12 @@ impl Engine {
         jid: &Jid,
     ) -> Result<Vec<PubsubRelation>, Problem> {
         let service = call.service.as_str();
-        let found = self
+        let rows = self
             .storage
             .pubsub_subscriptions(service, Some(node), Some(jid.as_str()));
-        let mut found = found.await?;
-        found.retain(|one| !is_expired(one, call.now));
-        Ok(found)
+        let mut rows = rows.await?;
+        rows.retain(|row| !is_expired(row, call.now));
+        Ok(rows)
     }
 
     /// Whether the requester's subscriptions to a node all have the same options, so that it does not matter which is meant.
@@ -253,11 +253,11 @@ impl Engine {
         node: &str,
     ) -> Result<bool, Problem> {
         let service = call.service.as_str();
-        let own = self
+        let rows = self
             .storage
             .pubsub_subscriptions_of(service, Some(node), call.from.bare_str());
-        let options: Vec<Options> = own.await?.iter().map(Options::of).collect();
-        Ok(options.iter().all(|one| *one == options[0]))
+        let options: Vec<Options> = rows.await?.iter().map(Options::of).collect();
+        Ok(options.iter().all(|other| *other == options[0]))
     }
 
     /// Adds a subscription if the limits allow it. The account's expired subscriptions to the node are removed first.
@@ -273,11 +273,11 @@ impl Engine {
         let own = self
             .storage
             .pubsub_subscriptions_of(service, Some(&node.name), bare.as_str());
-        let (ended, own): (Vec<_>, Vec<_>) = own
+        let (expired, own): (Vec<_>, Vec<_>) = own
             .await?
             .into_iter()
-            .partition(|one| is_expired(one, call.now));
-        self.remove_subscriptions(call, node, &ended).await?;
+            .partition(|row| is_expired(row, call.now));
+        self.remove_subscriptions(call, node, &expired).await?;
         if distinct(own.iter()).len() >= limits.max_per_account as usize {
             return Err(Problem::TooManySubscriptions);
         }
@@ -318,38 +318,38 @@ impl Engine {
         let jid = own_jid(call, jid, Problem::InvalidJid)?;
         let (node, rights) = self.node(call, name).await?;
         let state = rights.may_subscribe(&node.config)?;
-        let mut found = self.subscriptions_at(call, name, &jid).await?;
-        let has_ids = call.authority.is_standalone();
-        let existing = found.first().filter(|_| form.is_none() || !has_ids);
+        let mut rows = self.subscriptions_at(call, name, &jid).await?;
+        let allows_several = call.authority.is_standalone();
+        let existing = rows.first().filter(|_| form.is_none() || !allows_several);
         let mut options = existing.map_or(Options::default(), Options::of);
         if let Some(form) = form {
             options = options.submit(form, &node, call.now)?.unwrap_or(options);
         }
-        if has_ids && found.iter().any(|one| Options::of(one).overlaps(&options)) {
+        if allows_several && rows.iter().any(|row| Options::of(row).overlaps(&options)) {
             return Err(Problem::SubscribedAlready);
         }
-        found.retain(|one| !has_ids || Options::of(one) == options);
-        let before = (!found.is_empty()).then(|| found.remove(0));
+        rows.retain(|row| !allows_several || Options::of(row) == options);
+        let old = (!rows.is_empty()).then(|| rows.remove(0));
         // Duplicate rows can be removed, because the answer tells the client which subscription id remains.
-        self.remove_subscriptions(call, &node, &found).await?;
+        self.remove_subscriptions(call, &node, &rows).await?;
         let subscription = options.apply_to(PubsubRelation {
-            subid: match &before {
-                Some(before) => before.subid.clone(),
+            subid: match &old {
+                Some(old) => old.subid.clone(),
                 None => subid(call),
             },
             ..relation(name, jid.as_str(), state.as_str())
         });
-        let is_new = before
+        let is_new = old
             .as_ref()
-            .is_none_or(|before| before.state != subscription.state);
-        match before {
+            .is_none_or(|old| old.state != subscription.state);
+        match old {
             None => self.add_subscription(call, &node, &subscription).await?,
-            Some(before) if before == subscription => {}
-            Some(before) => {
+            Some(old) if old == subscription => {}
+            Some(old) => {
                 let service = call.service.as_str();
                 let changed =
                     self.storage
-                        .pubsub_resubscribe(service, node.id, &subscription, &before.state);
+                        .pubsub_resubscribe(service, node.id, &subscription, &old.state);
                 if !changed.await? {
                     return Err(Problem::Changed);
                 }
@@ -435,10 +435,11 @@ impl Engine {
         let node = self.existing(call.service, name).await?;
         let mut rows = select_rows(self.subscriptions_at(call, name, &jid).await?, subid)?;
         self.remove_subscriptions(call, &node, &rows).await?;
-        let mut gone = rows.swap_remove(0);
-        gone.state = SubscriptionState::None.as_str().to_owned();
+        let mut removed = rows.swap_remove(0);
+        removed.state = SubscriptionState::None.as_str().to_owned();
         let mut answer = Answer::default();
-        self.notify_owners(call, &node, &gone, &mut answer).await?;
+        self.notify_owners(call, &node, &removed, &mut answer)
+            .await?;
         Ok(answer)
     }
 
@@ -466,15 +467,15 @@ impl Engine {
                 ));
             return Ok(Answer::with_payload(ns::PUBSUB, [shown]));
         };
-        let Some(next) = options.submit(form, &node, call.now)? else {
+        let Some(updated) = options.submit(form, &node, call.now)? else {
             return Ok(Answer::default());
         };
         for subscription in rows {
             let (service, state) = (call.service.as_str(), subscription.state.clone());
-            let next = next.apply_to(subscription);
+            let updated = updated.apply_to(subscription);
             let changed = self
                 .storage
-                .pubsub_resubscribe(service, node.id, &next, &state);
+                .pubsub_resubscribe(service, node.id, &updated, &state);
             // Do not restore a subscription that an owner has removed in the meantime.
             if !changed.await? {
                 return Err(Problem::NotSubscribed);
@@ -500,17 +501,17 @@ impl Engine {
             self.existing(call.service, name).await?;
         }
         let (service, bare) = (call.service.as_str(), call.from.bare());
-        let found = self
+        let rows = self
             .storage
             .pubsub_subscriptions_of(service, name, bare.as_str());
-        let mut found = found.await?;
-        found.retain(|one| !is_expired(one, call.now));
+        let mut rows = rows.await?;
+        rows.retain(|row| !is_expired(row, call.now));
         let list = Element::new("subscriptions", ns::PUBSUB)
             .with_attr_opt("node", name)
             .with_children(
-                distinct(found.iter())
+                distinct(rows.iter())
                     .into_iter()
-                    .map(|one| entry(ns::PUBSUB, one)),
+                    .map(|row| entry(ns::PUBSUB, row)),
             );
         Ok(Answer::with_payload(ns::PUBSUB, [list]))
     }
@@ -518,12 +519,12 @@ impl Engine {
     /// The nodes to which the requester is subscribed by its bare or full JID.
     pub async fn subscribed(&self, call: &Call<'_>) -> Result<Vec<String>, Problem> {
         let (service, bare) = (call.service.as_str(), call.from.bare());
-        let found = self
+        let rows = self
             .storage
             .pubsub_subscriptions_of(service, None, bare.as_str());
-        let mut found = found.await?;
-        found.retain(|one| one.jid == bare.as_str() || one.jid == call.from.as_str());
-        let mut nodes: Vec<String> = found.into_iter().map(|one| one.node).collect();
+        let mut rows = rows.await?;
+        rows.retain(|row| row.jid == bare.as_str() || row.jid == call.from.as_str());
+        let mut nodes: Vec<String> = rows.into_iter().map(|row| row.node).collect();
         nodes.dedup();
         Ok(nodes)
     }

@@ -477,11 +477,11 @@ pub trait Archive: Sync {
         owners: &[(AccountId, ArchiveRetention)],
     ) -> Result<Vec<AccountId>, Error>;
 
-    /// Deletes up to `limit` of the oldest rows that exceed the retention limits `keep`. Debts are never deleted.
+    /// Deletes up to `limit` of the oldest rows that exceed the retention limits. Debts are never deleted.
     async fn archive_retain(
         &self,
         owner: AccountId,
-        keep: ArchiveRetention,
+        retention: ArchiveRetention,
         limit: u32,
     ) -> Result<Retained, Error>;
 

@@ -187,15 +187,15 @@ pub(crate) fn owner_word(owner: AccountId) -> String {
 }
 
 /// The words to index for each message of a batch: the words of its text, and the `owner_word` of each owner that may find it.
-/// `places` has the position of each row, or `None` if the row is skipped.
+/// `assignments` has the position of each row, or `None` if the row is skipped.
 pub(crate) fn searchable(
     batch: &Commit,
-    places: &[Option<(Position, Timestamp)>],
+    assignments: &[Option<(Position, Timestamp)>],
 ) -> Vec<Option<String>> {
     let mut contents = vec![None::<String>; batch.messages.len()];
-    for (row, place) in batch.rows.iter().zip(places) {
+    for (row, assigned) in batch.rows.iter().zip(assignments) {
         // A row with bytes of its own does not refer to the message.
-        if row.flags.archived && row.own_bytes.is_none() && place.is_some() {
+        if row.flags.archived && row.own_bytes.is_none() && assigned.is_some() {
             let owners = contents[row.message].get_or_insert_default();
             owners.push_str(&owner_word(row.owner));
             owners.push(' ');

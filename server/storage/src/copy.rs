@@ -28,7 +28,7 @@ pub(crate) use bulk_load::sort_on_disk;
 pub(crate) const UNFINISHED_KEY: &str = "copied_from";
 
 /// The tables that a server writes to even without accounts. A target counts as empty despite their rows, which a copy replaces.
-const HISTORY: &str = "metric_history";
+const METRIC_HISTORY: &str = "metric_history";
 const ERASURES: &str = "erasure";
 
 /// The schema versions that a copy can read: their tables are a subset of [`TABLES`].
@@ -38,7 +38,7 @@ const _: () = assert!(postgres_migrate::NEWEST == sqlite_migrate::NEWEST);
 /// How far a restore advances archive positions and roster versions, so that values issued to clients after the backup are not
 /// reused. Positions are then set to the current time in microseconds, as on PostgreSQL, unless they are already higher because a
 /// clock was ahead.
-const ADVANCE: i64 = 1 << 32;
+const RESTORE_ADVANCE: i64 = 1 << 32;
 
 /// Copies a database into another, which must be empty or hold an unfinished copy of the same source. No server may use either.
 /// Compares the row count and checksum of every table, and returns them with the rows that the target rejected.
@@ -47,25 +47,25 @@ pub async fn copy(
     to: &Config,
     progress: Progress<'_>,
 ) -> Result<Vec<TableCount>, Error> {
-    fill(from, to, progress, &[]).await
+    copy_and_finish(from, to, progress, &[]).await
 }
 
-/// Runs a copy, and then the SQL statements in `afterwards` in the transaction that marks the copy as finished.
-async fn fill(
+/// Runs a copy, and then the SQL statements in `final_statements` in the transaction that marks the copy as finished.
+async fn copy_and_finish(
     from: &Config,
     to: &Config,
     progress: Progress<'_>,
-    afterwards: &[String],
+    final_statements: &[String],
 ) -> Result<Vec<TableCount>, Error> {
     let mut source = Side::source(from).await?;
     let mut target = Side::target(to).await?;
-    let mark = name(from);
-    let result = run(&mut source, &mut target, &mark, progress).await;
+    let source_name = name(from);
+    let result = run(&mut source, &mut target, &source_name, progress).await;
     if let Side::Postgres(mut lease, _) = source {
         lease.end(Ok(())).await?;
     }
     let counts = result?;
-    target.finish_copy(afterwards).await?;
+    target.finish_copy(final_statements).await?;
     Ok(counts)
 }
 
@@ -83,18 +83,20 @@ pub async fn restore(
         Config::Sqlite(_) => "(unixepoch() * 1000000)",
         Config::Postgres(_) => NOW_US,
     };
-    let skip = [
+    let advance_counters = [
         format!(
-            "UPDATE archive_owner SET pos_floor = {ADVANCE} + CASE WHEN pos_floor > acked_up_to THEN pos_floor ELSE acked_up_to END"
+            "UPDATE archive_owner SET pos_floor = {RESTORE_ADVANCE} + CASE WHEN pos_floor > acked_up_to THEN pos_floor ELSE acked_up_to END"
         ),
         format!(
-            "UPDATE account SET roster_version = roster_version + {ADVANCE}, roster_floor = roster_version + {ADVANCE}"
+            "UPDATE account SET roster_version = roster_version + {RESTORE_ADVANCE}, roster_floor = roster_version + {RESTORE_ADVANCE}"
         ),
         // A value that is already higher was set by a clock that was ahead.
-        format!("UPDATE archive_owner SET pos_floor = {now} WHERE pos_floor < {now} + {ADVANCE}"),
+        format!(
+            "UPDATE archive_owner SET pos_floor = {now} WHERE pos_floor < {now} + {RESTORE_ADVANCE}"
+        ),
     ];
     let from = Config::Sqlite(SqliteConfig::new(backup));
-    fill(&from, to, progress, &skip).await
+    copy_and_finish(&from, to, progress, &advance_counters).await
 }
 
 /// Fails with `Conflict` unless a restore could fill this database: it is missing, empty, or holds an unfinished copy.
@@ -123,7 +125,7 @@ pub(crate) async fn to_file(
     let report = |table: &str, rows: u64| meter.report(table, rows);
     for table in TABLES {
         let (mut last, mut copied) = (None, 0);
-        while let Some(rows) = postgres_next(source, moved, table, &mut last).await? {
+        while let Some(rows) = next_postgres_batch(source, moved, table, &mut last).await? {
             copied += rows.len() as u64;
             file.write(table, rows).await?;
             meter.report(table.name, copied);
@@ -142,7 +144,7 @@ pub(crate) async fn to_file(
     Ok(counts)
 }
 
-async fn postgres_next(
+async fn next_postgres_batch(
     source: &mut Lease,
     moved: &mut MovedRows,
     table: &'static Table,
@@ -314,7 +316,7 @@ impl Side {
     async fn counts(&mut self, meter: &Meter<'_>) -> Result<Vec<TableCount>, Error> {
         let mut counts = Vec::new();
         for table in TABLES {
-            let (mut count, mut last) = (no_rows(table), None);
+            let (mut count, mut last) = (empty_count(table), None);
             loop {
                 let mut rows = self.batch(table, last).await?;
                 add_rows(&mut count, &rows);
@@ -333,10 +335,10 @@ impl Side {
         self.write(&TABLES[0], vec![mark_row(mark)]).await
     }
 
-    /// Runs the statements in `rest` and removes the unfinished-copy mark, in one transaction.
-    async fn finish_copy(&mut self, rest: &[String]) -> Result<(), Error> {
+    /// Runs the statements in `final_statements` and removes the unfinished-copy mark, in one transaction.
+    async fn finish_copy(&mut self, final_statements: &[String]) -> Result<(), Error> {
         let unmark = format!("DELETE FROM meta WHERE key = '{UNFINISHED_KEY}'");
-        let statements: Vec<_> = rest.iter().cloned().chain([unmark]).collect();
+        let statements: Vec<_> = final_statements.iter().cloned().chain([unmark]).collect();
         self.transaction(statements).await
     }
 
@@ -374,7 +376,7 @@ impl Side {
     }
 }
 
-fn no_rows(table: &Table) -> TableCount {
+fn empty_count(table: &Table) -> TableCount {
     TableCount {
         table: table.name.into(),
         rows: 0,
@@ -429,7 +431,7 @@ async fn check_target(target: &mut Side, from: Option<&str>) -> Result<(), Error
         None => {}
     }
     for table in TABLES {
-        if !["meta", HISTORY, ERASURES].contains(&table.name)
+        if !["meta", METRIC_HISTORY, ERASURES].contains(&table.name)
             && target.last_key(table).await?.is_some()
         {
             return Err(Error::Conflict("the target is not empty"));
@@ -449,7 +451,7 @@ async fn run(
     target.set_mark(from).await?;
     // A server may have run on the empty target. Its rows, such as the state of its alerts, would fail the final comparison.
     let clear = vec![
-        format!("DELETE FROM {HISTORY}"),
+        format!("DELETE FROM {METRIC_HISTORY}"),
         format!("DELETE FROM {ERASURES}"),
         format!("DELETE FROM meta WHERE key <> '{UNFINISHED_KEY}'"),
     ];
@@ -457,17 +459,17 @@ async fn run(
     target.begin_bulk_load().await?;
     // The rows are copied, and then counted in the target.
     let meter = Meter::new(progress, 2 * source.row_total().await?);
-    let (mut left_out, mut read) = (LeftOut::default(), Vec::new());
+    let (mut left_out, mut source_counts) = (LeftOut::default(), Vec::new());
     for table in TABLES {
-        read.push(copy_table(source, target, table, &mut left_out, &meter).await?);
+        source_counts.push(copy_table(source, target, table, &mut left_out, &meter).await?);
     }
     target.end_bulk_load().await?;
     let sequences = source.sequences().await?;
     target.set_sequences(sequences).await?;
-    let expected = left_out.subtract_from(read);
+    let expected = left_out.subtract_from(source_counts);
     let actual = without_mark(target.counts(&meter).await?, from);
     if expected != actual {
-        let wrong: Vec<_> = expected
+        let differing_tables: Vec<_> = expected
             .iter()
             .zip(&actual)
             .filter(|(a, b)| a != b)
@@ -475,7 +477,7 @@ async fn run(
             .collect();
         return Err(Error::Corrupt(format!(
             "the copy differs from the source in {}",
-            wrong.join(", ")
+            differing_tables.join(", ")
         )));
     }
     Ok(left_out.add_names_to(actual))
@@ -490,11 +492,11 @@ async fn copy_table(
     meter: &Meter<'_>,
 ) -> Result<TableCount, Error> {
     // `meta` is small and may already have rows in the target, so it is always copied in full.
-    let written = match table.name {
+    let last_copied_key = match table.name {
         "meta" => None,
         _ => target.last_key(table).await?,
     };
-    let mut count = no_rows(table);
+    let mut count = empty_count(table);
     let mut rows = source.batch(table, None).await?;
     while let Some(last) = rows.last().cloned() {
         add_rows(&mut count, &rows);
@@ -503,7 +505,7 @@ async fn copy_table(
             Side::Postgres(..) => left_out.take_risky_rows(table, &mut rows),
             Side::Sqlite(_) => Vec::new(),
         };
-        if let Some(key) = &written {
+        if let Some(key) = &last_copied_key {
             rows.retain(|row| row[..table.key] > key[..]);
         }
         let writing = async {

@@ -184,7 +184,7 @@ fn split(location: &str, parameters: &[Parameter]) -> Result<Vec<String>, &'stat
     let addresses: Vec<_> = addresses.split(',').collect();
     let mut count = addresses.len();
     let mut lists = Vec::new();
-    for parameter in parameters.iter().filter(|one| one.is_for_sqlx()) {
+    for parameter in parameters.iter().filter(|p| p.is_for_sqlx()) {
         let values: Vec<&str> = if parameter.is_list() {
             parameter.value.split(',').collect()
         } else {

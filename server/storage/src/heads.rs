@@ -68,24 +68,24 @@ impl Heads {
     ) -> Option<(Position, Timestamp)> {
         let head = self.find(owner)?;
         head.pos += 1;
-        let before = std::mem::replace(&mut head.at, at.0);
+        let previous_at = std::mem::replace(&mut head.at, at.0);
         let is_set_back =
-            at.0 < before.saturating_sub(CLOCK_TOLERANCE_US) && at.0 >= EARLIEST_VALID_US;
+            at.0 < previous_at.saturating_sub(CLOCK_TOLERANCE_US) && at.0 >= EARLIEST_VALID_US;
         if !is_set_back {
-            head.at = at.0.max(before);
+            head.at = at.0.max(previous_at);
         }
-        let place = (Position(head.pos), Timestamp(head.at));
+        let assigned = (Position(head.pos), Timestamp(head.at));
         if is_set_back {
-            let known = self.backward_step.unwrap_or(BackwardStep {
-                from: before,
+            let step = self.backward_step.unwrap_or(BackwardStep {
+                from: previous_at,
                 to: at.0,
             });
             self.backward_step = Some(BackwardStep {
-                from: known.from.max(before),
-                to: known.to.min(at.0),
+                from: step.from.max(previous_at),
+                to: step.to.min(at.0),
             });
         }
-        Some(place)
+        Some(assigned)
     }
 
     /// Takes the backward clock step since the last call, if any. It must be recorded before the rows are stored.

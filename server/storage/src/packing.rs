@@ -94,12 +94,12 @@ pub(crate) fn pack(stanza: &[u8]) -> Vec<u8> {
     let (by_start, begins_phrase) = (&*BY_START, &*BEGINS_PHRASE);
     let mut out = Vec::with_capacity(stanza.len());
     let (mut anchors, mut anchor_count) = ([0_u8; ANCHORS_MAX], 0_usize);
-    let (mut at, mut before) = (0_usize, b' ');
+    let (mut at, mut previous_byte) = (0_usize, b' ');
     while let Some(&byte) = stanza.get(at) {
         let (earlier, rest) = stanza.split_at(at);
-        let mut taken = None;
-        if byte == b'@' || matches!(before, b'\'' | b'"') {
-            taken = pack_repeat(earlier, &anchors[..anchor_count], rest, &mut out);
+        let mut consumed = None;
+        if byte == b'@' || matches!(previous_byte, b'\'' | b'"') {
+            consumed = pack_repeat(earlier, &anchors[..anchor_count], rest, &mut out);
             let is_value = byte == b'@' || byte.is_ascii_alphanumeric();
             if let Ok(offset) = u8::try_from(at)
                 && is_value
@@ -109,24 +109,24 @@ pub(crate) fn pack(stanza: &[u8]) -> Vec<u8> {
                 anchor_count += 1;
             }
         }
-        if taken.is_none() && begins_phrase[usize::from(byte)] {
+        if consumed.is_none() && begins_phrase[usize::from(byte)] {
             let mut phrases = by_start[bucket(rest)].iter();
             if let Some(phrase) = phrases.find(|phrase| rest.starts_with(&phrase.text)) {
                 out.extend_from_slice(&phrase.code);
-                taken = Some(phrase.text.len());
+                consumed = Some(phrase.text.len());
             }
         }
-        if taken.is_none() && matches!(before, b'\'' | b'"' | b'>' | b'\n') {
-            taken = pack_uuid(rest, &mut out).or_else(|| pack_base64(rest, &mut out));
+        if consumed.is_none() && matches!(previous_byte, b'\'' | b'"' | b'>' | b'\n') {
+            consumed = pack_uuid(rest, &mut out).or_else(|| pack_base64(rest, &mut out));
         }
-        if taken.is_none() {
+        if consumed.is_none() {
             if byte <= CODE_MAX {
                 out.push(ESCAPE);
             }
             out.push(byte);
         }
-        at += taken.unwrap_or(1);
-        before = stanza[at - 1];
+        at += consumed.unwrap_or(1);
+        previous_byte = stanza[at - 1];
     }
     out
 }
@@ -212,14 +212,14 @@ fn unpack(mut packed: &[u8], out: &mut Vec<u8>) -> Option<()> {
     while let Some(at) = packed.iter().position(|byte| *byte <= CODE_MAX) {
         out.extend_from_slice(&packed[..at]);
         let (code, rest) = (packed[at], &packed[at + 1..]);
-        let first = usize::from(*rest.first()?);
-        let taken = match code {
+        let operand = usize::from(*rest.first()?);
+        let consumed = match code {
             ESCAPE => {
                 out.push(rest[0]);
                 1
             }
             PHRASE | PHRASE_DOUBLE_QUOTED => {
-                let phrase = BY_NUMBER.get(2 * first + usize::from(code - PHRASE))?;
+                let phrase = BY_NUMBER.get(2 * operand + usize::from(code - PHRASE))?;
                 out.extend_from_slice(&phrase.text);
                 1
             }
@@ -228,11 +228,11 @@ fn unpack(mut packed: &[u8], out: &mut Vec<u8>) -> Option<()> {
                 16
             }
             BASE64 => {
-                out.extend_from_slice(STANDARD.encode(rest.get(1..=3 * first)?).as_bytes());
-                1 + 3 * first
+                out.extend_from_slice(STANDARD.encode(rest.get(1..=3 * operand)?).as_bytes());
+                1 + 3 * operand
             }
             REPEAT => {
-                let earlier = first..first + usize::from(*rest.get(1)?);
+                let earlier = operand..operand + usize::from(*rest.get(1)?);
                 if earlier.end > out.len() {
                     return None;
                 }
@@ -241,7 +241,7 @@ fn unpack(mut packed: &[u8], out: &mut Vec<u8>) -> Option<()> {
             }
             _ => return None,
         };
-        packed = &rest[taken..];
+        packed = &rest[consumed..];
     }
     out.extend_from_slice(packed);
     Some(())

@@ -240,26 +240,26 @@ pub trait Profiles: Sql {
         filter: &AccountFilter,
         limit: u32,
     ) -> Result<Vec<String>, Error> {
-        let (infixes, words): (Vec<String>, Vec<String>) = words(text)
+        let (infixes, prefixes): (Vec<String>, Vec<String>) = words(text)
             .into_iter()
             .partition(|word| word.contains(is_unspaced));
-        let longest = words.iter().max_by_key(|word| word.len());
-        let first = longest.map_or("", String::as_str);
-        let last = format!("{first}{}", char::MAX);
-        let all = encode_strings(&words);
-        let part = filter.search.as_deref().unwrap_or_default();
+        let longest = prefixes.iter().max_by_key(|word| word.len());
+        let range_start = longest.map_or("", String::as_str);
+        let range_end = format!("{range_start}{}", char::MAX);
+        let all_prefixes = encode_strings(&prefixes);
+        let localpart_filter = filter.search.as_deref().unwrap_or_default();
         let sql = search_query(self.dialect(), filter);
-        let scanned = infixes.first().filter(|_| words.is_empty());
+        let scanned = infixes.first().filter(|_| prefixes.is_empty());
         let infix = scanned.map_or("", String::as_str);
         let all_infixes = encode_strings(&infixes);
         let query = statement!(
             sql,
             host,
             after,
-            first,
-            last,
-            all,
-            part,
+            range_start,
+            range_end,
+            all_prefixes,
+            localpart_filter,
             limit,
             infix,
             all_infixes

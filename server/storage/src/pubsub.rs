@@ -110,16 +110,16 @@ impl fmt::Debug for PubsubNotifications {
 /// Additional changes that are stored in the same transaction as a node's configuration.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct PubsubExtraChanges<'a> {
-    /// The notification for the node's subscribers.
-    pub news: Option<&'a [u8]>,
+    /// For the node's subscribers.
+    pub notification: Option<&'a [u8]>,
     /// The nodes that join or leave collections.
     pub moves: &'a [PubsubMove],
 }
 
 /// Storage of pubsub nodes. `service` is an account's bare JID or a service's domain. Nodes are read by name but changed by id,
-/// so that a change never affects a new node with the same name. `news` is an optional notification (a message without `to`) that
-/// is stored with the change. An empty one sends nothing, but causes each subscription to be rechecked. If too many notifications
-/// are pending, the result is `Full`, except for configuring or deleting a node.
+/// so that a change never affects a new node with the same name. A `notification` is a message without `to` that is stored with
+/// the change. An empty one sends nothing, but causes each subscription to be rechecked. If too many notifications are pending,
+/// the result is `Full`, except for configuring or deleting a node.
 #[async_trait]
 pub trait Pubsub {
     /// Creates a node. Returns `Conflict` if it exists, or if the service already has `nodes_max` nodes.
@@ -167,8 +167,8 @@ pub trait Pubsub {
         node: i64,
         config: &[u8],
         version: i64,
-        keep: PubsubRetention,
-        along: PubsubExtraChanges<'_>,
+        retention: PubsubRetention,
+        extra: PubsubExtraChanges<'_>,
     ) -> Result<Vec<String>, Error>;
 
     /// Deletes a node, and returns whether it existed. Its data is deleted once all notifications are sent, in steps if it is
@@ -177,7 +177,7 @@ pub trait Pubsub {
         &self,
         service: &str,
         node: i64,
-        news: Option<&[u8]>,
+        notification: Option<&[u8]>,
     ) -> Result<bool, Error>;
 
     /// Stores an item and applies the node's retention limits, in one transaction. An item with the same id is replaced. Returns
@@ -188,12 +188,12 @@ pub trait Pubsub {
         service: &str,
         node: i64,
         item: &PubsubItem,
-        terms: PublishConditions,
-        news: Option<&PubsubNotifications>,
+        conditions: PublishConditions,
+        notification: Option<&PubsubNotifications>,
     ) -> Result<Option<PublishOutcome>, Error>;
 
     /// Queues a notification without changing the node. Returns false if the node does not exist.
-    async fn pubsub_notify(&self, service: &str, node: i64, news: &[u8]) -> Result<bool, Error>;
+    async fn pubsub_notify(&self, service: &str, node: i64, event: &[u8]) -> Result<bool, Error>;
 
     /// Bytes of all items of a service.
     async fn pubsub_bytes(&self, service: &str) -> Result<u64, Error>;
@@ -247,7 +247,7 @@ pub trait Pubsub {
         service: &str,
         node: i64,
         ids: &[String],
-        news: Option<&[u8]>,
+        notification: Option<&[u8]>,
     ) -> Result<Vec<String>, Error>;
 
     /// Removes all items; returns how many.
@@ -255,7 +255,7 @@ pub trait Pubsub {
         &self,
         service: &str,
         node: i64,
-        news: Option<&[u8]>,
+        notification: Option<&[u8]>,
     ) -> Result<u64, Error>;
 
     /// Adds a subscription, keyed by node, JID and subid. Returns `Conflict` if it exists or the node does not, and `Full` if the

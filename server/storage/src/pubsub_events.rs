@@ -31,7 +31,7 @@ pub struct PubsubEvent {
     /// The notification without `to`. If it is empty, nothing is sent, but each subscription is rechecked.
     pub message: Bytes,
     /// How far sending has got, as stored with [`PubsubEvents::pubsub_event_progress`]. Empty at first.
-    pub told: String,
+    pub progress: String,
     /// The node's service. For a deleted node, a slash and the node's id are appended, so that no request finds it.
     pub service: String,
     pub node: PubsubNode,

@@ -188,24 +188,28 @@ impl Transfer {
     }
 
     /// Decides what [`Transfers::transfer_store`] writes. `Err` holds the result to return without writing.
-    pub(crate) fn charge(&self, asked: Reservation, stored: &Stored) -> Result<Charge, Allowance> {
+    pub(crate) fn charge(
+        &self,
+        request: Reservation,
+        stored: &Stored,
+    ) -> Result<Charge, Allowance> {
         let usage = |name: &str| {
             let found = stored.usage.iter().find(|row| row.0 == name);
             found.map_or((0, 0), |row| (row.1.max(0) as u64, row.2.max(0) as u64))
         };
-        let (quotas, transfers) = (asked.quotas, usage(&self.account).1);
-        let before = match stored.record {
+        let (quotas, transfers) = (request.quotas, usage(&self.account).1);
+        let charged = match stored.record {
             Some((charged, false)) => charged,
-            None if asked.is_first && (1..=transfers).contains(&quotas.account_transfers) => {
+            None if request.is_first && (1..=transfers).contains(&quotas.account_transfers) => {
                 return Err(Allowance::Exhausted(TransferQuota::AccountTransfers));
             }
-            None if asked.is_first => 0,
+            None if request.is_first => 0,
             _ => return Err(Allowance::Ended),
         };
         let mut total = self.bytes;
         if self.outcome.is_none() {
-            let held = (before as u64).saturating_sub(self.bytes);
-            let mut more = asked.bytes.saturating_sub(held);
+            let still_reserved = (charged as u64).saturating_sub(self.bytes);
+            let mut granted = request.bytes.saturating_sub(still_reserved);
             let limits = [
                 (TransferQuota::AccountBytes, quotas.account_bytes),
                 (TransferQuota::HostBytes, quotas.host_bytes),
@@ -214,16 +218,18 @@ impl Transfer {
             let all = limits.into_iter().zip(self.counters());
             for ((quota, max), (name, _)) in all.filter(|((_, max), _)| *max != 0) {
                 let left = max.saturating_sub(usage(name).0);
-                if left == 0 && held == 0 && asked.bytes > 0 {
+                if left == 0 && still_reserved == 0 && request.bytes > 0 {
                     return Err(Allowance::Exhausted(quota));
                 }
-                more = more.min(left).min((left / 2).max(LAST_RESERVATION_BYTES));
+                granted = granted
+                    .min(left)
+                    .min((left / 2).max(LAST_RESERVATION_BYTES));
             }
-            total += held + more;
+            total += still_reserved + granted;
         }
         Ok(Charge {
             total: total as i64,
-            more: (total as i64 - before, stored.record.is_none().into()),
+            more: (total as i64 - charged, stored.record.is_none().into()),
         })
     }
 }

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use eider_storage::PubsubRelation;
 use futures_util::future::join_all;
 
-use super::fan_out::{DOMAIN, Recorder, ask, item, notify_next_page};
+use super::fan_out::{DOMAIN, Recorder, notify_next_page, publish_xml, send};
 use super::*;
 
 /// Subscribes to a node. For a collection, this includes items at any depth.
@@ -34,7 +34,7 @@ async fn several_subscriptions_give_one_notification() {
         ("n", "collection=middle"),
     ] {
         let create = format!("<create node='{node}'/>{}", submit("configure", fields));
-        ask(&service, "juliet@a/x", &create).await.expect("made");
+        send(&service, "juliet@a/x", &create).await.expect("made");
     }
     // All subscribe to the top collection, and half also to the node. Each has more than one page of subscribers.
     let subscribers = (0..SUBSCRIBERS).map(async |number| {
@@ -45,7 +45,9 @@ async fn several_subscriptions_give_one_notification() {
         }
     });
     join_all(subscribers).await;
-    ask(&service, "juliet@a/x", &item("1")).await.expect("told");
+    send(&service, "juliet@a/x", &publish_xml("1"))
+        .await
+        .expect("told");
     let recorder = Recorder::default();
     for node in service.engine.pending_nodes(0, 9).await.expect("nodes") {
         while notify_next_page(&service, node.id, &recorder).await {}

@@ -18,9 +18,9 @@ pub(super) const DOMAIN: &str = "pubsub.capulet.lit";
 pub(super) struct Recorder {
     notified: Mutex<Vec<(String, String)>>,
     /// Each entry makes one delivery to that address fail.
-    busy: Mutex<Vec<String>>,
+    failing: Mutex<Vec<String>>,
     /// Simulates a shutdown, so that nothing is retried.
-    stops: bool,
+    is_stopping: bool,
 }
 
 impl Recorder {
@@ -38,18 +38,18 @@ impl Carrier for Recorder {
         _: bool,
     ) -> BoxFuture<'a, Vec<usize>> {
         Box::pin(async move {
-            let (mut busy, mut failed) = (self.busy.lock(), Vec::new());
-            for (index, one) in to.iter().enumerate() {
-                if let Some(at) = busy.iter().position(|jid| jid == one.jid.as_str()) {
-                    busy.swap_remove(at);
+            let (mut failing, mut failed) = (self.failing.lock(), Vec::new());
+            for (index, addressee) in to.iter().enumerate() {
+                if let Some(at) = failing.iter().position(|jid| jid == addressee.jid.as_str()) {
+                    failing.swap_remove(at);
                     failed.push(index);
                     continue;
                 }
-                let message = one.copy_of(message);
+                let message = addressee.copy_of(message);
                 let event = message.child("event", ns::PUBSUB_EVENT).expect("an event");
                 let headers = message.child("headers", "http://jabber.org/protocol/shim");
                 let headers = headers.map(|headers| headers.to_xml()).unwrap_or_default();
-                let notified = (one.jid.as_str().to_owned(), event.to_xml() + &headers);
+                let notified = (addressee.jid.as_str().to_owned(), event.to_xml() + &headers);
                 self.notified.lock().push(notified);
             }
             failed
@@ -57,7 +57,7 @@ impl Carrier for Recorder {
     }
 
     fn pause(&self) -> BoxFuture<'_, bool> {
-        Box::pin(async move { !self.stops })
+        Box::pin(async move { !self.is_stopping })
     }
 
     fn admins(&self, _: &str) -> Vec<BareJid> {
@@ -65,8 +65,8 @@ impl Carrier for Recorder {
     }
 }
 
-/// Runs `what` as a request by `from` to a service that lets anyone create nodes and has a quota of 100 bytes.
-async fn with_call<T>(service: &Service, from: &str, what: impl AsyncFnOnce(&Call<'_>) -> T) -> T {
+/// Runs `run` as a request by `from` to a service that lets anyone create nodes and has a quota of 100 bytes.
+async fn with_call<T>(service: &Service, from: &str, run: impl AsyncFnOnce(&Call<'_>) -> T) -> T {
     let (domain, from) = (bare(DOMAIN), Jid::parse(from).expect("test input"));
     let token = service.token();
     let call = Call {
@@ -91,17 +91,21 @@ async fn with_call<T>(service: &Service, from: &str, what: impl AsyncFnOnce(&Cal
         now: service.now(),
         token: &token,
     };
-    what(&call).await
+    run(&call).await
 }
 
-pub(super) async fn ask(service: &Service, from: &str, inner: &str) -> Result<Answer, StanzaError> {
+pub(super) async fn send(
+    service: &Service,
+    from: &str,
+    inner: &str,
+) -> Result<Answer, StanzaError> {
     let xml = format!("<pubsub xmlns='{}'>{inner}</pubsub>", ns::PUBSUB);
     let request = Element::parse(&xml).expect("test input");
     let answer = async |call: &Call<'_>| service.engine.handle(call, &request).await;
     with_call(service, from, answer).await
 }
 
-pub(super) fn item(id: &str) -> String {
+pub(super) fn publish_xml(id: &str) -> String {
     format!("<publish node='n'><item id='{id}'><x xmlns='urn:x'/></item></publish>")
 }
 
@@ -118,7 +122,7 @@ async fn subscribers_get_each_event_once_and_in_order_despite_interruptions() {
     const SUBSCRIBERS: usize = 1_100;
     let service = Service::new(World::default()).await;
     let open = submit("configure", "publish_model=open");
-    ask(&service, "juliet@a/x", &format!("<create node='n'/>{open}"))
+    send(&service, "juliet@a/x", &format!("<create node='n'/>{open}"))
         .await
         .expect("made");
     let found = service.engine.storage.pubsub_node(DOMAIN, "n").await;
@@ -141,13 +145,15 @@ async fn subscribers_get_each_event_once_and_in_order_despite_interruptions() {
         subscribed.expect("subscribed");
     }
     for (from, id) in [("juliet@a/x", "1"), ("romeo@b/y", "2")] {
-        let answer = ask(&service, from, &item(id)).await.expect("published");
+        let answer = send(&service, from, &publish_xml(id))
+            .await
+            .expect("published");
         assert!(answer.notices.is_empty(), "the publisher waits for nobody");
     }
     let nodes = service.engine.pending_nodes(0, 9).await.expect("nodes");
-    let busy = (0..SUBSCRIBERS).step_by(7);
+    let failing = (0..SUBSCRIBERS).step_by(7);
     let recorder = Recorder {
-        busy: Mutex::new(busy.map(|number| format!("s{number}@a")).collect()),
+        failing: Mutex::new(failing.map(|number| format!("s{number}@a")).collect()),
         ..Recorder::default()
     };
     assert!(notify_next_page(&service, nodes[0].id, &recorder).await);
@@ -172,28 +178,28 @@ async fn subscribers_get_each_event_once_and_in_order_despite_interruptions() {
 #[tokio::test]
 async fn a_stop_neither_skips_nor_repeats_a_subscriber() {
     let service = Service::new(World::default()).await;
-    ask(&service, "juliet@a/x", "<create node='n'/>")
+    send(&service, "juliet@a/x", "<create node='n'/>")
         .await
         .expect("made");
     for jid in ["a@b", "c@d", "e@f"] {
         let subscribe = format!("<subscribe node='n' jid='{jid}'/>");
-        ask(&service, &format!("{jid}/r"), &subscribe)
+        send(&service, &format!("{jid}/r"), &subscribe)
             .await
             .expect("subscribed");
     }
-    ask(&service, "juliet@a/x", &item("1"))
+    send(&service, "juliet@a/x", &publish_xml("1"))
         .await
         .expect("published");
     let node = service.engine.pending_nodes(0, 9).await.expect("nodes")[0].id;
-    let cut_off = Recorder {
-        busy: Mutex::new(vec!["c@d".into()]),
-        stops: true,
+    let interrupted = Recorder {
+        failing: Mutex::new(vec!["c@d".into()]),
+        is_stopping: true,
         ..Recorder::default()
     };
-    assert!(!notify_next_page(&service, node, &cut_off).await);
-    let next = Recorder::default();
-    while notify_next_page(&service, node, &next).await {}
-    let mut notified: Vec<String> = next
+    assert!(!notify_next_page(&service, node, &interrupted).await);
+    let after_restart = Recorder::default();
+    while notify_next_page(&service, node, &after_restart).await {}
+    let mut notified: Vec<String> = after_restart
         .notified
         .into_inner()
         .into_iter()
@@ -223,7 +229,7 @@ async fn storing_the_progress_is_retried_until_the_server_stops() {
     store_progress(&Recorder::default(), || fails(3)).await;
     assert_eq!(tries.swap(0, Ordering::Relaxed), 4);
     let stopped = Recorder {
-        stops: true,
+        is_stopping: true,
         ..Recorder::default()
     };
     store_progress(&stopped, || fails(u64::MAX)).await;
@@ -236,9 +242,9 @@ async fn only_nodes_that_send_their_last_item_are_read_for_it() {
     for (node, when) in [("n", "on_sub_and_presence"), ("quiet", "on_sub")] {
         let form = format!("send_last_published_item={when}");
         let create = format!("<create node='{node}'/>{}", submit("configure", &form));
-        ask(&service, "juliet@a/x", &create).await.expect("made");
+        send(&service, "juliet@a/x", &create).await.expect("made");
         let subscribe = format!("<subscribe node='{node}' jid='romeo@b'/>");
-        let subscribed = ask(&service, "romeo@b/y", &subscribe).await;
+        let subscribed = send(&service, "romeo@b/y", &subscribe).await;
         subscribed.expect("subscribed");
     }
     let sending = async |call: &Call<'_>| {
@@ -254,17 +260,17 @@ async fn only_nodes_that_send_their_last_item_are_read_for_it() {
 async fn only_owners_and_publishers_change_the_items_of_others() {
     let service = Service::new(World::default()).await;
     let open = submit("configure", "publish_model=open");
-    ask(&service, "juliet@a/x", &format!("<create node='n'/>{open}"))
+    send(&service, "juliet@a/x", &format!("<create node='n'/>{open}"))
         .await
         .expect("made");
-    let publish = async |from: &str| ask(&service, from, &item("1")).await;
+    let publish = async |from: &str| send(&service, from, &publish_xml("1")).await;
     publish("romeo@b/y").await.expect("published");
     assert_eq!(
         refusal(publish("eve@b/y").await).0,
         StanzaCondition::Forbidden
     );
     let retract = "<retract node='n'><item id='1'/></retract>";
-    let refused = ask(&service, "eve@b/y", retract).await;
+    let refused = send(&service, "eve@b/y", retract).await;
     assert_eq!(refusal(refused).0, StanzaCondition::Forbidden);
     publish("romeo@b/z").await.expect("his own");
     publish("juliet@a/x").await.expect("an owner's");
@@ -276,12 +282,12 @@ async fn paging_continues_past_hidden_nodes() {
     let closed = submit("configure", "access_model=presence");
     let make = async |number: usize| {
         let create = format!("<create node='hidden{number}'/>{closed}");
-        ask(&service, "juliet@a/x", &create).await
+        send(&service, "juliet@a/x", &create).await
     };
     for made in join_all((0..310).map(make)).await {
         made.expect("made");
     }
-    ask(&service, "juliet@a/x", "<create node='open'/>")
+    send(&service, "juliet@a/x", "<create node='open'/>")
         .await
         .expect("made");
     let (mut pages, mut after) = (Vec::new(), String::new());
@@ -307,21 +313,21 @@ async fn paging_continues_past_hidden_nodes() {
 #[tokio::test]
 async fn bytes_of_a_service_are_counted() {
     let service = Service::new(World::default()).await;
-    ask(&service, "juliet@a/x", "<create node='n'/>")
+    send(&service, "juliet@a/x", "<create node='n'/>")
         .await
         .expect("made");
     let payload = "<x xmlns='urn:x'/>".len();
     for id in 0..100 / payload {
-        let published = ask(&service, "juliet@a/x", &item(&id.to_string())).await;
+        let published = send(&service, "juliet@a/x", &publish_xml(&id.to_string())).await;
         published.expect("published");
     }
-    let over = ask(&service, "juliet@a/x", &item("over")).await;
+    let over = send(&service, "juliet@a/x", &publish_xml("over")).await;
     assert_eq!(refusal(over).0, StanzaCondition::ResourceConstraint);
     let retract = "<retract node='n'><item id='0'/></retract>";
-    ask(&service, "juliet@a/x", retract).await.expect("gone");
+    send(&service, "juliet@a/x", retract).await.expect("gone");
     // Freed space is noticed when the total is read again.
     service.now.fetch_add(10_000_000, Ordering::Relaxed);
-    ask(&service, "juliet@a/x", &item("next"))
+    send(&service, "juliet@a/x", &publish_xml("next"))
         .await
         .expect("there is room");
 }
@@ -335,7 +341,7 @@ async fn cluster_members_share_the_quota_of_a_service() {
     members.iter().for_each(|member| member.share_quotas());
     let mut accepted = 0;
     for id in 0..10 {
-        let publish = item(&id.to_string());
+        let publish = publish_xml(&id.to_string());
         let xml = format!("<pubsub xmlns='{}'>{publish}</pubsub>", ns::PUBSUB);
         let request = Element::parse(&xml).expect("test input");
         let answer = async |call: &Call<'_>| members[id % 2].handle(call, &request).await;

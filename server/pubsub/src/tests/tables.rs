@@ -68,7 +68,7 @@ impl Nodes {
     }
 
     /// Sends a request. Returns the subscription state, `result`, or the error condition.
-    async fn ask(&self, from: &BareJid, ns: &str, set: bool, inner: &str) -> String {
+    async fn request(&self, from: &BareJid, ns: &str, set: bool, inner: &str) -> String {
         let (domain, from) = (self.domain(), from.with_resource("r").expect("a JID"));
         let (from, token) = (from.to_jid(), self.service.token());
         let of_account = Authority::of_account(&domain, &from, Limits::default());
@@ -94,9 +94,9 @@ impl Nodes {
         outcome(self.service.engine.handle(&call, &request).await)
     }
 
-    async fn make(&self, node: &str, fields: &str) {
+    async fn create_node(&self, node: &str, fields: &str) {
         let create = format!("<create node='{node}'/>{}", submit("configure", fields));
-        let made = self.ask(&bare(OWNER), ns::PUBSUB, true, &create).await;
+        let made = self.request(&bare(OWNER), ns::PUBSUB, true, &create).await;
         assert_eq!(made, "result");
     }
 
@@ -112,12 +112,12 @@ impl Nodes {
             })
             .collect();
         let change = format!("<affiliations node='{node}'>{all}</affiliations>");
-        let done = self.ask(&own, ns::PUBSUB_OWNER, true, &change).await;
+        let done = self.request(&own, ns::PUBSUB_OWNER, true, &change).await;
         assert_eq!(done, "result");
     }
 
     /// Stores a subscription in this state directly, without access checks.
-    async fn subscribe(&self, node: &str, who: &BareJid, state: &str) {
+    async fn store_subscription(&self, node: &str, who: &BareJid, state: &str) {
         let (storage, domain) = (&self.service.engine.storage, self.domain());
         let found = storage.pubsub_node(domain.as_str(), node).await;
         let id = found.expect("read").expect("a node").id;
@@ -134,20 +134,20 @@ impl Nodes {
         done.await.expect("subscribed");
     }
 
-    async fn wants_to_subscribe(&self, node: &str, who: &BareJid) -> String {
+    async fn try_subscribe(&self, node: &str, who: &BareJid) -> String {
         let inner = format!("<subscribe node='{node}' jid='{who}'/>");
-        self.ask(who, ns::PUBSUB, true, &inner).await
+        self.request(who, ns::PUBSUB, true, &inner).await
     }
 
-    async fn retrieves(&self, node: &str, who: &BareJid) -> String {
+    async fn try_retrieve(&self, node: &str, who: &BareJid) -> String {
         let inner = format!("<items node='{node}'/>");
-        self.ask(who, ns::PUBSUB, false, &inner).await
+        self.request(who, ns::PUBSUB, false, &inner).await
     }
 
-    async fn publishes(&self, node: &str, who: &BareJid, id: &str) -> String {
+    async fn try_publish(&self, node: &str, who: &BareJid, id: &str) -> String {
         let item = format!("<item id='{id}'><x xmlns='urn:x'/></item>");
         let inner = format!("<publish node='{node}'>{item}</publish>");
-        self.ask(who, ns::PUBSUB, true, &inner).await
+        self.request(who, ns::PUBSUB, true, &inner).await
     }
 }
 
@@ -180,20 +180,20 @@ async fn attempt(
 ) -> String {
     let node = format!("{privilege}-{}", affiliation.as_str());
     nodes
-        .make(&node, "access_model=authorize max_items=max")
+        .create_node(&node, "access_model=authorize max_items=max")
         .await;
     let juliet = bare(OWNER);
-    assert_eq!(nodes.publishes(&node, &juliet, "juliets").await, "result");
+    assert_eq!(nodes.try_publish(&node, &juliet, "juliets").await, "result");
     // The entity publishes before it gets the affiliation under test.
     nodes
         .affiliate(&node, &[(who.clone(), Affiliation::Publisher)])
         .await;
-    assert_eq!(nodes.publishes(&node, who, "own").await, "result");
+    assert_eq!(nodes.try_publish(&node, who, "own").await, "result");
     nodes.affiliate(&node, &[(who.clone(), affiliation)]).await;
     let (ns, verb) = match privilege {
-        "subscribe" => return nodes.wants_to_subscribe(&node, who).await,
-        "retrieve" => return nodes.retrieves(&node, who).await,
-        "publish" => return nodes.publishes(&node, who, "new").await,
+        "subscribe" => return nodes.try_subscribe(&node, who).await,
+        "retrieve" => return nodes.try_retrieve(&node, who).await,
+        "publish" => return nodes.try_publish(&node, who, "new").await,
         "delete own item" => (ns::PUBSUB, "<retract N><item id='own'/></retract>"),
         "delete other item" => (ns::PUBSUB, "<retract N><item id='juliets'/></retract>"),
         "purge" => (ns::PUBSUB_OWNER, "<purge N/>"),
@@ -204,7 +204,7 @@ async fn attempt(
         _ => (ns::PUBSUB_OWNER, "<delete N/>"),
     };
     let inner = verb.replace('N', &format!("node='{node}'"));
-    nodes.ask(who, ns, true, &inner).await
+    nodes.request(who, ns, true, &inner).await
 }
 
 #[tokio::test]
@@ -260,7 +260,7 @@ async fn table_1_privileges_of_affiliations() {
 const ROSTER: [&str; 3] = ["stranger", "contact", "friend"];
 
 /// An entity for each combination of affiliation, subscription state and roster relation.
-fn everybody(is_standalone: bool) -> Vec<(BareJid, Affiliation, &'static str, &'static str)> {
+fn all_entities(is_standalone: bool) -> Vec<(BareJid, Affiliation, &'static str, &'static str)> {
     let mut all = Vec::new();
     for affiliation in AFFILIATIONS {
         for state in ["none", "pending", "subscribed"] {
@@ -297,7 +297,7 @@ fn without_affiliation(model: &str, state: &str, roster: &str) -> [&'static str;
 async fn table_6_access_models() {
     let mut cells = 0;
     for is_standalone in [false, true] {
-        let all = everybody(is_standalone);
+        let all = all_entities(is_standalone);
         let mut world = World::default();
         for (jid, _, _, roster) in &all {
             world = match *roster {
@@ -309,7 +309,7 @@ async fn table_6_access_models() {
         let nodes = Nodes::new(world, is_standalone).await;
         for model in ["open", "presence", "roster", "authorize", "whitelist"] {
             let fields = format!("access_model={model} roster_groups_allowed=Friends");
-            nodes.make(model, &fields).await;
+            nodes.create_node(model, &fields).await;
             let affiliations = all
                 .iter()
                 .map(|(jid, affiliation, ..)| (jid.clone(), *affiliation));
@@ -318,7 +318,7 @@ async fn table_6_access_models() {
                 .await;
             for (who, affiliation, state, roster) in &all {
                 if *state != "none" {
-                    nodes.subscribe(model, who, state).await;
+                    nodes.store_subscription(model, who, state).await;
                 }
                 let expected = match affiliation {
                     Affiliation::None => without_affiliation(model, state, roster),
@@ -329,8 +329,8 @@ async fn table_6_access_models() {
                     }
                 };
                 let found = [
-                    nodes.retrieves(model, who).await,
-                    nodes.wants_to_subscribe(model, who).await,
+                    nodes.try_retrieve(model, who).await,
+                    nodes.try_subscribe(model, who).await,
                 ];
                 assert_eq!(
                     found, expected,

@@ -90,9 +90,9 @@ struct Settings<'a> {
 impl Settings<'_> {
     /// Each value of a parameter or, if the URL has none, the value of its environment variable.
     fn all(&self, name: &str) -> Vec<Setting> {
-        let given = self.parameters.iter().filter(|one| one.name == name);
-        let mut all = Vec::from_iter(given.map(|one| Setting {
-            value: one.value.clone(),
+        let given = self.parameters.iter().filter(|p| p.name == name);
+        let mut all = Vec::from_iter(given.map(|parameter| Setting {
+            value: parameter.value.clone(),
             origin: format!("has the parameter {name}"),
         }));
         if all.is_empty() {
@@ -122,7 +122,7 @@ impl Settings<'_> {
                 }
             }
         }
-        match self.parameters.iter().find(|one| is_misspelt(one)) {
+        match self.parameters.iter().find(|p| is_misspelt(p)) {
             Some(Parameter { label, .. }) => Err(format!(
                 "has {label}, which looks like a misspelt TLS setting: correct or remove it. Eider supports sslmode, \
                  sslrootcert, sslcert and sslkey, separated by &"
@@ -133,30 +133,30 @@ impl Settings<'_> {
 
     /// The `sslmode` that is asked for, if any.
     fn mode(&self) -> Result<Option<PgSslMode>, String> {
-        let mut asked: Option<PgSslMode> = None;
+        let mut requested: Option<PgSslMode> = None;
         for Setting { value, origin } in self.all("sslmode") {
             let Ok(mode) = value.parse::<PgSslMode>() else {
                 return Err(format!(
                     "{origin}, but its value is invalid: use disable, allow, prefer, require, verify-ca or verify-full"
                 ));
             };
-            if asked.is_some_and(|earlier| strictness(mode) < strictness(earlier)) {
+            if requested.is_some_and(|earlier| strictness(mode) < strictness(earlier)) {
                 return Err(format!(
                     "{origin} twice, and the second is weaker: remove one"
                 ));
             }
-            asked = Some(mode);
+            requested = Some(mode);
         }
         // The older spellings of `sslmode=require`.
-        let is_in_url = self.parameters.iter().any(|one| {
-            matches!(one.name.as_str(), "ssl" | "requiressl")
-                && !matches!(one.value.as_str(), "0" | "false")
+        let is_in_url = self.parameters.iter().any(|parameter| {
+            matches!(parameter.name.as_str(), "ssl" | "requiressl")
+                && !matches!(parameter.value.as_str(), "0" | "false")
         });
         let variable = (self.environment)("PGREQUIRESSL").unwrap_or_default();
-        if is_in_url || (asked.is_none() && variable.starts_with('1')) {
-            asked = Some(stricter(asked.unwrap_or(Require), Require));
+        if is_in_url || (requested.is_none() && variable.starts_with('1')) {
+            requested = Some(stricter(requested.unwrap_or(Require), Require));
         }
-        Ok(asked)
+        Ok(requested)
     }
 
     /// libpq's default for `sslrootcert`, if that file exists.
@@ -177,24 +177,24 @@ impl Tls {
             environment,
         };
         settings.refuse_unsupported()?;
-        let mut asked = settings.mode()?;
+        let mut requested = settings.mode()?;
         let root = match settings.last("sslrootcert") {
             Some(Setting { value, origin }) if value == "system" => {
-                if !matches!(asked, None | Some(VerifyFull)) {
+                if !matches!(requested, None | Some(VerifyFull)) {
                     return Err(format!(
                         "{origin} with the value system, which needs sslmode=verify-full"
                     ));
                 }
-                asked = Some(VerifyFull);
+                requested = Some(VerifyFull);
                 None
             }
             Some(file) => Some(file.value),
-            None if matches!(asked, Some(Require | VerifyCa | VerifyFull)) => {
+            None if matches!(requested, Some(Require | VerifyCa | VerifyFull)) => {
                 settings.default_root()
             }
             None => None,
         };
-        let mode = match asked.unwrap_or(Prefer) {
+        let mode = match requested.unwrap_or(Prefer) {
             VerifyFull => VerifyFull,
             mode @ (Disable | Allow) => mode,
             mode @ (Prefer | Require) if root.is_none() => mode,

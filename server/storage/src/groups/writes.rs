@@ -9,10 +9,10 @@ use crate::{ContactPolicy, SharedGroup};
 /// A placeholder in the statements below. It stands for a table that has the items of the JSON array `$3`.
 const NAMES: &str = "NAMES";
 
-const MARK_ALL: &str = "INSERT INTO group_account (account)
+const MARK_MEMBERS_DUE: &str = "INSERT INTO group_account (account)
     SELECT account FROM group_member WHERE host = $1 AND name = $2 AND account IS NOT NULL ORDER BY account
     ON CONFLICT (account) DO UPDATE SET changed = group_account.changed + 1";
-const MARK_SOME: &str = "INSERT INTO group_account (account) SELECT account FROM group_member
+const MARK_NAMED_DUE: &str = "INSERT INTO group_account (account) SELECT account FROM group_member
     WHERE host = $1 AND name = $2 AND account IS NOT NULL AND localpart IN (SELECT value FROM NAMES) ORDER BY account
     ON CONFLICT (account) DO UPDATE SET changed = group_account.changed + 1";
 const CREATE: &str = "INSERT INTO shared_group (host, name, from_directory) VALUES ($1, $2, 0) ON CONFLICT DO NOTHING";
@@ -39,7 +39,7 @@ const RENAME: [&str; 5] = [
 const REMOVE: [&str; 5] = [
     "DELETE FROM shared_group WHERE host = $1 AND name = $2",
     "DELETE FROM invitation_group WHERE host = $1 AND name = $2",
-    MARK_ALL,
+    MARK_MEMBERS_DUE,
     CLEAR_MEMBERS,
     "DELETE FROM group_viewer WHERE host = $1 AND (name = $2 OR viewer = $2)",
 ];
@@ -52,18 +52,18 @@ pub(super) fn put(
     group: Option<&SharedGroup>,
 ) -> Transaction {
     let Some(group) = group else {
-        let mut all = locks(dialect, host, name, &[]);
-        all.extend(REMOVE.map(|sql| statement!(sql, host, name)));
-        return Transaction::of(all);
+        let mut statements = locks(dialect, host, name, &[]);
+        statements.extend(REMOVE.map(|sql| statement!(sql, host, name)));
+        return Transaction::of(statements);
     };
-    let mut all = locks(dialect, host, name, &group.members);
-    all.extend([MARK_ALL, CLEAR_MEMBERS].map(|sql| statement!(sql, host, name)));
+    let mut statements = locks(dialect, host, name, &group.members);
+    statements.extend([MARK_MEMBERS_DUE, CLEAR_MEMBERS].map(|sql| statement!(sql, host, name)));
     let group = SharedGroup {
         name: name.to_owned(),
         ..group.clone()
     };
-    all.extend(changes(dialect, host, None, &group));
-    Transaction::of(all)
+    statements.extend(changes(dialect, host, None, &group));
+    Transaction::of(statements)
 }
 
 /// The transaction of [`super::Groups::group_edit`].
@@ -73,9 +73,9 @@ pub(super) fn edit(
     before: Option<&SharedGroup>,
     after: &SharedGroup,
 ) -> Transaction {
-    let mut all = locks(dialect, host, &before.unwrap_or(after).name, &after.members);
-    all.extend(changes(dialect, host, before, after));
-    Transaction::of(all)
+    let mut statements = locks(dialect, host, &before.unwrap_or(after).name, &after.members);
+    statements.extend(changes(dialect, host, before, after));
+    Transaction::of(statements)
 }
 
 /// Locks a group and its old and new members. SQLite needs no locks, because it has one writer.
@@ -101,17 +101,17 @@ fn changes(
     after: &SharedGroup,
 ) -> Vec<Statement> {
     let name = &after.name;
-    let mut all = Vec::new();
+    let mut statements = Vec::new();
     match before {
-        None => all.push(statement!(CREATE, host, name)),
+        None => statements.push(statement!(CREATE, host, name)),
         Some(before) if before.name != *name => {
-            all.extend(RENAME.map(|sql| statement!(sql, host, before.name, name)));
+            statements.extend(RENAME.map(|sql| statement!(sql, host, before.name, name)));
         }
         Some(_) => {}
     }
     let new_settings = settings(dialect, host, after);
     if before.is_none_or(|before| settings(dialect, host, before) != new_settings) {
-        all.extend(new_settings);
+        statements.extend(new_settings);
     }
     let old: BTreeSet<String> = before
         .iter()
@@ -121,12 +121,12 @@ fn changes(
     let added = encode_strings(&Vec::from_iter(new.difference(&old).cloned()));
     let removed = encode_strings(&Vec::from_iter(old.difference(&new).cloned()));
     let changed = encode_strings(&Vec::from_iter(old.symmetric_difference(&new).cloned()));
-    all.extend([
+    statements.extend([
         statement!(with_names(dialect, ADD_MEMBERS), host, name, added),
-        statement!(with_names(dialect, MARK_SOME), host, name, changed),
+        statement!(with_names(dialect, MARK_NAMED_DUE), host, name, changed),
         statement!(with_names(dialect, REMOVE_MEMBERS), host, name, removed),
     ]);
-    all
+    statements
 }
 
 fn settings(dialect: Dialect, host: &str, group: &SharedGroup) -> [Statement; 4] {
@@ -150,7 +150,7 @@ fn settings(dialect: Dialect, host: &str, group: &SharedGroup) -> [Statement; 4]
         ),
         statement!(CLEAR_VIEWERS, host, name),
         statement!(with_names(dialect, ADD_VIEWERS), host, name, viewers),
-        statement!(MARK_ALL, host, name),
+        statement!(MARK_MEMBERS_DUE, host, name),
     ]
 }
 

@@ -342,8 +342,8 @@ pub(super) fn set_keys(id: AccountId, credentials: &Credentials) -> Statement<'s
 }
 
 async fn remove(lease: &mut Lease, id: AccountId) -> Result<bool, Error> {
-    let keep = sqlx::query(crate::strangers::KEEP_COUNTING);
-    lease.execute(keep.bind(id.0)).await?;
+    let keep_counting = sqlx::query(crate::strangers::KEEP_COUNTING);
+    lease.execute(keep_counting.bind(id.0)).await?;
     let sql = "DELETE FROM account WHERE id = $1 RETURNING localpart || '@' || host";
     let Some(jid) = scalar::<String>(lease.optional(sqlx::query(sql).bind(id.0)).await?)? else {
         return Ok(false);

@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use tokio::time::Instant;
 
 use super::accounts::delete_rows;
-use super::archive_databases::reads::{Keys, Page, Peers, Reach};
+use super::archive_databases::reads::{Keys, Page, Peers, Source};
 use super::archive_databases::retention::record_deletion;
 use super::archive_scan::Scan;
 use super::pool::Lease;
@@ -108,7 +108,7 @@ impl Archive for Postgres {
         filter: &ArchiveFilter,
         request: &PageRequest,
     ) -> Result<ArchivePage, Error> {
-        self.read_archive(owner, &Page { filter, request }, Reach::Replica)
+        self.read_archive(owner, &Page { filter, request }, Source::Replica)
             .await
     }
 
@@ -118,7 +118,7 @@ impl Archive for Postgres {
         filter: &ArchiveFilter,
         request: &PageRequest,
     ) -> Result<ArchivePage, Error> {
-        self.read_archive(owner, &Page { filter, request }, Reach::Available)
+        self.read_archive(owner, &Page { filter, request }, Source::Available)
             .await
     }
 
@@ -136,7 +136,7 @@ impl Archive for Postgres {
             direction: Direction::Forward,
             limit: positions.len(),
         };
-        let existing = self.read_archive(owner, &keys, Reach::Primaries).await?;
+        let existing = self.read_archive(owner, &keys, Source::Primaries).await?;
         Ok(positions
             .iter()
             .map(|pos| existing.iter().any(|key| key.0 == *pos))
@@ -149,7 +149,7 @@ impl Archive for Postgres {
         after: &str,
         limit: u32,
     ) -> Result<Vec<(String, Timestamp)>, Error> {
-        self.read_archive(owner, &Peers { after, limit }, Reach::Primaries)
+        self.read_archive(owner, &Peers { after, limit }, Source::Primaries)
             .await
     }
 
@@ -159,7 +159,7 @@ impl Archive for Postgres {
         after: &str,
         limit: u32,
     ) -> Result<Vec<(String, Timestamp)>, Error> {
-        self.read_archive(owner, &Peers { after, limit }, Reach::Available)
+        self.read_archive(owner, &Peers { after, limit }, Source::Available)
             .await
     }
 
@@ -170,9 +170,9 @@ impl Archive for Postgres {
             direction: Direction::Forward,
             limit: 1,
         };
-        let first = self.read_archive(owner, &end, Reach::Replica).await?.pop();
+        let first = self.read_archive(owner, &end, Source::Replica).await?.pop();
         end.direction = Direction::Backward;
-        let last = self.read_archive(owner, &end, Reach::Replica).await?.pop();
+        let last = self.read_archive(owner, &end, Source::Replica).await?.pop();
         Ok(ArchiveMetadata { first, last })
     }
 
@@ -183,7 +183,7 @@ impl Archive for Postgres {
         let mut lease = self.console.acquire().await?;
         let steps = archive_query::clock_steps(&mut lease).await?;
         let ids: Vec<i64> = owners.iter().map(|(owner, _)| owner.0).collect();
-        let limits = owners.iter().map(|(_, keep)| keep.limits(&steps));
+        let limits = owners.iter().map(|(_, retention)| retention.limits(&steps));
         let (times, quotas): (Vec<Option<i64>>, Vec<Option<i64>>) = limits.unzip();
         let sql = "SELECT owner FROM unnest($1::bigint[], $2::bigint[], $3::bigint[]) u (owner, before, quota)
                    WHERE (SELECT min(at) < before FROM archive_scan(u.owner, 0, $4, false, 1, 1) WHERE before IS NOT NULL)
@@ -205,10 +205,10 @@ impl Archive for Postgres {
     async fn archive_retain(
         &self,
         owner: AccountId,
-        keep: ArchiveRetention,
+        retention: ArchiveRetention,
         limit: u32,
     ) -> Result<Retained, Error> {
-        let rows_deleted = self.retain_moved(owner, keep, limit).await?;
+        let rows_deleted = self.retain_moved(owner, retention, limit).await?;
         if rows_deleted > 0 {
             return Ok(Retained {
                 rows_deleted,
@@ -216,7 +216,7 @@ impl Archive for Postgres {
             });
         }
         let mut lease = self.begin_upkeep().await?;
-        let result = retain(&mut lease, owner, keep, limit).await;
+        let result = retain(&mut lease, owner, retention, limit).await;
         lease.end(result).await
     }
 
@@ -287,28 +287,28 @@ impl Archive for Postgres {
 async fn retain(
     lease: &mut Lease,
     owner: AccountId,
-    keep: ArchiveRetention,
+    retention: ArchiveRetention,
     limit: u32,
 ) -> Result<Retained, Error> {
     // A plan for the average owner might sort a large archive in each step, and a custom plan costs time for each partition.
     let plans = "SET LOCAL plan_cache_mode = force_generic_plan; SET LOCAL enable_sort = off; SET LOCAL enable_seqscan = off";
     lease.script(sqlx::AssertSqlSafe(plans.to_owned())).await?;
-    // Rows below `end` are deleted. Within a backward clock step, each row's own time decides.
-    let (mut end, mut step_end) = (0, 0);
-    let not_before = keep.not_before.unwrap_or_default();
-    if keep.not_before.is_some() {
+    // Rows below `cutoff` are deleted. Within a backward clock step, each row's own time decides.
+    let (mut cutoff, mut step_end) = (0, 0);
+    let not_before = retention.not_before.unwrap_or_default();
+    if retention.not_before.is_some() {
         let steps = archive_query::clock_steps(lease).await?;
         let (first, last) = steps.around(not_before);
-        end = archive_query::first_at_or_after(lease, owner, first).await?;
+        cutoff = archive_query::first_at_or_after(lease, owner, first).await?;
         step_end = archive_query::first_at_or_after(lease, owner, last).await?;
     }
-    if let Some(rows_max) = keep.rows_max {
+    if let Some(rows_max) = retention.rows_max {
         let sql = "SELECT pos FROM archive WHERE owner = $1 AND flags & 1 = 1 ORDER BY pos DESC LIMIT 1 OFFSET $2";
         let rows_max = i64::try_from(rows_max).unwrap_or(i64::MAX);
         let row = lease
             .optional(sqlx::query(sql).bind(owner.0).bind(rows_max))
             .await?;
-        end = end.max(scalar::<i64>(row)?.map_or(0, |pos| pos + 1));
+        cutoff = cutoff.max(scalar::<i64>(row)?.map_or(0, |pos| pos + 1));
     }
     let watermark = archive_query::watermark(lease, owner).await?;
     let mut acked_ranges = watermark.acked_above;
@@ -319,23 +319,23 @@ async fn retain(
     let mut condition = "pos < $2 AND flags & 1 = 1 AND (flags & 2 = 0 OR EXISTS
          (SELECT 1 FROM unnest($3::bigint[], $4::bigint[]) r (first, last) WHERE pos BETWEEN r.first AND r.last))"
         .to_owned();
-    let all_below = end;
-    if end < step_end {
-        condition.push_str(&format!(" AND (pos < {end} OR at < {})", not_before.0));
-        end = step_end;
+    let all_deleted_below = cutoff;
+    if cutoff < step_end {
+        condition.push_str(&format!(" AND (pos < {cutoff} OR at < {})", not_before.0));
+        cutoff = step_end;
     }
     let (deleted, last) = delete_rows(
         lease,
         owner,
         &condition,
-        end,
+        cutoff,
         &acked_ranges,
         i64::from(limit),
     )
     .await?;
     if deleted > 0 {
         word_index::forget(lease, owner, last).await?;
-        record_deletion(lease, owner, last, last.min(all_below - 1)).await?;
+        record_deletion(lease, owner, last, last.min(all_deleted_below - 1)).await?;
     }
     Ok(Retained {
         rows_deleted: deleted,
@@ -353,15 +353,16 @@ async fn forget_paid(lease: &mut Lease, from: AccountId, limit: u32) -> Result<D
         let from = forgotten.next.map_or(0, |owner| owner.0);
         let next = lease.optional(sqlx::query(sql).bind(from)).await?;
         forgotten.next = scalar(next)?.map(AccountId);
-        let left = u64::from(limit).saturating_sub(forgotten.rows_deleted);
-        let Some(owner) = forgotten.next.filter(|_| left > 0) else {
+        let budget = u64::from(limit).saturating_sub(forgotten.rows_deleted);
+        let Some(owner) = forgotten.next.filter(|_| budget > 0) else {
             break;
         };
         let acked = archive_query::watermark(lease, owner).await?.acked_up_to;
         let condition = "pos <= $2 AND flags & 1 = 0";
-        let (deleted, _) = delete_rows(lease, owner, condition, acked.0, &[], left as i64).await?;
+        let (deleted, _) =
+            delete_rows(lease, owner, condition, acked.0, &[], budget as i64).await?;
         forgotten.rows_deleted += deleted;
-        if deleted < left {
+        if deleted < budget {
             forgotten.next = Some(AccountId(owner.0 + 1));
         }
     }

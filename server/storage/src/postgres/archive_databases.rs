@@ -109,7 +109,7 @@ impl ArchiveDatabases {
         let mut all = Vec::new();
         for (name, url) in archives {
             all.push(match self.named(name) {
-                Ok(known) if known.url == *url => known,
+                Ok(existing) if existing.url == *url => existing,
                 _ => Arc::new(Database::new(&self.config, name, url)?),
             });
         }
@@ -121,7 +121,7 @@ impl ArchiveDatabases {
     pub(super) fn configured(&self) -> Vec<(String, String)> {
         let all = self.all.lock();
         all.iter()
-            .map(|one| (one.name.clone(), one.url.clone()))
+            .map(|database| (database.name.clone(), database.url.clone()))
             .collect()
     }
 
@@ -130,7 +130,7 @@ impl ArchiveDatabases {
     }
 
     fn named(&self, name: &str) -> Result<Arc<Database>, Error> {
-        let found = self.all.lock().iter().find(|one| one.name == name).cloned();
+        let found = self.all.lock().iter().find(|db| db.name == name).cloned();
         found.ok_or_else(|| database::unusable(name, database::NOT_CONFIGURED))
     }
 
@@ -142,7 +142,7 @@ impl ArchiveDatabases {
     }
 
     /// Runs one statement on the main database.
-    async fn on_main(&self, statement: Statement<'_>) -> Result<Vec<PgRow>, Error> {
+    async fn run_on_main(&self, statement: Statement<'_>) -> Result<Vec<PgRow>, Error> {
         self.main().await?.write(statement).await
     }
 
@@ -174,19 +174,19 @@ impl ArchiveDatabases {
 
     /// Like `registrations`, but first adds the databases that are new in the configuration.
     async fn register(&self) -> Result<Vec<Registration>, Error> {
-        let known = self.registrations().await?;
-        let mut names: Vec<String> = self
+        let registered = self.registrations().await?;
+        let mut new_names: Vec<String> = self
             .configured()
             .into_iter()
             .map(|(name, _)| name)
             .collect();
-        names.retain(|name| known.iter().all(|one| one.name != *name));
-        if names.is_empty() {
-            return Ok(known);
+        new_names.retain(|name| registered.iter().all(|known| known.name != *name));
+        if new_names.is_empty() {
+            return Ok(registered);
         }
         let sql =
             "INSERT INTO archive_database (name) SELECT unnest($1::text[]) ON CONFLICT DO NOTHING";
-        self.on_main(sqlx::query(sql).bind(names)).await?;
+        self.run_on_main(sqlx::query(sql).bind(new_names)).await?;
         self.registrations().await
     }
 
@@ -195,19 +195,19 @@ impl ArchiveDatabases {
     pub fn check(&self) -> BoxFuture<'_, Result<Vec<ArchiveDatabaseStatus>, Error>> {
         Box::pin(async move {
             let mut checks = Vec::new();
-            for one in self.register().await? {
-                if one.is_used || self.named(&one.name).is_ok() {
-                    checks.push(self.check_one(one));
+            for registration in self.register().await? {
+                if registration.is_used || self.named(&registration.name).is_ok() {
+                    checks.push(self.check_one(registration));
                 }
             }
             Ok(join_all(checks).await)
         })
     }
 
-    async fn check_one(&self, one: Registration) -> ArchiveDatabaseStatus {
-        let problem = match self.named(&one.name) {
+    async fn check_one(&self, registration: Registration) -> ArchiveDatabaseStatus {
+        let problem = match self.named(&registration.name) {
             Ok(database) => {
-                let problem = database.check(&one).await;
+                let problem = database.check(&registration).await;
                 if self.is_claimed_by_others(&database).await {
                     Some(claim::CLAIMED.to_owned())
                 } else if problem.is_none() {
@@ -219,9 +219,9 @@ impl ArchiveDatabases {
             Err(_) => Some(database::NOT_CONFIGURED.to_owned()),
         };
         ArchiveDatabaseStatus {
-            name: one.name,
-            is_draining: one.is_draining,
-            is_used: one.is_used,
+            name: registration.name,
+            is_draining: registration.is_draining,
+            is_used: registration.is_used,
             problem,
             ..ArchiveDatabaseStatus::default()
         }
@@ -230,8 +230,8 @@ impl ArchiveDatabases {
     /// Like [`ArchiveDatabases::check`], with counts and sizes.
     pub fn list(&self) -> BoxFuture<'_, Result<Vec<ArchiveDatabaseStatus>, Error>> {
         Box::pin(async move {
-            let mut all = self.check().await?;
-            for one in &mut all {
+            let mut statuses = self.check().await?;
+            for status in &mut statuses {
                 // The columns are `owners`, `moving` and `waiting`. While messages are missing, the mover keeps retrying the
                 // owners that it has examined, so only the unexamined ones (`due_at <= 0`) count as moving.
                 let sql = "SELECT count(*), count(*) FILTER (WHERE due_at <= due), count(*) FILTER (WHERE due_at > due)
@@ -243,16 +243,16 @@ impl ArchiveDatabases {
                 let row = self
                     .main()
                     .await?
-                    .one(sqlx::query(sql).bind(one.name.clone()))
+                    .one(sqlx::query(sql).bind(status.name.clone()))
                     .await?;
-                one.owners = get::<i64>(&row, 0)?.unsigned_abs();
-                one.moving = get::<i64>(&row, 1)?.unsigned_abs();
-                one.waiting = get::<i64>(&row, 2)?.unsigned_abs();
-                if let Ok(database) = self.named(&one.name) {
-                    one.size_bytes = database.size().await.ok();
+                status.owners = get::<i64>(&row, 0)?.unsigned_abs();
+                status.moving = get::<i64>(&row, 1)?.unsigned_abs();
+                status.waiting = get::<i64>(&row, 2)?.unsigned_abs();
+                if let Ok(database) = self.named(&status.name) {
+                    status.size_bytes = database.size().await.ok();
                 }
             }
-            Ok(all)
+            Ok(statuses)
         })
     }
 
@@ -266,7 +266,7 @@ impl ArchiveDatabases {
             self.register().await?;
             let sql = "UPDATE archive_database SET is_draining = $2, revisit_after = 0 WHERE name = $1 RETURNING 1";
             Ok(!self
-                .on_main(sqlx::query(sql).bind(name).bind(is_draining))
+                .run_on_main(sqlx::query(sql).bind(name).bind(is_draining))
                 .await?
                 .is_empty())
         })
@@ -277,12 +277,12 @@ impl ArchiveDatabases {
     pub fn accept_loss<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Option<u64>, Error>> {
         Box::pin(async move {
             let all = self.register().await?;
-            let Some(one) = all.into_iter().find(|one| one.name == name) else {
+            let Some(Registration { id, .. }) = all.into_iter().find(|r| r.name == name) else {
                 return Ok(None);
             };
             let database = self.named(name)?;
-            database.prepare(&one.id, true).await?;
-            self.claim(&database, &mut database.for_mover(&one.id).await?)
+            database.prepare(&id, true).await?;
+            self.claim(&database, &mut database.for_mover(&id).await?)
                 .await?;
             let (mut after, mut affected) = (0_i64, 0);
             loop {
@@ -312,19 +312,19 @@ impl ArchiveDatabases {
                 for column in 1..=4 {
                     statement = statement.bind(get::<Vec<i64>>(&row, column)?);
                 }
-                let changed = database.for_mover(&one.id).await?.write(statement).await?;
+                let changed = database.for_mover(&id).await?.write(statement).await?;
                 let owners = changed.iter().map(|row| get::<i64>(row, 0));
                 let owners = owners.collect::<Result<Vec<i64>, Error>>()?;
                 affected += owners.len() as u64;
                 // The mover takes their new checksums from the copies.
                 let sql = "UPDATE archive_placement SET checksum = NULL, is_missing = false, version = version + 1
                            WHERE owner = ANY ($1)";
-                self.on_main(sqlx::query(sql).bind(owners)).await?;
+                self.run_on_main(sqlx::query(sql).bind(owners)).await?;
                 after = last;
             }
             // Makes the mover examine all owners of this database again.
             let sql = "UPDATE archive_database SET revisit_after = 0 WHERE name = $1";
-            self.on_main(sqlx::query(sql).bind(name)).await?;
+            self.run_on_main(sqlx::query(sql).bind(name)).await?;
             Ok(Some(affected))
         })
     }

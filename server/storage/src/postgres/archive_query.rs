@@ -159,14 +159,14 @@ pub(super) async fn page(
     request: &PageRequest,
     steps: &ClockSteps,
 ) -> Result<ArchivePage, Error> {
-    let mut all = Scan::new(
+    let mut count_scan = Scan::new(
         owner,
         filter,
         request.direction,
         i64::from(request.count_max) + 1,
     );
-    (all.low, all.high) = bounds(lease, &all, steps).await?;
-    let mut scan = all.clone();
+    (count_scan.low, count_scan.high) = bounds(lease, &count_scan, steps).await?;
+    let mut scan = count_scan.clone();
     scan.limit = i64::from(request.limit) + 1;
     match (request.anchor, request.direction) {
         (Some(anchor), Direction::Forward) => scan.low = scan.low.max(anchor.0),
@@ -181,7 +181,7 @@ pub(super) async fn page(
         let count = if page.complete && request.anchor.is_none() {
             page.rows.len() as u64
         } else {
-            count(lease, &all).await?
+            count(lease, &count_scan).await?
         };
         page.count = (count <= u64::from(request.count_max)).then_some(count);
     }
@@ -315,12 +315,12 @@ pub(super) async fn debts(
          FROM (SELECT count(*) AS looked, max(pos) AS up_to FROM looked) l LEFT JOIN fitting a ON true ORDER BY a.pos",
         scan_clause(DEBT_SCAN_ROWS_MAX)
     );
-    let found = lease
+    let rows = lease
         .all(sqlx::query_with(AssertSqlSafe(sql), arguments))
         .await?;
     let mut page = DebtPage::default();
     let mut candidates = 0;
-    for row in &found {
+    for row in &rows {
         page.up_to = get::<Option<i64>>(row, 10)?.map_or(after, Position);
         page.complete = get::<i64>(row, 9)? < i64::from(DEBT_SCAN_ROWS_MAX);
         // If there are no debts, a single row reports the end of the scan.

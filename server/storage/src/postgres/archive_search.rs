@@ -80,7 +80,7 @@ impl Scan<'_> {
         terms: &SearchTerms,
     ) -> Result<Vec<i64>, Error> {
         let last_block = sqlx::query(LAST_BLOCK).bind(self.owner.0);
-        let Some(indexed) = scalar::<i64>(lease.optional(last_block).await?)? else {
+        let Some(indexed_up_to) = scalar::<i64>(lease.optional(last_block).await?)? else {
             return Ok(Vec::new());
         };
         let hashes: Vec<Hash> = terms
@@ -89,19 +89,19 @@ impl Scan<'_> {
             .map(|word| word_index::hash(word))
             .collect();
         let (mut found, mut ranges) = (Vec::new(), Vec::new());
-        let unindexed = [(indexed + 1, i64::MAX)];
+        let unindexed = [(indexed_up_to + 1, i64::MAX)];
         if self.direction == Direction::Backward {
             self.in_ranges(lease, terms, &unindexed, &mut found).await?;
         }
-        // Blocks that are written from now on are above `indexed`.
-        let mut rest = Some((i64::MIN, indexed.min(self.high)));
-        let mut blocks = FIRST_STEP_BLOCKS;
-        while let Some(between) = rest.filter(|_| found.len() < self.limit as usize) {
-            rest = self
-                .read_blocks(lease, &hashes, between, blocks, &mut ranges)
+        // Blocks that are written from now on are above `indexed_up_to`.
+        let mut remaining_bounds = Some((i64::MIN, indexed_up_to.min(self.high)));
+        let mut block_limit = FIRST_STEP_BLOCKS;
+        while let Some(bounds) = remaining_bounds.filter(|_| found.len() < self.limit as usize) {
+            remaining_bounds = self
+                .read_blocks(lease, &hashes, bounds, block_limit, &mut ranges)
                 .await?;
-            blocks = STEP_BLOCKS;
-            if rest.is_none() && self.direction == Direction::Forward {
+            block_limit = STEP_BLOCKS;
+            if remaining_bounds.is_none() && self.direction == Direction::Forward {
                 ranges.extend(unindexed);
             }
             self.in_ranges(lease, terms, &ranges, &mut found).await?;
@@ -136,7 +136,7 @@ impl Scan<'_> {
             .bind(bytes(hashes.first()))
             .bind(bytes(hashes.get(1)));
         let blocks = lease.all(statement).await?;
-        let mut rest = None;
+        let mut remaining_bounds = None;
         for block in &blocks {
             let (after_pos, last_pos): (i64, i64) = (get(block, 0)?, get(block, 1)?);
             let start = ranges.len();
@@ -148,7 +148,7 @@ impl Scan<'_> {
                     ranges.extend(found.into_iter().map(|pos| (pos, pos)));
                 }
             }
-            rest = Some(match self.direction {
+            remaining_bounds = Some(match self.direction {
                 Direction::Forward => (after_pos, below),
                 Direction::Backward => {
                     ranges[start..].reverse();
@@ -156,7 +156,7 @@ impl Scan<'_> {
                 }
             });
         }
-        Ok(rest.filter(|_| blocks.len() as i64 == limit))
+        Ok(remaining_bounds.filter(|_| blocks.len() as i64 == limit))
     }
 
     /// Adds matching compact rows to `found` until it is full. The ranges are inclusive, and in the search's direction.

@@ -57,7 +57,7 @@ pub(crate) struct Setup {
     settings: String,
     statement_timeout: Duration,
     /// Whether to refuse a server that is in recovery, such as a demoted primary or a standby.
-    primary: bool,
+    needs_primary: bool,
     /// `None` for a standalone server, and for connections that only read.
     membership: Option<Membership>,
     /// The login timeout if the URL names only one server.
@@ -70,9 +70,9 @@ impl Setup {
         config: &PostgresConfig,
         url: &str,
         statement_timeout: Duration,
-        primary: bool,
+        needs_primary: bool,
     ) -> Result<Setup, Error> {
-        let hosts = Hosts::new(url, primary, config, |options| {
+        let hosts = Hosts::new(url, needs_primary, config, |options| {
             options
                 .application_name("eider")
                 // Poolers refuse start-up parameters that they do not know; floats are exact without this one.
@@ -106,7 +106,7 @@ impl Setup {
             hosts,
             settings,
             statement_timeout,
-            primary,
+            needs_primary,
             membership: None,
             login_timeout: config.deadline,
         })
@@ -152,13 +152,13 @@ impl Setup {
     pub(crate) fn connect(&self) -> BoxFuture<'_, Result<(PgConnection, PrimaryWatch), Error>> {
         Box::pin(async move {
             self.check_fence()?;
-            let (mut connection, server) = self.hosts.connect(self).await?;
+            let (mut connection, primary_watch) = self.hosts.connect(self).await?;
             if let Some(membership) = &self.membership {
-                server
-                    .set_up(Box::pin(membership.enter(&mut connection)))
+                primary_watch
+                    .setup_step(Box::pin(membership.enter(&mut connection)))
                     .await?;
             }
-            Ok((connection, server))
+            Ok((connection, primary_watch))
         })
     }
 
@@ -172,7 +172,7 @@ impl Setup {
         );
         let rows = script(connection, sql).await?;
         self.latency().record(began.elapsed());
-        if self.primary {
+        if self.needs_primary {
             refuse_standby(&rows)?;
         }
         Ok(())
@@ -180,8 +180,12 @@ impl Setup {
 
     /// Fails if a pooler lets several connections share one backend, which would make session locks useless.
     pub(super) async fn check_not_pooled(&self, backend: i32) -> Result<(), Error> {
-        let (mut other, server) = self.connect().await?;
-        if server.set_up(Box::pin(backend_id(&mut other))).await? == backend {
+        let (mut other, primary_watch) = self.connect().await?;
+        if primary_watch
+            .setup_step(Box::pin(backend_id(&mut other)))
+            .await?
+            == backend
+        {
             return Err(Error::Other(POOLED.into()));
         }
         Ok(())
@@ -189,7 +193,7 @@ impl Setup {
 
     /// Whether an idle connection is still usable.
     pub(crate) async fn check(&self, connection: &mut PgConnection) -> bool {
-        if self.primary {
+        if self.needs_primary {
             check_primary(connection).await.is_ok()
         } else {
             connection.ping().await.is_ok()
@@ -248,7 +252,7 @@ fn error_text(failure: &sqlx::Error) -> String {
 pub(super) fn connect_error(failure: sqlx::Error) -> Error {
     use std::io::ErrorKind::{InvalidData, InvalidInput, PermissionDenied};
     let text = error_text(&failure);
-    let refused = match &failure {
+    let is_permanent = match &failure {
         sqlx::Error::Database(database) if database.code().as_deref() == Some("08P01") => {
             PERMANENT_ERRORS
                 .iter()
@@ -261,7 +265,7 @@ pub(super) fn connect_error(failure: sqlx::Error) -> Error {
         sqlx::Error::Tls(_) => true,
         _ => false,
     };
-    if refused {
+    if is_permanent {
         Error::Other(text)
     } else {
         error(failure)

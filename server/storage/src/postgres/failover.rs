@@ -48,8 +48,7 @@ struct PrimaryState {
     lineage: Lineage,
     /// How often another server became the primary.
     failovers: u64,
-    /// Whether all hosts have been polled.
-    complete: bool,
+    polled_once: bool,
 }
 
 /// The servers of one connection URL. It does not implement `Debug`, because the options contain a password.
@@ -58,9 +57,9 @@ pub(super) struct Hosts {
     state: watch::Sender<PrimaryState>,
     /// Whether the primary can change: there are several hosts, or a DNS name that may resolve differently later.
     may_fail_over: bool,
-    watched: AtomicBool,
+    is_polling: AtomicBool,
     /// The primary that was recorded when these hosts were set up.
-    remembered: Lineage,
+    recorded_primary: Lineage,
     /// Where to record the primary, if this process does that.
     files: Option<PrimaryFiles>,
     password: Option<Password>,
@@ -71,7 +70,7 @@ pub(super) struct Hosts {
     original: Dsn,
     prepare: fn(PgConnectOptions) -> PgConnectOptions,
     /// For each server, whether the next login gets [`SLOW_LOGIN`] more time.
-    slow: Vec<AtomicBool>,
+    is_login_slow: Vec<AtomicBool>,
     pub(super) latency: Latency,
 }
 
@@ -104,16 +103,18 @@ impl PrimaryWatch {
     }
 
     /// Runs one step of setting up a new connection, which takes several round trips.
-    pub(super) async fn set_up<T>(
+    pub(super) async fn setup_step<T>(
         &self,
         step: BoxFuture<'_, Result<T, Error>>,
     ) -> Result<T, Error> {
-        let answer = self.answer(Instant::now() + SETUP_STEP_TIMEOUT, step).await;
+        let answer = self
+            .await_response(Instant::now() + SETUP_STEP_TIMEOUT, step)
+            .await;
         answer.map_err(|reason| Error::Unavailable(reason.into()))?
     }
 
     /// Waits for a response until the deadline, or until another server becomes the primary.
-    pub(super) async fn answer<T>(
+    pub(super) async fn await_response<T>(
         &self,
         deadline: Instant,
         request: BoxFuture<'_, T>,
@@ -127,10 +128,10 @@ impl PrimaryWatch {
 }
 
 impl Hosts {
-    /// Parses a connection URL. With `primary`, only the server that accepts writes may be used.
+    /// Parses a connection URL. With `needs_primary`, only the server that accepts writes may be used.
     pub(super) fn new(
         dsn: &str,
-        primary: bool,
+        needs_primary: bool,
         config: &PostgresConfig,
         prepare: fn(PgConnectOptions) -> PgConnectOptions,
     ) -> Result<Arc<Hosts>, Error> {
@@ -138,7 +139,7 @@ impl Hosts {
             Dsn::parse(dsn).map_err(|what| Error::Other(format!("the database address {what}")))?;
         let servers = parsed.servers().map_err(|e| Error::Other(e.to_string()))?;
         let all: Vec<_> = servers.into_iter().map(prepare).collect();
-        let may_fail_over = primary && (all.len() > 1 || all.iter().any(is_dns_name));
+        let may_fail_over = needs_primary && (all.len() > 1 || all.iter().any(is_dns_name));
         let directory = config
             .primaries_directory
             .as_ref()
@@ -146,13 +147,13 @@ impl Hosts {
         let files = directory.map(|directory| PrimaryFiles::new(directory, &all));
         Ok(Arc::new(Hosts {
             may_fail_over,
-            remembered: files.as_ref().map(PrimaryFiles::load).unwrap_or_default(),
+            recorded_primary: files.as_ref().map(PrimaryFiles::load).unwrap_or_default(),
             files: files.filter(|_| config.records_primaries),
-            slow: all.iter().map(|_| AtomicBool::new(false)).collect(),
+            is_login_slow: all.iter().map(|_| AtomicBool::new(false)).collect(),
             latency: Latency::default(),
             all,
             state: watch::Sender::default(),
-            watched: AtomicBool::new(false),
+            is_polling: AtomicBool::new(false),
             password: config.password.clone(),
             url: config.reread_url.clone().map(|reread| {
                 let original = dsn.to_owned();
@@ -223,7 +224,7 @@ impl Hosts {
         setup: &Setup,
     ) -> Result<(PgConnection, PrimaryWatch), Error> {
         if self.may_fail_over {
-            self.watch().await;
+            self.start_polling().await;
         }
         if self.all.len() == 1 {
             return self.open(0, setup, setup.login_timeout).await;
@@ -237,7 +238,7 @@ impl Hosts {
             };
             failures.push((address(&self.all[index]), failure));
         }
-        Err(summary(&failures))
+        Err(combine_errors(&failures))
     }
 
     /// Connects to one server and sets the connection up, unless another server becomes the primary meanwhile.
@@ -247,11 +248,11 @@ impl Hosts {
         setup: &Setup,
         login_timeout: Duration,
     ) -> Result<(PgConnection, PrimaryWatch), Error> {
-        let before = self.primary_watch();
+        let previous_primary = self.primary_watch();
         let mut connection = tokio::select! {
             biased;
             connection = self.log_in(index, login_timeout) => connection?,
-            () = before.superseded() => return Err(Error::Unavailable(PRIMARY_CHANGED.into())),
+            () = previous_primary.superseded() => return Err(Error::Unavailable(PRIMARY_CHANGED.into())),
         };
         let preparing = Box::pin(async {
             setup.prepare(&mut connection).await?;
@@ -261,7 +262,7 @@ impl Hosts {
                 Ok(PrimaryWatch::default())
             }
         });
-        match before.set_up(preparing).await {
+        match previous_primary.setup_step(preparing).await {
             Ok(primary_watch) => Ok((connection, primary_watch)),
             // A pooler accepts the login itself, and then holds the first statement until a connection is free.
             Err(Error::Unavailable(text)) if text == NO_RESPONSE => {
@@ -275,14 +276,15 @@ impl Hosts {
 
     /// Logs in to one server. A server that times out is either down or distant, so short and long timeouts alternate.
     async fn log_in(&self, index: usize, limit: Duration) -> Result<PgConnection, Error> {
-        let (slow, began) = (&self.slow[index], Instant::now());
-        let is_slow = slow.load(Ordering::Relaxed);
+        let is_login_slow = &self.is_login_slow[index];
+        let began = Instant::now();
+        let is_slow = is_login_slow.load(Ordering::Relaxed);
         let extended = limit + SLOW_LOGIN * u32::from(is_slow);
         let Ok(dialled) = timeout(extended, self.dial(&self.all[index])).await else {
-            slow.store(!is_slow, Ordering::Relaxed);
+            is_login_slow.store(!is_slow, Ordering::Relaxed);
             return Err(Error::Unavailable(NO_RESPONSE.into()));
         };
-        slow.store(began.elapsed() > limit / 2, Ordering::Relaxed);
+        is_login_slow.store(began.elapsed() > limit / 2, Ordering::Relaxed);
         dialled.map_err(|failure| {
             let explained = explain_login_failure(&self.all[index], &failure);
             explained.map_or_else(|| connect_error(failure), Error::Other)
@@ -299,63 +301,65 @@ impl Hosts {
     }
 
     /// Records the system identifier and timeline of a writable server, which may make it the primary. Fails if a newer primary is
-    /// already known. `connected` is true for a new connection, and false for a poll.
+    /// already known. `is_new_connection` is false for a poll.
     fn record_primary(
         &self,
         index: usize,
         seen: Lineage,
-        connected: bool,
+        is_new_connection: bool,
     ) -> Result<PrimaryWatch, Error> {
         let is_replaced_by = |known| seen.is_replaced_by(known, self.all.len() > 1);
-        let mut old = false;
-        let mut moved = false;
+        let mut is_old_primary = false;
+        let mut has_failed_over = false;
         self.state.send_if_modified(|state| {
             let known = state.lineage;
-            old = is_replaced_by(known) || is_replaced_by(self.remembered);
-            let is_other = seen.is_other_system(known);
-            let is_promoted = !is_other && seen.timeline > known.timeline;
+            is_old_primary = is_replaced_by(known) || is_replaced_by(self.recorded_primary);
+            let is_other_system = seen.is_other_system(known);
+            let is_promoted = !is_other_system && seen.timeline > known.timeline;
             // A poll may find an unrelated server, so only a new connection changes the system.
-            if !old && (connected || is_promoted) {
-                moved = is_other || (is_promoted && known.timeline != 0);
+            if !is_old_primary && (is_new_connection || is_promoted) {
+                has_failed_over = is_other_system || (is_promoted && known.timeline != 0);
                 state.current = index;
                 state.lineage = seen;
-                state.failovers += u64::from(moved);
+                state.failovers += u64::from(has_failed_over);
                 // Also without a change, in case an earlier attempt has failed.
                 if let Some(files) = &self.files {
                     files.save(seen);
                 }
             }
-            moved
+            has_failed_over
         });
-        if moved {
+        if has_failed_over {
             let address = address(&self.all[index]);
             tracing::warn!(
                 "the database primary is now {address}: a standby was promoted, or the server was upgraded"
             );
         }
-        if old {
+        if is_old_primary {
             return Err(Error::Unavailable(OLD_PRIMARY.into()));
         }
         Ok(self.primary_watch())
     }
 
     /// Starts polling the hosts. With several, waits for the first poll: if two accept writes, the first may be an old primary.
-    async fn watch(self: &Arc<Hosts>) {
-        if !self.watched.swap(true, Ordering::Relaxed) {
+    async fn start_polling(self: &Arc<Hosts>) {
+        if !self.is_polling.swap(true, Ordering::Relaxed) {
             tokio::spawn(poll_until_dropped(Arc::downgrade(self)));
         }
         if self.all.len() > 1 {
             // The sender is in `self`.
             let mut state = self.state.subscribe();
-            let is_complete = || self.state.borrow().complete;
+            let is_complete = || self.state.borrow().polled_once;
             while !is_complete() && state.changed().await.is_ok() {}
         }
     }
 
-    /// Polls the hosts once. After the first poll, the current host is skipped while its name still resolves to `before`.
-    async fn poll_all(&self, before: &mut Vec<SocketAddr>) {
+    /// Polls the hosts once. After the first poll, the current host is skipped while its name still resolves to `last_addresses`.
+    async fn poll_all(&self, last_addresses: &mut Vec<SocketAddr>) {
         let PrimaryState {
-            current, complete, ..
+            current,
+            polled_once,
+            ..
         } = *self.state.borrow();
         let host = &self.all[current];
         let mut addresses = Vec::new();
@@ -369,11 +373,11 @@ impl Hosts {
             addresses.extend(found);
             addresses.sort_unstable();
         }
-        let addresses_changed = !addresses.is_empty() && addresses != *before;
+        let addresses_changed = !addresses.is_empty() && addresses != *last_addresses;
         if addresses_changed {
-            *before = addresses;
+            *last_addresses = addresses;
         }
-        let needs_poll = |index: &usize| *index != current || !complete || addresses_changed;
+        let needs_poll = |index: &usize| *index != current || !polled_once || addresses_changed;
         let polls = (0..self.all.len()).filter(needs_poll);
         let polls: Vec<BoxFuture<'_, ()>> = polls
             .map(|index| Box::pin(self.poll_host(index)) as BoxFuture<'_, ()>)
@@ -414,9 +418,9 @@ impl Hosts {
     async fn poll_host(&self, index: usize) {
         let limit = HOST_TIMEOUT + self.latency.extension(POLL_ROUND_TRIPS);
         let request = timeout(limit, self.query_timeline(index)).await;
-        if let Ok(Ok(timeline)) = request {
+        if let Ok(Ok(lineage)) = request {
             // The error for an old primary is expected here.
-            let _known = self.record_primary(index, timeline, false);
+            let _known = self.record_primary(index, lineage, false);
         }
     }
 }
@@ -428,7 +432,7 @@ async fn poll_until_dropped(hosts: Weak<Hosts>) {
         hosts.poll_all(&mut addresses).await;
         hosts
             .state
-            .send_if_modified(|state| !std::mem::replace(&mut state.complete, true));
+            .send_if_modified(|state| !std::mem::replace(&mut state.polled_once, true));
         drop(hosts);
         tokio::time::sleep(POLL_INTERVAL).await;
     }
@@ -475,7 +479,7 @@ fn address(host: &PgConnectOptions) -> String {
 }
 
 /// Combines the errors of all hosts. The result is transient if any of them is.
-fn summary(failures: &[(String, Error)]) -> Error {
+fn combine_errors(failures: &[(String, Error)]) -> Error {
     let text = |(address, failure): &(String, Error)| match failure {
         Error::Unavailable(text) | Error::Other(text) => format!("{address}: {text}"),
         other => format!("{address}: {other}"),

@@ -114,9 +114,9 @@ impl Maintenance for Postgres {
         if let Some(replica) = &self.replica {
             description.replica_problem = replica.check().await?;
         }
-        for one in self.databases.check().await? {
-            description.findings.extend(one.problem.map(|problem| Finding {
-                problem: format!("the archive database {} is unusable: {problem}", one.name),
+        for database in self.databases.check().await? {
+            description.findings.extend(database.problem.map(|problem| Finding {
+                problem: format!("the archive database {} is unusable: {problem}", database.name),
                 effect: "older messages cannot be read from it or moved to it, and backups can fail".into(),
                 remedy: "check its dsn in storage.archives, start it, free disk space, or restore its newest backup; to replace it, \
                          run `eider archive-db drain`; if the messages are lost for good, run `eider archive-db accept-loss`".into(),

@@ -23,7 +23,7 @@ pub(super) const CONNECTIONS: u32 = 2;
 /// The delay between attempts.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// How long an address is listed after its last announcement.
-const LISTED_FOR: &str = "2 minutes";
+const ANNOUNCEMENT_LIFETIME: &str = "2 minutes";
 /// The number of most recent announcements that are read.
 const ANNOUNCEMENTS_MAX: i64 = 100;
 /// The number of rows that [`Members::meta_page`] reads.
@@ -218,7 +218,7 @@ impl Members {
     /// The addresses announced in the last two minutes, newest first.
     pub async fn addresses(&self) -> Result<Vec<String>, Error> {
         let sql = format!(
-            "SELECT address FROM member_address WHERE seen_at > clock_timestamp() - interval '{LISTED_FOR}' ORDER BY seen_at DESC"
+            "SELECT address FROM member_address WHERE seen_at > clock_timestamp() - interval '{ANNOUNCEMENT_LIFETIME}' ORDER BY seen_at DESC"
         );
         let select = || sqlx::query(sqlx::AssertSqlSafe(sql.clone()));
         let rows = self.rows(Repeat::Always, select).await?;
@@ -301,12 +301,12 @@ impl Members {
         repeat: Repeat,
         deadline: Instant,
     ) -> bool {
-        let safe = match result {
+        let is_safe = match result {
             Err(Error::Unavailable(_)) => true,
             Err(Error::Unknown(_)) => repeat == Repeat::Always,
             _ => false,
         };
-        let should_retry = safe && Instant::now() + RETRY_DELAY < deadline;
+        let should_retry = is_safe && Instant::now() + RETRY_DELAY < deadline;
         if should_retry {
             tokio::time::sleep(RETRY_DELAY).await;
         }

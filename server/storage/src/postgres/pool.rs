@@ -40,17 +40,17 @@ const FAILURE_MEMORY: Duration = Duration::from_secs(15);
 
 pub(crate) type Statement<'q> = Query<'q, Postgres, PgArguments>;
 
-struct Idle {
+struct IdleConnection {
     connection: PgConnection,
-    server: PrimaryWatch,
+    primary_watch: PrimaryWatch,
     since: Instant,
     generation: u64,
 }
 
 /// Decrements the count of waiting callers, also if the caller is cancelled.
-struct Waiting<'a>(&'a AtomicU32);
+struct WaitingGuard<'a>(&'a AtomicU32);
 
-impl Drop for Waiting<'_> {
+impl Drop for WaitingGuard<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
@@ -63,14 +63,14 @@ pub(crate) struct Pool {
     deadline: Duration,
     connections_max: u32,
     permits: Arc<Semaphore>,
-    idle: Mutex<Vec<Idle>>,
+    idle: Mutex<Vec<IdleConnection>>,
     /// Incremented when a connection is found broken, which discards all idle connections of earlier generations.
     generation: AtomicU64,
     open: AtomicU32,
     waiting: AtomicU32,
     closed: AtomicBool,
     /// When the log last said that the server has no free connection.
-    warned_at: Mutex<Option<Instant>>,
+    warned_full_at: Mutex<Option<Instant>>,
     /// The last failure, with its time.
     failure: Mutex<Option<(Instant, Error)>>,
 }
@@ -94,7 +94,7 @@ impl Pool {
             open: AtomicU32::new(0),
             waiting: AtomicU32::new(0),
             closed: AtomicBool::new(false),
-            warned_at: Mutex::default(),
+            warned_full_at: Mutex::default(),
             failure: Mutex::default(),
         });
         if pool.setup.may_fail_over() {
@@ -114,7 +114,7 @@ impl Pool {
         let extension = self.setup.latency().extension_or_max(CONNECT_ROUND_TRIPS);
         let acquire_by = deadline.min(began + self.deadline) + extension;
         self.waiting.fetch_add(1, Ordering::Relaxed);
-        let waiting = Waiting(&self.waiting);
+        let waiting = WaitingGuard(&self.waiting);
         let leased = timeout_at(acquire_by, self.lease()).await;
         drop(waiting);
         let leased = leased.unwrap_or_else(|_| {
@@ -190,12 +190,13 @@ impl Pool {
             };
             self.open.fetch_sub(1, Ordering::Relaxed);
             let is_newest = idle.generation == self.generation.load(Ordering::Relaxed);
-            if !is_newest || !idle.server.is_current() {
+            if !is_newest || !idle.primary_watch.is_current() {
                 continue;
             }
-            let trusted = idle.since.elapsed() < TRUSTED_IDLE + self.extension(TRUSTED_ROUND_TRIPS);
-            if trusted || self.is_alive(&mut idle.connection).await {
-                return Ok(Some(self.lend(idle.connection, idle.server, permit)));
+            let was_used_recently =
+                idle.since.elapsed() < TRUSTED_IDLE + self.extension(TRUSTED_ROUND_TRIPS);
+            if was_used_recently || self.is_alive(&mut idle.connection).await {
+                return Ok(Some(self.lend(idle.connection, idle.primary_watch, permit)));
             }
             // All older connections are probably broken too.
             self.generation.fetch_add(1, Ordering::Relaxed);
@@ -208,7 +209,9 @@ impl Pool {
     /// Opens a connection. If the server is full, the permit is withheld for a while, so that callers queue for the other ones.
     async fn grow(self: Arc<Pool>, permit: OwnedSemaphorePermit) -> Result<Option<Lease>, Error> {
         let reason = match self.setup.connect().await {
-            Ok((connection, server)) => return Ok(Some(self.lend(connection, server, permit))),
+            Ok((connection, primary_watch)) => {
+                return Ok(Some(self.lend(connection, primary_watch, permit)));
+            }
             Err(Error::Unavailable(reason)) if reason.contains(NO_FREE_CONNECTION) => reason,
             Err(failure) => return Err(failure),
         };
@@ -226,9 +229,9 @@ impl Pool {
     }
 
     fn warn_full(&self, reason: &str) {
-        let mut warned_at = self.warned_at.lock();
-        if warned_at.is_none_or(|at| at.elapsed() >= FULL_WARNING_INTERVAL) {
-            *warned_at = Some(Instant::now());
+        let mut warned_full_at = self.warned_full_at.lock();
+        if warned_full_at.is_none_or(|at| at.elapsed() >= FULL_WARNING_INTERVAL) {
+            *warned_full_at = Some(Instant::now());
             tracing::warn!(
                 "the {} pool cannot grow, so requests wait for its open connections ({} of {}): {reason}",
                 self.name,
@@ -241,18 +244,18 @@ impl Pool {
     fn lend(
         self: &Arc<Pool>,
         connection: PgConnection,
-        server: PrimaryWatch,
+        primary_watch: PrimaryWatch,
         permit: OwnedSemaphorePermit,
     ) -> Lease {
         self.open.fetch_add(1, Ordering::Relaxed);
         Lease {
             connection: Some(connection),
-            server,
+            primary_watch,
             pool: self.clone(),
             _permit: permit,
             deadline: Instant::now() + self.deadline,
             generation: self.generation.load(Ordering::Relaxed),
-            dirty: false,
+            may_be_broken: false,
             in_transaction: false,
         }
     }
@@ -261,9 +264,9 @@ impl Pool {
     fn close_stale(&self) {
         let mut idle = self.idle.lock();
         let before = idle.len();
-        idle.retain(|idle| idle.server.is_current());
-        let gone = (before - idle.len()) as u32;
-        self.open.fetch_sub(gone, Ordering::Relaxed);
+        idle.retain(|idle| idle.primary_watch.is_current());
+        let closed = (before - idle.len()) as u32;
+        self.open.fetch_sub(closed, Ordering::Relaxed);
     }
 
     pub(crate) fn state(&self) -> PoolState {
@@ -302,13 +305,13 @@ async fn close_stale_periodically(pool: Weak<Pool>) {
 /// A connection borrowed from the pool, which gets it back on drop. It is unrelated to a cluster member's lease.
 pub(crate) struct Lease {
     connection: Option<PgConnection>,
-    server: PrimaryWatch,
+    primary_watch: PrimaryWatch,
     pool: Arc<Pool>,
     _permit: OwnedSemaphorePermit,
     deadline: Instant,
     generation: u64,
     /// Set while a statement runs, and after a failure that may have broken the connection.
-    dirty: bool,
+    may_be_broken: bool,
     in_transaction: bool,
 }
 
@@ -325,13 +328,13 @@ impl Lease {
         commits: bool,
         run: impl AsyncFnOnce(&mut PgConnection) -> Result<T, sqlx::Error>,
     ) -> Result<T, Error> {
-        self.dirty = true;
+        self.may_be_broken = true;
         let (began, extension) = (Instant::now(), self.pool.extension(STATEMENT_ROUND_TRIPS));
-        let (deadline, server) = (self.deadline + extension, self.server.clone());
+        let (deadline, primary_watch) = (self.deadline + extension, self.primary_watch.clone());
         let answer = tokio::select! {
             biased;
             answer = timeout_at(deadline, run(self.connection())) => answer.map_err(|_| NO_RESPONSE),
-            () = server.superseded() => Err(PRIMARY_CHANGED),
+            () = primary_watch.superseded() => Err(PRIMARY_CHANGED),
         };
         let result = match answer {
             Ok(Ok(value)) => {
@@ -348,7 +351,7 @@ impl Lease {
             Err(Error::Unavailable(_) | Error::Unknown(_)) => {
                 self.pool.generation.fetch_add(1, Ordering::Relaxed);
             }
-            _ => self.dirty = false,
+            _ => self.may_be_broken = false,
         }
         result.inspect_err(|failure| self.pool.record_failure(failure))
     }
@@ -428,7 +431,7 @@ impl Lease {
                 Ok(value)
             }
             Err(failure) => {
-                if !self.dirty && self.execute(sqlx::query("ROLLBACK")).await.is_ok() {
+                if !self.may_be_broken && self.execute(sqlx::query("ROLLBACK")).await.is_ok() {
                     self.in_transaction = false;
                 }
                 Err(failure)
@@ -460,13 +463,14 @@ impl Drop for Lease {
         let Some(connection) = self.connection.take() else {
             return;
         };
-        let reusable =
-            !self.dirty && !self.in_transaction && !self.pool.closed.load(Ordering::Relaxed);
+        let reusable = !self.may_be_broken
+            && !self.in_transaction
+            && !self.pool.closed.load(Ordering::Relaxed);
         if reusable && self.generation == self.pool.generation.load(Ordering::Relaxed) {
             let (since, generation) = (Instant::now(), self.generation);
-            self.pool.idle.lock().push(Idle {
+            self.pool.idle.lock().push(IdleConnection {
                 connection,
-                server: self.server.clone(),
+                primary_watch: self.primary_watch.clone(),
                 since,
                 generation,
             });

@@ -140,11 +140,11 @@ impl Pubsub for Postgres {
         node: i64,
         config: &[u8],
         version: i64,
-        keep: PubsubRetention,
-        along: PubsubExtraChanges<'_>,
+        retention: PubsubRetention,
+        extra: PubsubExtraChanges<'_>,
     ) -> Result<Vec<String>, Error> {
         let mut lease = self.begin().await?;
-        let result = configure(&mut lease, service, node, config, version, keep, along).await;
+        let result = configure(&mut lease, service, node, config, version, retention, extra).await;
         lease.end(result).await
     }
 
@@ -152,10 +152,10 @@ impl Pubsub for Postgres {
         &self,
         service: &str,
         node: i64,
-        news: Option<&[u8]>,
+        notification: Option<&[u8]>,
     ) -> Result<bool, Error> {
         let mut lease = self.begin().await?;
-        let result = delete(&mut lease, service, node, news).await;
+        let result = delete(&mut lease, service, node, notification).await;
         lease.end(result).await
     }
 
@@ -164,21 +164,22 @@ impl Pubsub for Postgres {
         service: &str,
         node: i64,
         item: &PubsubItem,
-        terms: PublishConditions,
-        news: Option<&PubsubNotifications>,
+        conditions: PublishConditions,
+        events: Option<&PubsubNotifications>,
     ) -> Result<Option<PublishOutcome>, Error> {
         check_key("the id of a pubsub item", &[&item.id])?;
         let mut lease = self.begin().await?;
         let floor = self.pubsub_floors.current().of(node);
-        let result = publish_within(&mut lease, service, node, item, terms, news, floor).await;
+        let result =
+            publish_within(&mut lease, service, node, item, conditions, events, floor).await;
         lease.end(result).await
     }
 
-    async fn pubsub_notify(&self, service: &str, node: i64, news: &[u8]) -> Result<bool, Error> {
+    async fn pubsub_notify(&self, service: &str, node: i64, event: &[u8]) -> Result<bool, Error> {
         let mut lease = self.begin().await?;
         let floor = self.pubsub_floors.current().of(node);
         let result = match lock_node(&mut lease, service, node).await {
-            Ok(true) => enqueue(&mut lease, node, floor, news).await.map(|()| true),
+            Ok(true) => enqueue(&mut lease, node, floor, event).await.map(|()| true),
             other => other,
         };
         lease.end(result).await
@@ -291,10 +292,10 @@ impl Pubsub for Postgres {
         service: &str,
         node: i64,
         ids: &[String],
-        news: Option<&[u8]>,
+        notification: Option<&[u8]>,
     ) -> Result<Vec<String>, Error> {
         let mut lease = self.begin().await?;
-        let result = retract(&mut lease, service, node, ids, news).await;
+        let result = retract(&mut lease, service, node, ids, notification).await;
         lease.end(result).await
     }
 
@@ -302,10 +303,10 @@ impl Pubsub for Postgres {
         &self,
         service: &str,
         node: i64,
-        news: Option<&[u8]>,
+        notification: Option<&[u8]>,
     ) -> Result<u64, Error> {
         let mut lease = self.begin().await?;
-        let result = purge(&mut lease, service, node, news).await;
+        let result = purge(&mut lease, service, node, notification).await;
         lease.end(result).await
     }
 

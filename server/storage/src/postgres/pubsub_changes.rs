@@ -22,17 +22,17 @@ pub(super) async fn lock_node(lease: &mut Lease, service: &str, node: i64) -> Re
 }
 
 /// Deletes all but the newest `items_max`; returns their ids, oldest first.
-async fn trim(lease: &mut Lease, key: i64, items_max: u32) -> Result<Vec<String>, Error> {
+async fn trim(lease: &mut Lease, node_id: i64, items_max: u32) -> Result<Vec<String>, Error> {
     // `seq > 0` makes the planner walk the index by number instead of sorting the items.
     let sql =
         "SELECT id, seq FROM pubsub_item WHERE node = $1 AND seq > 0 ORDER BY seq DESC OFFSET $2";
-    let statement = sqlx::query(sql).bind(key).bind(i64::from(items_max));
+    let statement = sqlx::query(sql).bind(node_id).bind(i64::from(items_max));
     let mut evicted = lease.all(statement).await?;
     evicted.reverse();
     if let (Some(oldest), Some(newest)) = (evicted.first(), evicted.last()) {
         let sql = "DELETE FROM pubsub_item WHERE node = $1 AND seq BETWEEN $2 AND $3";
         let statement = sqlx::query(sql)
-            .bind(key)
+            .bind(node_id)
             .bind(get::<i64>(oldest, 1)?)
             .bind(get::<i64>(newest, 1)?);
         lease.execute(statement).await?;
@@ -41,7 +41,7 @@ async fn trim(lease: &mut Lease, key: i64, items_max: u32) -> Result<Vec<String>
 }
 
 /// Serialises the creation and moving of nodes per service or owner, so that concurrent calls cannot exceed a limit.
-async fn lock_count(lease: &mut Lease, scope: &str) -> Result<(), Error> {
+async fn lock_for_node_limit(lease: &mut Lease, scope: &str) -> Result<(), Error> {
     let lock = "SELECT pg_advisory_xact_lock(hashtextextended($1, 0))";
     lease.execute(sqlx::query(lock).bind(scope)).await.map(drop)
 }
@@ -54,7 +54,7 @@ pub(super) async fn create_bounded(
     nodes_max: u32,
     now: Timestamp,
 ) -> Result<(), Error> {
-    lock_count(lease, service).await?;
+    lock_for_node_limit(lease, service).await?;
     let count = lease
         .optional(sqlx::query("SELECT count(*) FROM pubsub_node WHERE service = $1").bind(service))
         .await?;
@@ -73,22 +73,22 @@ pub(super) async fn create_for(
     nodes_max: u32,
     now: Timestamp,
 ) -> Result<(), Error> {
-    lock_count(lease, owner).await?;
+    lock_for_node_limit(lease, owner).await?;
     let sql = "SELECT count(*) FROM pubsub_maker WHERE maker = $1 AND service = $2";
-    let made = lease
+    let created_count = lease
         .optional(sqlx::query(sql).bind(owner).bind(service))
         .await?;
-    if scalar::<i64>(made)?.unwrap_or(0) >= i64::from(nodes_max) {
+    if scalar::<i64>(created_count)?.unwrap_or(0) >= i64::from(nodes_max) {
         return Err(Error::Full("pubsub nodes of the account"));
     }
-    let key = create(lease, service, node, config, now).await?;
+    let node_id = create(lease, service, node, config, now).await?;
     let sql = "INSERT INTO pubsub_maker (node, maker, service) VALUES ($1, $2, $3)";
-    let statement = sqlx::query(sql).bind(key).bind(owner).bind(service);
+    let statement = sqlx::query(sql).bind(node_id).bind(owner).bind(service);
     lease.execute(statement).await?;
     let sql =
         "INSERT INTO pubsub_affiliation (node, jid, state, options) VALUES ($1, $2, 'owner', '')";
     lease
-        .execute(sqlx::query(sql).bind(key).bind(owner))
+        .execute(sqlx::query(sql).bind(node_id).bind(owner))
         .await
         .map(drop)
 }
@@ -110,8 +110,8 @@ async fn create(
         .bind(node)
         .bind(config)
         .bind(now.0);
-    let key = scalar(lease.optional(statement).await?)?;
-    key.ok_or(Error::Conflict("the pubsub node already exists"))
+    let node_id = scalar(lease.optional(statement).await?)?;
+    node_id.ok_or(Error::Conflict("the pubsub node already exists"))
 }
 
 pub(super) async fn configure(
@@ -120,11 +120,11 @@ pub(super) async fn configure(
     node: i64,
     config: &[u8],
     version: i64,
-    keep: PubsubRetention,
-    along: PubsubExtraChanges<'_>,
+    retention: PubsubRetention,
+    extra: PubsubExtraChanges<'_>,
 ) -> Result<Vec<String>, Error> {
-    if !along.moves.is_empty() {
-        lock_count(lease, service).await?;
+    if !extra.moves.is_empty() {
+        lock_for_node_limit(lease, service).await?;
     }
     let sql = "UPDATE pubsub_node SET config = $3, version = version + 1
                WHERE id = $1 AND service = $2 AND version = $4";
@@ -136,12 +136,12 @@ pub(super) async fn configure(
     if lease.execute(statement).await? == 0 {
         return Err(Error::Conflict("the pubsub node has changed"));
     }
-    if let Some(news) = along.news {
-        enqueue_or_drop(lease, node, &[news]).await?;
+    if let Some(notification) = extra.notification {
+        enqueue_or_drop(lease, node, &[notification]).await?;
     }
-    apply_moves(lease, service, along.moves).await?;
-    expire_after(lease, node, keep.seconds).await?;
-    trim(lease, node, keep.items).await
+    apply_moves(lease, service, extra.moves).await?;
+    set_max_age(lease, node, retention.seconds).await?;
+    trim(lease, node, retention.items).await
 }
 
 /// The size of a service's items. Only a node that has used 100 numbers can have a row in `pubsub_counter`.
@@ -157,14 +157,14 @@ pub(super) async fn delete(
     lease: &mut Lease,
     service: &str,
     node: i64,
-    news: Option<&[u8]>,
+    notification: Option<&[u8]>,
 ) -> Result<bool, Error> {
     if !lock_node(lease, service, node).await? {
         return Ok(false);
     }
-    if let Some(news) = news {
+    if let Some(notification) = notification {
         // The queue limit does not apply to a node's last event.
-        add_events(lease, node, &[news]).await?;
+        add_events(lease, node, &[notification]).await?;
     }
     for sql in [
         "UPDATE pubsub_node SET service = service || '/' || id::text WHERE id = $1",
@@ -208,28 +208,28 @@ pub(super) async fn publish_within(
     service: &str,
     node: i64,
     item: &PubsubItem,
-    terms: PublishConditions,
-    news: Option<&PubsubNotifications>,
+    conditions: PublishConditions,
+    notification: Option<&PubsubNotifications>,
     floor: i64,
 ) -> Result<Option<PublishOutcome>, Error> {
-    let is_bounded = terms.service_bytes < u64::MAX;
-    let before = if is_bounded {
+    let has_size_limit = conditions.service_bytes < u64::MAX;
+    let before = if has_size_limit {
         stored_bytes(lease, service).await?
     } else {
         0
     };
-    let Some(outcome) = publish(lease, service, node, item, terms).await? else {
+    let Some(outcome) = publish(lease, service, node, item, conditions).await? else {
         return Ok(None);
     };
-    if is_bounded {
+    if has_size_limit {
         let after = stored_bytes(lease, service).await?;
-        if after > before && after > terms.service_bytes {
+        if after > before && after > conditions.service_bytes {
             return Err(Error::Full("the items of a pubsub service"));
         }
     }
-    if let Some(news) = news {
-        enqueue(lease, node, floor, &news.message).await?;
-        if let Some(retraction) = news
+    if let Some(notification) = notification {
+        enqueue(lease, node, floor, &notification.message).await?;
+        if let Some(retraction) = notification
             .retraction
             .as_ref()
             .filter(|_| !outcome.trimmed.is_empty())
@@ -244,19 +244,19 @@ pub(super) async fn publish_within(
 async fn publish(
     lease: &mut Lease,
     service: &str,
-    key: i64,
+    node_id: i64,
     item: &PubsubItem,
-    terms: PublishConditions,
+    conditions: PublishConditions,
 ) -> Result<Option<PublishOutcome>, Error> {
     let sql = "SELECT version FROM pubsub_node WHERE id = $1 AND service = $2 FOR NO KEY UPDATE";
-    let statement = sqlx::query(sql).bind(key).bind(service);
+    let statement = sqlx::query(sql).bind(node_id).bind(service);
     let Some(version) = scalar::<i64>(lease.optional(statement).await?)? else {
         return Ok(None);
     };
-    if !terms.replaces_others {
+    if !conditions.replaces_others {
         let sql = "SELECT 1 FROM pubsub_item WHERE node = $1 AND id = $2
                    AND split_part(publisher, '/', 1) <> split_part($3, '/', 1)";
-        let statement = sqlx::query(sql).bind(key).bind(&item.id);
+        let statement = sqlx::query(sql).bind(node_id).bind(&item.id);
         let others = lease.optional(statement.bind(&item.publisher)).await?;
         if others.is_some() {
             return Err(Error::Conflict(
@@ -265,34 +265,34 @@ async fn publish(
         }
     }
     let sql = "DELETE FROM pubsub_item WHERE node = $1 AND id = $2";
-    let statement = sqlx::query(sql).bind(key).bind(&item.id);
+    let statement = sqlx::query(sql).bind(node_id).bind(&item.id);
     let replaced = lease.execute(statement).await? > 0;
     let sql = "INSERT INTO pubsub_item (node, id, seq, publisher, payload, at) VALUES ($1, $2, pubsub_next_seq($1), $3, $4, $5)";
     let statement = sqlx::query(sql)
-        .bind(key)
+        .bind(node_id)
         .bind(&item.id)
         .bind(&item.publisher)
         .bind(&item.payload[..])
         .bind(item.at.0);
     lease.execute(statement).await?;
     let mut trimmed = Vec::new();
-    if version == terms.version {
-        expire_after(lease, key, terms.keep.seconds).await?;
-        trimmed = trim(lease, key, terms.keep.items).await?;
+    if version == conditions.version {
+        set_max_age(lease, node_id, conditions.keep.seconds).await?;
+        trimmed = trim(lease, node_id, conditions.keep.items).await?;
     }
     Ok(Some(PublishOutcome { replaced, trimmed }))
 }
 
 /// Records the maximum age of a node's items for the current version of its configuration, or removes it.
-async fn expire_after(lease: &mut Lease, key: i64, seconds: Option<u32>) -> Result<(), Error> {
+async fn set_max_age(lease: &mut Lease, node_id: i64, seconds: Option<u32>) -> Result<(), Error> {
     let statement = match seconds {
         Some(seconds) => {
             let sql = "INSERT INTO pubsub_expiry (node, seconds, version)
                        SELECT id, $2, version FROM pubsub_node WHERE id = $1
                        ON CONFLICT (node) DO UPDATE SET seconds = excluded.seconds, version = excluded.version";
-            sqlx::query(sql).bind(key).bind(i64::from(seconds))
+            sqlx::query(sql).bind(node_id).bind(i64::from(seconds))
         }
-        None => sqlx::query("DELETE FROM pubsub_expiry WHERE node = $1").bind(key),
+        None => sqlx::query("DELETE FROM pubsub_expiry WHERE node = $1").bind(node_id),
     };
     lease.execute(statement).await.map(drop)
 }
@@ -322,7 +322,7 @@ pub(super) async fn retract(
     service: &str,
     node: i64,
     ids: &[String],
-    news: Option<&[u8]>,
+    notification: Option<&[u8]>,
 ) -> Result<Vec<String>, Error> {
     if !lock_node(lease, service, node).await? {
         return Ok(Vec::new());
@@ -331,8 +331,8 @@ pub(super) async fn retract(
                SELECT d.id FROM unnest($2::text[]) WITH ORDINALITY w (id, place) JOIN d ON d.id = w.id
                ORDER BY w.place";
     let rows = lease.all(sqlx::query(sql).bind(node).bind(ids)).await?;
-    if let Some(news) = news.filter(|_| !rows.is_empty()) {
-        enqueue(lease, node, 0, news).await?;
+    if let Some(notification) = notification.filter(|_| !rows.is_empty()) {
+        enqueue(lease, node, 0, notification).await?;
     }
     rows.iter().map(|row| get(row, 0)).collect()
 }
@@ -341,13 +341,13 @@ pub(super) async fn purge(
     lease: &mut Lease,
     service: &str,
     node: i64,
-    news: Option<&[u8]>,
+    notification: Option<&[u8]>,
 ) -> Result<u64, Error> {
     if !lock_node(lease, service, node).await? {
         return Ok(0);
     }
-    if let Some(news) = news {
-        enqueue(lease, node, 0, news).await?;
+    if let Some(notification) = notification {
+        enqueue(lease, node, 0, notification).await?;
     }
     let sql = "DELETE FROM pubsub_item WHERE node = $1";
     lease.execute(sqlx::query(sql).bind(node)).await
@@ -437,7 +437,7 @@ pub(super) async fn affiliate(
     Ok(())
 }
 
-async fn has_owner(lease: &mut Lease, key: i64) -> Result<bool, Error> {
+async fn has_owner(lease: &mut Lease, node: i64) -> Result<bool, Error> {
     let sql = "SELECT 1 FROM pubsub_affiliation WHERE node = $1 AND state = 'owner' LIMIT 1";
-    Ok(lease.optional(sqlx::query(sql).bind(key)).await?.is_some())
+    Ok(lease.optional(sqlx::query(sql).bind(node)).await?.is_some())
 }

@@ -81,11 +81,11 @@ pub(super) async fn apply_moves(
     }
     let mut notifications = BTreeMap::<i64, Vec<&[u8]>>::new();
     for change in moves {
-        for (collection, news) in change.from.iter().chain(&change.to) {
+        for (collection, notification) in change.from.iter().chain(&change.to) {
             notifications
                 .entry(*collection)
                 .or_default()
-                .push(news.as_slice());
+                .push(notification.as_slice());
         }
     }
     for (collection, messages) in notifications {

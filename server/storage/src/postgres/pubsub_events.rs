@@ -99,17 +99,17 @@ impl PubsubEvents for Postgres {
         for row in &rows {
             floors.note_oldest(get(row, 0)?, get(row, 3)?);
         }
-        let untold = |row| {
+        let pending_node = |row| {
             Ok(PubsubPendingNode {
                 id: get(row, 0)?,
                 service: get(row, 1)?,
                 node: get(row, 2)?,
             })
         };
-        rows.iter().map(untold).collect()
+        rows.iter().map(pending_node).collect()
     }
 
-    async fn pubsub_event(&self, key: i64) -> Result<Option<PubsubEvent>, Error> {
+    async fn pubsub_event(&self, node_id: i64) -> Result<Option<PubsubEvent>, Error> {
         let sql = format!(
             "SELECT e.seq, e.message, e.told, n.service,
              ARRAY (SELECT jid FROM pubsub_affiliation WHERE node = n.id ORDER BY jid),
@@ -117,8 +117,8 @@ impl PubsubEvents for Postgres {
              FROM (SELECT * FROM pubsub_event WHERE node = $1 AND seq > $2 ORDER BY seq LIMIT 1) e
              JOIN pubsub_node n ON n.id = $1"
         );
-        let floor = self.pubsub_floors.current().of(key);
-        let statement = sqlx::query(AssertSqlSafe(sql)).bind(key).bind(floor);
+        let floor = self.pubsub_floors.current().of(node_id);
+        let statement = sqlx::query(AssertSqlSafe(sql)).bind(node_id).bind(floor);
         let Some(row) = self.optional(statement).await? else {
             return Ok(None);
         };
@@ -127,7 +127,7 @@ impl PubsubEvents for Postgres {
         Ok(Some(PubsubEvent {
             seq: get(&row, 0)?,
             message: message.into(),
-            told: get(&row, 2)?,
+            progress: get(&row, 2)?,
             service: get(&row, 3)?,
             affiliations: jids.into_iter().zip(states).collect(),
             node: node(&row, 6)?,

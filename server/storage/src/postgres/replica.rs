@@ -78,13 +78,13 @@ impl Replica {
             .optional(statement)
             .await
             .ok()??;
-        let (newest, written): (Option<i64>, String) = (get(&row, 0).ok()?, get(&row, 1).ok()?);
+        let (newest, primary_lsn): (Option<i64>, String) = (get(&row, 0).ok()?, get(&row, 1).ok()?);
         let fresh_lease = async {
             let mut lease = self.pool.acquire().await?;
             let sql = format!("SELECT ({LAST_POSITION}) IS NOT DISTINCT FROM $4 AND {IS_FRESH}");
             let statement = sqlx::query(AssertSqlSafe(sql))
                 .bind(owner.0)
-                .bind(written)
+                .bind(primary_lsn)
                 .bind(self.staleness_ms())
                 .bind(newest);
             let is_fresh = scalar::<Option<bool>>(lease.optional(statement).await?)?;
@@ -129,11 +129,11 @@ impl Replica {
                 "its lag is unknown, because the primary refuses pg_current_wal_lsn(): {refusal}"
             )));
         }
-        let written: String = scalar(row?)?.unwrap_or_default();
-        let mut lag = self.lag(&written).await;
+        let primary_lsn: String = scalar(row?)?.unwrap_or_default();
+        let mut lag = self.lag(&primary_lsn).await;
         if matches!(lag, Ok(Some(_))) {
             sleep(REPLAY_TIME).await;
-            lag = self.lag(&written).await;
+            lag = self.lag(&primary_lsn).await;
         }
         Ok(match lag {
             Ok(lag) => lag.map(str::to_owned),
@@ -142,14 +142,14 @@ impl Replica {
     }
 
     /// Why the replica is not fresh. Also fails if it may not read the archive's tables.
-    async fn lag(&self, written: &str) -> Result<Option<&'static str>, Error> {
+    async fn lag(&self, primary_lsn: &str) -> Result<Option<&'static str>, Error> {
         let sql = format!(
             "SELECT pg_is_in_recovery(), {IS_FRESH}, EXISTS (SELECT FROM archive_owner, ONLY archive, ONLY message,
              archive_span, archive_months, archive_placement LIMIT $1)"
         );
         let statement = sqlx::query(AssertSqlSafe(sql))
             .bind(0_i64)
-            .bind(written)
+            .bind(primary_lsn)
             .bind(self.staleness_ms());
         let row = self.pool.acquire().await?.optional(statement).await?;
         let row = row.ok_or_else(|| Error::Other("a query returned no row".into()))?;

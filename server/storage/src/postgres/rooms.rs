@@ -148,8 +148,9 @@ async fn change(
     affiliations: &[RoomAffiliation],
 ) -> Result<(), Error> {
     // A statement may change a row only once, so the last entry for each JID wins.
-    let last: BTreeMap<_, _> = affiliations.iter().map(|new| (&new.jid, new)).collect();
-    let (gone, upserts): (Vec<_>, Vec<_>) = last.into_values().partition(|new| new.is_none());
+    let last_by_jid: BTreeMap<_, _> = affiliations.iter().map(|new| (&new.jid, new)).collect();
+    let (removals, upserts): (Vec<_>, Vec<_>) =
+        last_by_jid.into_values().partition(|new| new.is_none());
     let column = |of: fn(&RoomAffiliation) -> Option<&str>| -> Vec<_> {
         upserts.iter().map(|new| of(new)).collect()
     };
@@ -167,7 +168,7 @@ async fn change(
                SELECT id FROM there";
     let statement = sqlx::query(sql)
         .bind(room)
-        .bind(gone.iter().map(|new| &*new.jid).collect::<Vec<_>>())
+        .bind(removals.iter().map(|new| &*new.jid).collect::<Vec<_>>())
         .bind(column(|new| Some(&new.jid)))
         .bind(column(|new| Some(&new.affiliation)))
         .bind(column(|new| new.nick.as_deref()))
@@ -450,23 +451,23 @@ impl Rooms for Postgres {
              OR EXISTS (SELECT FROM archive WHERE owner = room.id AND peer = $3
              AND month >= (SELECT closed_below FROM archive_months) OFFSET 0)) ORDER BY name LIMIT $4"
         );
-        let (mut found, mut after) = (Vec::new(), after.to_owned());
+        let (mut rooms, mut after) = (Vec::new(), after.to_owned());
         loop {
             let statement = sqlx::query(sql)
                 .bind(service)
                 .bind(after.clone())
                 .bind(sender);
             let rows = self
-                .all(statement.bind(i64::from(limit) - found.len() as i64))
+                .all(statement.bind(i64::from(limit) - rooms.len() as i64))
                 .await?;
             if rows.is_empty() {
-                return Ok(found);
+                return Ok(rooms);
             }
             for row in rows {
                 let room = record(&row)?;
                 after.clone_from(&room.name);
                 if self.has_peer(room.id, sender).await? {
-                    found.push(room);
+                    rooms.push(room);
                 }
             }
         }

@@ -273,13 +273,13 @@ async fn write_all(
         "UPDATE account SET roster_version = greatest(roster_version + 1, {NOW_US}) + $3
          WHERE id = $1 AND roster_version = $2 RETURNING roster_version - $3"
     );
-    let more = (put.len() + remove.len()).saturating_sub(1) as i64;
+    let extra_versions = (put.len() + remove.len()).saturating_sub(1) as i64;
     let statement = sqlx::query(AssertSqlSafe(sql))
         .bind(account.0)
         .bind(version)
-        .bind(more);
-    let first: Option<i64> = scalar(lease.optional(statement).await?)?;
-    let first = first.ok_or(Error::Conflict("the roster has changed"))?;
+        .bind(extra_versions);
+    let first_version: Option<i64> = scalar(lease.optional(statement).await?)?;
+    let first_version = first_version.ok_or(Error::Conflict("the roster has changed"))?;
     let flags = |flag: fn(&RosterItem) -> bool| {
         Vec::from_iter(put.iter().map(|item| i16::from(flag(item))))
     };
@@ -292,7 +292,7 @@ async fn write_all(
                hidden = excluded.hidden, version = excluded.version, shared = excluded.shared";
     let statement = sqlx::query(sql)
         .bind(account.0)
-        .bind(first)
+        .bind(first_version)
         .bind(Vec::from_iter(put.iter().map(|item| item.jid.as_str())))
         .bind(Vec::from_iter(put.iter().map(|item| item.name.as_deref())))
         .bind(Vec::from_iter(
@@ -314,11 +314,11 @@ async fn write_all(
                    ON CONFLICT (account, jid) DO UPDATE SET version = excluded.version";
         let statement = sqlx::query(sql)
             .bind(account.0)
-            .bind(first + put.len() as i64);
+            .bind(first_version + put.len() as i64);
         lease.execute(statement.bind(remove)).await?;
         forget_removals(lease, account).await?;
     }
-    Ok(first)
+    Ok(first_version)
 }
 
 /// Keeps only the newest removals. A client with a version before a dropped one needs the whole roster.

@@ -42,21 +42,21 @@ impl Builder {
 /// Builds the statement and its arguments for a batch. Returns `None` if there is nothing to write.
 pub(super) fn build(
     batch: &Commit,
-    places: &Allocation,
+    allocation: &Allocation,
     cleared: &ClearedCache,
 ) -> Result<Option<(String, PgArguments)>, Error> {
     let mut builder = Builder {
         parts: Vec::new(),
         arguments: PgArguments::default(),
     };
-    add_rows(&mut builder, batch, places)?;
-    super::imports::add(&mut builder, batch, places)?;
+    add_rows(&mut builder, batch, allocation)?;
+    super::imports::add(&mut builder, batch, allocation)?;
     add_owners(&mut builder, batch)?;
     add_resend_keys(&mut builder, batch)?;
     outbox::add(&mut builder, batch, cleared)?;
     let tombstones = tombstones(&mut builder, batch)?;
     super::push::add(&mut builder, &batch.push_due)?;
-    super::hooks::add(&mut builder, &batch.events_at(&places.rows))?;
+    super::hooks::add(&mut builder, &batch.events_at(&allocation.rows))?;
     if builder.parts.is_empty() {
         return Ok(tombstones.map(|sql| (sql, builder.arguments)));
     }
@@ -89,11 +89,11 @@ struct Columns<'b> {
     kind: Vec<i16>,
     peer: Vec<&'b str>,
     resource: Vec<Option<&'b str>>,
-    own: Vec<Option<&'b [u8]>>,
+    own_bytes: Vec<Option<&'b [u8]>>,
     unpacked_size: Vec<Option<i32>>,
     words: Vec<Option<&'b str>>,
     /// The number of rows that refer to each message.
-    owners_of: Vec<i16>,
+    reference_counts: Vec<i16>,
 }
 
 /// A message in the form for compact rows, which contain their own compressed stanza and search words.
@@ -107,10 +107,10 @@ struct PackedMessage {
 fn pack_messages(batch: &Commit) -> Vec<Option<PackedMessage>> {
     let mut packed: Vec<Option<PackedMessage>> = batch.messages.iter().map(|_| None).collect();
     for row in batch.rows.iter().filter(|row| row.own_bytes.is_none()) {
-        if let Some(place) = packed.get_mut(row.message).filter(|place| place.is_none()) {
+        if let Some(entry) = packed.get_mut(row.message).filter(|entry| entry.is_none()) {
             let message = &batch.messages[row.message];
             let text = message.text.as_deref().map(joined_words);
-            *place = Some(PackedMessage {
+            *entry = Some(PackedMessage {
                 bytes: pack(&message.bytes),
                 unpacked_size: i32::try_from(message.bytes.len()).unwrap_or(i32::MAX),
                 words: text.filter(|text| !text.is_empty()),
@@ -123,24 +123,24 @@ fn pack_messages(batch: &Commit) -> Vec<Option<PackedMessage>> {
 /// Converts a batch's rows to arrays, skipping those whose owner does not exist. `packed` is empty unless the rows are compact.
 fn columns<'b>(
     batch: &'b Commit,
-    places: &Allocation,
+    allocation: &Allocation,
     packed: &'b [Option<PackedMessage>],
 ) -> Result<Columns<'b>, Error> {
     let mut columns = Columns {
-        owners_of: vec![0; batch.messages.len()],
+        reference_counts: vec![0; batch.messages.len()],
         ..Default::default()
     };
-    for (row, place) in batch.rows.iter().zip(&places.rows) {
-        let count = columns.owners_of.get_mut(row.message);
+    for (row, assigned) in batch.rows.iter().zip(&allocation.rows) {
+        let count = columns.reference_counts.get_mut(row.message);
         let count = count.ok_or_else(|| Error::Other("row without a message".into()))?;
-        let Some((pos, at)) = place else { continue };
+        let Some((pos, at)) = assigned else { continue };
         let packed = packed.get(row.message).and_then(Option::as_ref);
         let packed = packed.filter(|_| row.own_bytes.is_none());
         let shared = row.own_bytes.is_none() && packed.is_none();
         *count += i16::from(shared);
         columns
             .message
-            .push(shared.then(|| places.first_message + row.message as i64));
+            .push(shared.then(|| allocation.first_message + row.message as i64));
         columns.owner.push(row.owner.0);
         columns.pos.push(pos.0);
         columns.at.push(at.0);
@@ -149,7 +149,7 @@ fn columns<'b>(
         columns.peer.push(&row.peer);
         columns.resource.push(row.peer_resource.as_deref());
         let bytes = packed.map(|packed| &packed.bytes[..]);
-        columns.own.push(bytes.or(row.own_bytes.as_deref()));
+        columns.own_bytes.push(bytes.or(row.own_bytes.as_deref()));
         let size = packed.map(|packed| packed.unpacked_size);
         columns.unpacked_size.push(size);
         let text = packed.and_then(|packed| packed.words.as_deref());
@@ -158,17 +158,17 @@ fn columns<'b>(
     Ok(columns)
 }
 
-fn add_rows(builder: &mut Builder, batch: &Commit, places: &Allocation) -> Result<(), Error> {
+fn add_rows(builder: &mut Builder, batch: &Commit, allocation: &Allocation) -> Result<(), Error> {
     // Imported history goes to month 0, because past months may have no partition. It is not compact, because it can be added below
     // rows that the search index already covers.
-    let first = places.rows.iter().flatten().next();
+    let first = allocation.rows.iter().flatten().next();
     let is_history = first.is_some_and(|(pos, _)| pos.is_imported());
     let packed = if batch.is_compact && !is_history {
         pack_messages(batch)
     } else {
         Vec::new()
     };
-    let rows = columns(batch, places, &packed)?;
+    let rows = columns(batch, allocation, &packed)?;
     if rows.owner.is_empty() {
         return Ok(());
     }
@@ -182,8 +182,8 @@ fn add_rows(builder: &mut Builder, batch: &Commit, places: &Allocation) -> Resul
     add_messages(
         builder,
         batch,
-        places.first_message,
-        &rows.owners_of,
+        allocation.first_message,
+        &rows.reference_counts,
         &month,
     )?;
     let mut names = "owner, pos, at, message, flags, kind, peer, peer_resource".to_owned();
@@ -197,9 +197,9 @@ fn add_rows(builder: &mut Builder, batch: &Commit, places: &Allocation) -> Resul
         builder.add(rows.peer)?,
         builder.add(rows.resource)?,
     ];
-    if rows.own.iter().any(Option::is_some) {
+    if rows.own_bytes.iter().any(Option::is_some) {
         names.push_str(", own_bytes, unpacked_size, words");
-        source.push(builder.add(rows.own)?);
+        source.push(builder.add(rows.own_bytes)?);
         source.push(builder.add(rows.unpacked_size)?);
         source.push(builder.add(rows.words)?);
     }
@@ -209,7 +209,7 @@ fn add_rows(builder: &mut Builder, batch: &Commit, places: &Allocation) -> Resul
         "a AS (INSERT INTO archive ({names}, month) SELECT unnest({source}), {month})"
     ));
     if packed.is_empty() {
-        add_texts(builder, batch, places)
+        add_texts(builder, batch, allocation)
     } else {
         Ok(())
     }
@@ -219,11 +219,11 @@ fn add_messages(
     builder: &mut Builder,
     batch: &Commit,
     first: i64,
-    owners_of: &[i16],
+    reference_counts: &[i16],
     month: &str,
 ) -> Result<(), Error> {
     let (mut ids, mut owners, mut bytes) = (Vec::new(), Vec::new(), Vec::new());
-    for (index, (message, count)) in batch.messages.iter().zip(owners_of).enumerate() {
+    for (index, (message, count)) in batch.messages.iter().zip(reference_counts).enumerate() {
         if *count > 0 {
             ids.push(first + index as i64);
             owners.push(*count);
@@ -241,9 +241,9 @@ fn add_messages(
     Ok(())
 }
 
-fn add_texts(builder: &mut Builder, batch: &Commit, places: &Allocation) -> Result<(), Error> {
-    let contents = searchable(batch, &places.rows);
-    let (message, content): (Vec<_>, Vec<_>) = (places.first_message..)
+fn add_texts(builder: &mut Builder, batch: &Commit, allocation: &Allocation) -> Result<(), Error> {
+    let contents = searchable(batch, &allocation.rows);
+    let (message, content): (Vec<_>, Vec<_>) = (allocation.first_message..)
         .zip(contents)
         .filter_map(|(message, content)| Some((message, content?)))
         .unzip();

@@ -110,7 +110,7 @@ pub(crate) async fn batch(
         .columns
         .iter()
         .filter(|(name, kind)| {
-            *kind != ColumnType::Integer && existing.iter().any(|one| one == name)
+            *kind != ColumnType::Integer && existing.iter().any(|column| column == name)
         })
         .map(|(name, _)| format!("+ coalesce(octet_length({name}), 0)::bigint"))
         .collect::<String>();

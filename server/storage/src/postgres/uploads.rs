@@ -37,8 +37,8 @@ async fn lock(lease: &mut Lease, account: i64) -> Result<bool, Error> {
 fn host_bytes(host: &str, now: Timestamp) -> Statement<'_> {
     let sql = "SELECT coalesce(sum(size), 0)::bigint FROM upload
                WHERE host = $1 AND expires_at > $2 AND (stored_at IS NOT NULL OR made_at > $3)";
-    let open = now.minus_seconds(UPLOAD_SLOT_SECONDS);
-    sqlx::query(sql).bind(host).bind(now.0).bind(open.0)
+    let cutoff = now.minus_seconds(UPLOAD_SLOT_SECONDS);
+    sqlx::query(sql).bind(host).bind(now.0).bind(cutoff.0)
 }
 
 /// Checks the host's quota under a lock, so that concurrent uploads cannot exceed it.
@@ -138,7 +138,7 @@ async fn store(
     Ok(true)
 }
 
-async fn removed(lease: &mut Lease, ids: &[String]) -> Result<(), Error> {
+async fn mark_removed(lease: &mut Lease, ids: &[String]) -> Result<(), Error> {
     for sql in [
         "UPDATE upload SET stored_at = NULL, expires_at = 0 WHERE id = ANY($1)",
         "DELETE FROM upload WHERE id = ANY($1) AND NOT EXISTS (SELECT 1 FROM account a WHERE a.id = upload.account)",
@@ -243,7 +243,7 @@ impl Uploads for Postgres {
 
     async fn upload_removed(&self, ids: &[String]) -> Result<(), Error> {
         let mut lease = self.begin_upkeep().await?;
-        let result = removed(&mut lease, ids).await;
+        let result = mark_removed(&mut lease, ids).await;
         lease.end(result).await
     }
 

@@ -42,10 +42,11 @@ const LOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The timeout for each step of that check.
 const IDLE_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a release of the lock waits for the outcome of an unresolved commit.
-const RELEASE_MAX: Duration = Duration::from_secs(2);
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Why a writer that has claimed the database has no connection.
-type Problem = Arc<Mutex<Option<String>>>;
+type ConnectProblem = Arc<Mutex<Option<String>>>;
 
 type Answer = oneshot::Sender<Result<Vec<Position>, CommitError>>;
 
@@ -92,26 +93,25 @@ struct Task {
     connection: Option<PgConnection>,
     /// The connection attempt in progress.
     locking: Option<Locking>,
-    /// The database server of the most recent connection.
-    server: PrimaryWatch,
+    /// Watches the primary that the most recent connection was opened to.
+    primary_watch: PrimaryWatch,
     /// Whether this server has claimed the database, and so keeps the lock even while idle.
     claimed: bool,
     taken_by: LockHolder,
-    problem: Problem,
+    problem: ConnectProblem,
     /// Process id of our newest backend.
     backend: i32,
-    /// The key of this writer's advisory lock.
-    lock: i32,
+    lock_key: i32,
     heads: Heads,
-    cleared: ClearedCache,
-    next_message: i64,
-    block_end: i64,
+    outbox_cleared: ClearedCache,
+    next_message_id: i64,
+    message_block_end: i64,
     unresolved: Option<Unresolved>,
 }
 
 impl Task {
     async fn run(mut self, mut receiver: mpsc::Receiver<Request>, waiting: Arc<AtomicU32>) {
-        while let Some(request) = self.next(&mut receiver).await {
+        while let Some(request) = self.next_request(&mut receiver).await {
             waiting.fetch_sub(1, Ordering::Relaxed);
             match request {
                 Request::Forget { owner, done } => {
@@ -142,7 +142,7 @@ impl Task {
         self.locking = None;
         *self.problem.lock() = None;
         if let Some(connection) = self.connection.take() {
-            drop(tokio::time::timeout(RETRY_DELAY * 10, connection.close()).await);
+            drop(tokio::time::timeout(CLOSE_TIMEOUT, connection.close()).await);
         }
         self.disconnect();
     }
@@ -150,7 +150,7 @@ impl Task {
     async fn release(&mut self) -> Result<(), Error> {
         // The next writer must not start while one of our commits could still complete.
         if self.unresolved.is_some() {
-            self.connect_and_resolve(Instant::now() + RELEASE_MAX)
+            self.connect_and_resolve(Instant::now() + RELEASE_TIMEOUT)
                 .await?;
         }
         self.close_connection().await;
@@ -160,7 +160,7 @@ impl Task {
     }
 
     /// Waits for the next request. While idle, it resolves a commit whose outcome is unknown and keeps the writer's lock.
-    async fn next(&mut self, receiver: &mut mpsc::Receiver<Request>) -> Option<Request> {
+    async fn next_request(&mut self, receiver: &mut mpsc::Receiver<Request>) -> Option<Request> {
         loop {
             let interval = match &self.unresolved {
                 Some(_) => RETRY_DELAY,
@@ -173,7 +173,7 @@ impl Task {
             if let Ok(request) = tokio::time::timeout(interval, receiver.recv()).await {
                 return request;
             }
-            if !self.server.is_current() {
+            if !self.primary_watch.is_current() {
                 self.disconnect();
             }
             if !self.claimed && self.unresolved.is_none() {
@@ -216,8 +216,8 @@ impl Task {
                 Attempt::Retry(failure) => failure,
             };
             self.disconnect();
-            let is_dead = failure == Error::Fenced;
-            if !is_dead && Instant::now() + RETRY_DELAY < deadline {
+            let is_fenced = failure == Error::Fenced;
+            if !is_fenced && Instant::now() + RETRY_DELAY < deadline {
                 tokio::time::sleep(RETRY_DELAY).await;
                 continue;
             }
@@ -239,7 +239,7 @@ impl Task {
     /// Makes one attempt to write a batch, unless the previous attempt turns out to have stored it.
     async fn attempt(&mut self, batch: &Commit, ticket: u64, deadline: Instant) -> Attempt {
         match self.connect_and_resolve(deadline).await {
-            Ok(Some((settled, stored))) if settled == ticket => {
+            Ok(Some((resolved_ticket, stored))) if resolved_ticket == ticket => {
                 if let Some(positions) = stored {
                     return Attempt::Done(positions);
                 }
@@ -248,12 +248,12 @@ impl Task {
             Err(failure) => return Attempt::Retry(failure),
         }
         let deadline = deadline + self.setup.latency().extension(COMMIT_ROUND_TRIPS);
-        let server = self.server.clone();
-        let places = match server
-            .answer(deadline, Box::pin(self.allocate(batch)))
+        let primary_watch = self.primary_watch.clone();
+        let allocation = match primary_watch
+            .await_response(deadline, Box::pin(self.allocate(batch)))
             .await
         {
-            Ok(Ok(places)) => places,
+            Ok(Ok(allocation)) => allocation,
             Ok(Err(failure @ Error::Other(_))) => {
                 self.heads.clear();
                 return Attempt::Failed(failure);
@@ -261,7 +261,7 @@ impl Task {
             Ok(Err(failure)) => return Attempt::Retry(failure),
             Err(reason) => return Attempt::Retry(Error::Unavailable(reason.into())),
         };
-        self.send_batch(batch, ticket, places, deadline).await
+        self.send_batch(batch, ticket, allocation, deadline).await
     }
 
     /// Sends a batch's statement. If the outcome is unknown, records the commit as unresolved.
@@ -269,15 +269,15 @@ impl Task {
         &mut self,
         batch: &Commit,
         ticket: u64,
-        places: Allocation,
+        allocation: Allocation,
         deadline: Instant,
     ) -> Attempt {
-        let positions: Vec<_> = places
+        let positions: Vec<_> = allocation
             .rows
             .iter()
             .map(|p| p.map_or(Position(0), |(pos, _)| pos))
             .collect();
-        let (sql, arguments) = match statement::build(batch, &places, &self.cleared) {
+        let (sql, arguments) = match statement::build(batch, &allocation, &self.outbox_cleared) {
             Ok(Some(built)) => built,
             Ok(None) => return Attempt::Done(positions),
             Err(failure) => {
@@ -290,11 +290,11 @@ impl Task {
         };
         let query = sqlx::query_with(sqlx::AssertSqlSafe(sql), arguments);
         let answer = self
-            .server
-            .answer(deadline, Box::pin(query.execute(connection)));
+            .primary_watch
+            .await_response(deadline, Box::pin(query.execute(connection)));
         let failure = match answer.await {
             Ok(Ok(_)) => {
-                self.cleared.note(batch);
+                self.outbox_cleared.note(batch);
                 return Attempt::Done(positions);
             }
             Ok(Err(e)) => commit_error(e),
@@ -340,8 +340,8 @@ impl Task {
             Some(row) => {
                 let deadline = deadline + self.setup.latency().extension(COMMIT_ROUND_TRIPS);
                 let found = self
-                    .server
-                    .answer(deadline, Box::pin(is_stored(connection, row)));
+                    .primary_watch
+                    .await_response(deadline, Box::pin(is_stored(connection, row)));
                 found.await.map_err(|e| Error::Unavailable(e.into()))??
             }
         };
@@ -360,9 +360,9 @@ impl Task {
         self.connected.store(0, Ordering::Relaxed);
         // The cached state may be wrong after a failover, or after another writer's commits.
         self.heads.clear();
-        self.cleared = ClearedCache::default();
-        self.next_message = 0;
-        self.block_end = 0;
+        self.outbox_cleared = ClearedCache::default();
+        self.next_message_id = 0;
+        self.message_block_end = 0;
     }
 
     /// Gets a connection that holds the writer's lock. If this future is dropped, the next call continues the attempt.
@@ -372,8 +372,8 @@ impl Task {
             let locking = self.locking.get_or_insert_with(|| {
                 let locker = Locker {
                     setup: self.setup.clone(),
-                    lock: self.lock,
-                    previous: (self.server.clone(), self.backend),
+                    lock: self.lock_key,
+                    previous: (self.primary_watch.clone(), self.backend),
                     claimed: self.claimed,
                     taken_by: self.taken_by.clone(),
                 };
@@ -384,11 +384,12 @@ impl Task {
             match result {
                 Ok(Locked {
                     connection,
-                    server,
+                    primary_watch,
                     backend,
                 }) => {
-                    (self.connection, self.server, self.backend) =
-                        (Some(connection), server, backend);
+                    self.connection = Some(connection);
+                    self.primary_watch = primary_watch;
+                    self.backend = backend;
                     self.connected.store(1, Ordering::Relaxed);
                     *self.problem.lock() = None;
                     return Ok(());
@@ -420,30 +421,30 @@ impl Task {
         let Some(connection) = &mut self.connection else {
             return Err(Error::Unavailable("not connected".into()));
         };
-        let mut unknown: Vec<i64> = batch
+        let mut uncached_owners: Vec<i64> = batch
             .rows
             .iter()
             .filter(|row| !self.heads.contains(row.owner))
             .map(|row| row.owner.0)
             .collect();
-        if !unknown.is_empty() {
-            unknown.sort_unstable();
-            unknown.dedup();
-            load_heads(connection, &mut self.heads, unknown, self.claimed).await?;
+        if !uncached_owners.is_empty() {
+            uncached_owners.sort_unstable();
+            uncached_owners.dedup();
+            load_heads(connection, &mut self.heads, uncached_owners, self.claimed).await?;
         }
         note_compact(connection, &mut self.heads, batch).await?;
         let needed = batch.messages.len() as i64;
-        if self.next_message + needed > self.block_end {
+        if self.next_message_id + needed > self.message_block_end {
             let row = sqlx::query("SELECT nextval('message_block')")
                 .fetch_one(&mut *connection)
                 .await
                 .map_err(error)?;
             let block: i64 = row.try_get(0).map_err(error)?;
-            self.next_message = block * BLOCK_MESSAGES;
-            self.block_end = self.next_message + BLOCK_MESSAGES;
+            self.next_message_id = block * BLOCK_MESSAGES;
+            self.message_block_end = self.next_message_id + BLOCK_MESSAGES;
         }
-        let first_message = self.next_message;
-        self.next_message += needed;
+        let first_message = self.next_message_id;
+        self.next_message_id += needed;
         let rows = batch.rows.iter();
         let rows = rows.map(|row| self.heads.advance(row.owner, row.at));
         let rows = rows.collect();

@@ -26,7 +26,7 @@ pub(super) type LockHolder = Arc<Mutex<Option<String>>>;
 /// A connection that holds the writer's lock.
 pub(super) struct Locked {
     pub(super) connection: PgConnection,
-    pub(super) server: PrimaryWatch,
+    pub(super) primary_watch: PrimaryWatch,
     /// The process id of its backend.
     pub(super) backend: i32,
 }
@@ -65,17 +65,20 @@ impl Locker {
     }
 
     async fn run(self) -> Result<Locked, Error> {
-        let (mut connection, server) = self.setup.connect().await?;
+        let (mut connection, primary_watch) = self.setup.connect().await?;
         let (began, mut attempts, mut is_reported) = (Instant::now(), 0, false);
         loop {
-            let blocked_by = match server.set_up(Box::pin(self.take(&mut connection))).await? {
+            let blocked_by = match primary_watch
+                .setup_step(Box::pin(self.take(&mut connection)))
+                .await?
+            {
                 Ok(backend) => {
                     if self.taken_by.lock().take().is_some() {
                         tracing::warn!("this server holds the database lock again");
                     }
                     return Ok(Locked {
                         connection,
-                        server,
+                        primary_watch,
                         backend,
                     });
                 }
@@ -85,8 +88,8 @@ impl Locker {
             let is_timed_out = began.elapsed() >= LOCK_TIMEOUT;
             let should_report = began.elapsed() >= REPORT_AFTER.0 && attempts >= REPORT_AFTER.1;
             if is_timed_out || (should_report && !is_reported) {
-                let holder = server
-                    .set_up(Box::pin(lock::holder(&mut connection, blocked_by)))
+                let holder = primary_watch
+                    .setup_step(Box::pin(lock::holder(&mut connection, blocked_by)))
                     .await?;
                 if is_timed_out {
                     return Err(holder.map_or(Error::Unavailable(NO_RESPONSE.into()), Error::InUse));
@@ -108,8 +111,8 @@ impl Locker {
             return Ok(Ok(backend));
         }
         // Our previous backend may still hold the lock, so terminate it. After a failover, its id could be that of another process.
-        let (server, backend) = &self.previous;
-        if server.is_current() {
+        let (primary_watch, backend) = &self.previous;
+        if primary_watch.is_current() {
             lock::terminate_holder(connection, self.lock, *backend).await?;
         }
         Ok(Err(if is_shared { self.lock } else { lock::ARCHIVES }))

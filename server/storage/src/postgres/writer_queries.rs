@@ -92,14 +92,14 @@ pub(super) async fn load_heads(
         .fetch_all(&mut *connection)
         .await
         .map_err(error)?;
-    let (mut known, mut outdated, mut watermarks) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut loaded, mut outdated, mut watermarks) = (Vec::new(), Vec::new(), Vec::new());
     for row in rows {
         let owner = row.try_get(0).map_err(error)?;
         let head = Head {
             pos: row.try_get(1).map_err(error)?,
             at: row.try_get(2).map_err(error)?,
         };
-        known.push((AccountId(owner), head));
+        loaded.push((AccountId(owner), head));
         if let Some(acked) = row.try_get::<Option<i64>, _>(3).map_err(error)? {
             outdated.push(owner);
             watermarks.push(acked);
@@ -117,7 +117,7 @@ pub(super) async fn load_heads(
         .map_err(error)?;
     }
     // Cache the heads last, because a cached owner is not loaded again.
-    for (owner, head) in known {
+    for (owner, head) in loaded {
         heads.insert(owner, head);
     }
     Ok(())

@@ -176,8 +176,8 @@ impl Archive for Sqlite {
         let owners = owners.to_vec();
         self.read_page(move |connection| {
             let (steps, mut due) = (archive_query::clock_steps(connection)?, Vec::new());
-            for (owner, keep) in owners {
-                let (before, quota) = keep.limits(&steps);
+            for (owner, retention) in owners {
+                let (before, quota) = retention.limits(&steps);
                 due.extend(optional(
                     connection,
                     sql,
@@ -193,10 +193,10 @@ impl Archive for Sqlite {
     async fn archive_retain(
         &self,
         owner: AccountId,
-        keep: ArchiveRetention,
+        retention: ArchiveRetention,
         limit: u32,
     ) -> Result<Retained, Error> {
-        self.write(move |connection| retain(connection, owner, keep, limit))
+        self.write(move |connection| retain(connection, owner, retention, limit))
             .await
     }
 
@@ -258,30 +258,30 @@ impl Archive for Sqlite {
 fn retain(
     connection: &Connection,
     owner: AccountId,
-    keep: ArchiveRetention,
+    retention: ArchiveRetention,
     limit: u32,
 ) -> Result<Retained, Error> {
-    // Rows below `end` are deleted. Within a backward clock step, each row's own time decides.
-    let (mut end, mut step_end) = (0, 0);
-    let not_before = keep.not_before.unwrap_or_default();
-    if keep.not_before.is_some() {
+    // Rows below `cutoff` are deleted. Within a backward clock step, each row's own time decides.
+    let (mut cutoff, mut step_end) = (0, 0);
+    let not_before = retention.not_before.unwrap_or_default();
+    if retention.not_before.is_some() {
         let (first, last) = archive_query::clock_steps(connection)?.around(not_before);
-        end = first_at_or_after(connection, owner, first)?;
+        cutoff = first_at_or_after(connection, owner, first)?;
         step_end = first_at_or_after(connection, owner, last)?;
     }
-    if let Some(rows_max) = keep.rows_max {
+    if let Some(rows_max) = retention.rows_max {
         let newest_too_many: Option<i64> = optional(
             connection,
             "SELECT pos FROM archive WHERE owner = ?1 AND flags & 1 = 1 ORDER BY pos DESC LIMIT 1 OFFSET ?2",
             params![owner.0, i64::try_from(rows_max).unwrap_or(i64::MAX)],
             |row| row.get(0),
         )?;
-        end = end.max(newest_too_many.map_or(0, |pos| pos + 1));
+        cutoff = cutoff.max(newest_too_many.map_or(0, |pos| pos + 1));
     }
     let watermark = archive_query::watermark(connection, owner)?;
-    let above = watermark.acked_above.iter();
-    let above: Vec<_> = above.map(|range| (range.first.0, range.last.0)).collect();
-    let above = serde_json::to_string(&above).expect("integers have a JSON form");
+    let acked = watermark.acked_above.iter();
+    let acked: Vec<_> = acked.map(|range| (range.first.0, range.last.0)).collect();
+    let acked = serde_json::to_string(&acked).expect("integers have a JSON form");
     let to_delete = all(
         connection,
         "SELECT pos FROM archive WHERE owner = ?1 AND pos < ?6 AND (pos < ?2 OR at < ?7)
@@ -289,11 +289,11 @@ fn retain(
          OR EXISTS (SELECT 1 FROM json_each(?4) WHERE pos BETWEEN value ->> 0 AND value ->> 1)) ORDER BY pos LIMIT ?5",
         params![
             owner.0,
-            end,
+            cutoff,
             watermark.acked_up_to.0,
-            above,
+            acked,
             limit,
-            end.max(step_end),
+            cutoff.max(step_end),
             not_before.0
         ],
         |row| Ok(Position(row.get(0)?)),
@@ -323,8 +323,8 @@ fn forget_paid(connection: &Connection, from: AccountId, limit: u32) -> Result<D
             |row| row.get::<_, Option<i64>>(0),
         )?;
         forgotten.next = next.flatten().map(AccountId);
-        let left = u64::from(limit).saturating_sub(forgotten.rows_deleted);
-        let Some(owner) = forgotten.next.filter(|_| left > 0) else {
+        let budget = u64::from(limit).saturating_sub(forgotten.rows_deleted);
+        let Some(owner) = forgotten.next.filter(|_| budget > 0) else {
             break;
         };
         let acked = archive_query::watermark(connection, owner)?.acked_up_to;
@@ -332,14 +332,14 @@ fn forget_paid(connection: &Connection, from: AccountId, limit: u32) -> Result<D
             connection,
             "SELECT pos FROM archive INDEXED BY archive_unarchived
              WHERE owner = ?1 AND pos <= ?2 AND flags & 1 = 0 ORDER BY pos LIMIT ?3",
-            params![owner.0, acked.0, left as i64],
+            params![owner.0, acked.0, budget as i64],
             |row| Ok(Position(row.get(0)?)),
         )?;
         for pos in &to_delete {
             delete_row(connection, owner, *pos)?;
         }
         forgotten.rows_deleted += to_delete.len() as u64;
-        if (to_delete.len() as u64) < left {
+        if (to_delete.len() as u64) < budget {
             forgotten.next = Some(AccountId(owner.0 + 1));
         }
     }

@@ -19,11 +19,11 @@ pub(super) fn commit(
     state: &mut WriterState,
     batch: &Commit,
 ) -> Result<Vec<Position>, Error> {
-    let places = assign_positions(connection, state, batch)?;
+    let assignments = assign_positions(connection, state, batch)?;
     if let Some(backward_step) = state.heads.take_backward_step() {
         record_clock_step(connection, backward_step)?;
     }
-    insert(connection, state, batch, &places)?;
+    insert(connection, state, batch, &assignments)?;
     for (owner, watermark) in &batch.watermarks {
         execute(
             connection,
@@ -38,27 +38,27 @@ pub(super) fn commit(
     resend_keys::write(connection, &batch.resend_keys)?;
     outbox::write(connection, batch)?;
     super::push::mark(connection, &batch.push_due)?;
-    super::hooks::insert(connection, &batch.events_at(&places))?;
+    super::hooks::insert(connection, &batch.events_at(&assignments))?;
     for tombstone in &batch.tombstones {
         write_tombstone(connection, tombstone)?;
     }
-    Ok(places
+    Ok(assignments
         .iter()
-        .map(|place| place.map_or(Position(0), |(pos, _)| pos))
+        .map(|assigned| assigned.map_or(Position(0), |(pos, _)| pos))
         .collect())
 }
 
-/// Writes a batch's messages, and its rows with the positions and times in `places`.
+/// Writes a batch's messages, and its rows with the positions and times in `assignments`.
 pub(super) fn insert(
     connection: &Connection,
     state: &mut WriterState,
     batch: &Commit,
-    places: &[PositionAndTime],
+    assignments: &[PositionAndTime],
 ) -> Result<(), Error> {
-    let ids = insert_messages(connection, state, batch, places)?;
-    insert_rows(connection, batch, places, &ids)?;
-    for ((id, row), place) in batch.imported_ids.iter().zip(&batch.rows).zip(places) {
-        if let Some((pos, _)) = place {
+    let ids = insert_messages(connection, state, batch, assignments)?;
+    insert_rows(connection, batch, assignments, &ids)?;
+    for ((id, row), assigned) in batch.imported_ids.iter().zip(&batch.rows).zip(assignments) {
+        if let Some((pos, _)) = assigned {
             let sql = "INSERT INTO imported_id (owner, id, pos) VALUES (?1, ?2, ?3)";
             execute(connection, sql, params![row.owner.0, id, pos.0])?;
         }
@@ -109,16 +109,16 @@ fn assign_positions(
     state: &mut WriterState,
     batch: &Commit,
 ) -> Result<Vec<PositionAndTime>, Error> {
-    let mut places = Vec::with_capacity(batch.rows.len());
+    let mut assignments = Vec::with_capacity(batch.rows.len());
     for row in &batch.rows {
         if !state.heads.contains(row.owner)
             && let Some(head) = load_head(connection, row.owner)?
         {
             state.heads.insert(row.owner, head);
         }
-        places.push(state.heads.advance(row.owner, row.at));
+        assignments.push(state.heads.advance(row.owner, row.at));
     }
-    Ok(places)
+    Ok(assignments)
 }
 
 /// Loads the owner's newest position and time, or returns `None` if the owner does not exist.
@@ -150,7 +150,7 @@ fn insert_messages(
     connection: &Connection,
     state: &mut WriterState,
     batch: &Commit,
-    places: &[PositionAndTime],
+    assignments: &[PositionAndTime],
 ) -> Result<Vec<i64>, Error> {
     if state.next_message == 0 {
         // Start above the last indexed id, even if that message was deleted. A lower id would never be indexed.
@@ -163,11 +163,11 @@ fn insert_messages(
         state.next_message = next.unwrap_or(1);
     }
     let mut owners = vec![0_i64; batch.messages.len()];
-    for (row, place) in batch.rows.iter().zip(places) {
+    for (row, assigned) in batch.rows.iter().zip(assignments) {
         let count = owners
             .get_mut(row.message)
             .ok_or_else(|| Error::Other("row without a message".into()))?;
-        *count += i64::from(place.is_some() && row.own_bytes.is_none());
+        *count += i64::from(assigned.is_some() && row.own_bytes.is_none());
     }
     let mut insert = prepared(
         connection,
@@ -178,7 +178,7 @@ fn insert_messages(
         "INSERT INTO message_text (message, content) VALUES (?1, ?2)",
     )?;
     let mut ids = Vec::with_capacity(owners.len());
-    let texts = searchable(batch, places);
+    let texts = searchable(batch, assignments);
     for ((message, owners), text) in batch.messages.iter().zip(owners).zip(texts) {
         if owners == 0 {
             ids.push(0);
@@ -201,7 +201,7 @@ fn insert_messages(
 fn insert_rows(
     connection: &Connection,
     batch: &Commit,
-    places: &[PositionAndTime],
+    assignments: &[PositionAndTime],
     ids: &[i64],
 ) -> Result<(), Error> {
     let mut insert = prepared(
@@ -209,8 +209,8 @@ fn insert_rows(
         "INSERT INTO archive (owner, pos, at, message, flags, kind, peer, peer_resource, own_bytes)
          VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)",
     )?;
-    for (row, place) in batch.rows.iter().zip(places) {
-        let Some((pos, at)) = place else { continue };
+    for (row, assigned) in batch.rows.iter().zip(assignments) {
+        let Some((pos, at)) = assigned else { continue };
         let own = row.own_bytes.as_deref();
         insert
             .execute(params![

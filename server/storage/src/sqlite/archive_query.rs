@@ -19,7 +19,7 @@ const COLUMNS: &str = "a.pos, a.at, a.flags, a.kind, a.peer, a.peer_resource, co
 fn archived_row(row: &Row<'_>) -> rusqlite::Result<Result<ArchivedRow, Error>> {
     let kind = decode_kind(row.get(3)?);
     let stanza = stanza_of(blob(row, 6)?, row.get(7)?);
-    let read = ArchivedRow {
+    let partial = ArchivedRow {
         pos: Position(row.get(0)?),
         at: Timestamp(row.get(1)?),
         flags: RowFlags::from_bits(row.get(2)?),
@@ -32,7 +32,7 @@ fn archived_row(row: &Row<'_>) -> rusqlite::Result<Result<ArchivedRow, Error>> {
         stanza.map(|bytes| ArchivedRow {
             kind,
             bytes,
-            ..read
+            ..partial
         })
     }))
 }
@@ -218,13 +218,13 @@ pub(super) fn page(
          WHERE a.owner = ?1 AND a.pos > ?2 AND a.pos < ?3 AND a.flags & 1 = 1{conditions}"
     );
     let bind = |(low, high): (i64, i64), (first, last): (i64, i64)| {
-        let mut bound = Vec::from([owner.0, low, high].map(Value::Integer));
+        let mut parameters = Vec::from([owner.0, low, high].map(Value::Integer));
         // A statement takes parameters up to the highest number in it, which is ?3 if there are no conditions.
         if !values.is_empty() {
-            bound.extend([first, last].map(Value::Integer));
-            bound.extend_from_slice(&values);
+            parameters.extend([first, last].map(Value::Integer));
+            parameters.extend_from_slice(&values);
         }
-        params_from_iter(bound)
+        params_from_iter(parameters)
     };
     let anchor = request.anchor.map(|pos| pos.0);
     let (range, order) = match request.direction {
@@ -235,14 +235,14 @@ pub(super) fn page(
     let sql = format!("SELECT {COLUMNS} {from} ORDER BY a.pos {order} LIMIT {limit}");
     let mut statement = connection.prepare_cached(&sql).map_err(error)?;
     let mut step_rows = STEP_ROWS.into_iter().filter(|_| filter.text.is_some());
-    let (mut rows, mut size, mut complete, mut rest) = (Vec::new(), 0, true, Some(range));
-    while let Some(range) = rest.filter(|_| complete) {
-        let wanted = step_rows.next();
-        let step = Step::first_of(connection, owner, range, request.direction, wanted)?;
-        rest = step.rest;
-        let bound = bind(step.positions, step.messages);
-        let mut found = statement.query(bound).map_err(error)?;
-        while let Some(row) = found.next().map_err(error)? {
+    let (mut rows, mut size, mut complete, mut remaining) = (Vec::new(), 0, true, Some(range));
+    while let Some(range) = remaining.filter(|_| complete) {
+        let step_size = step_rows.next();
+        let step = Step::first_of(connection, owner, range, request.direction, step_size)?;
+        remaining = step.rest;
+        let parameters = bind(step.positions, step.messages);
+        let mut cursor = statement.query(parameters).map_err(error)?;
+        while let Some(row) = cursor.next().map_err(error)? {
             let row = archived_row(row).map_err(error)??;
             size += row.bytes.len() as u64;
             if rows.len() >= request.limit as usize

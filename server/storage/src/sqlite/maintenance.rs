@@ -299,9 +299,9 @@ fn backup(path: &Path, target: &Path, progress: Progress<'_>) -> Result<Vec<Tabl
                 .pagecount
                 .saturating_sub(pages.remaining)
                 .unsigned_abs();
-            let all = pages.pagecount.unsigned_abs().max(1);
+            let page_count = pages.pagecount.unsigned_abs().max(1);
             if done > 0 {
-                meter.report("copy", rows * u64::from(done) / u64::from(all));
+                meter.report("copy", rows * u64::from(done) / u64::from(page_count));
             }
             if step == rusqlite::backup::StepResult::Done {
                 break;

@@ -4,8 +4,8 @@ use async_trait::async_trait;
 use rusqlite::{Row, params};
 
 use super::pubsub_changes::{
-    affiliate, announce, count_created_by, create, delete, expire_after, forget, has_owner,
-    node_exists, node_key, publish, stored_bytes, trim,
+    affiliate, count_created_by, create, delete, enqueue_published, forget, has_owner, node_exists,
+    node_key, publish, set_max_age, stored_bytes, trim,
 };
 use super::pubsub_collections::apply_moves;
 use super::pubsub_events::{add_event, enqueue, enqueue_or_drop};
@@ -117,10 +117,10 @@ impl Pubsub for Sqlite {
             if count_created_by(connection, &owner.jid, &service)? >= nodes_max {
                 return Err(Error::Full("pubsub nodes of the account"));
             }
-            let key = create(connection, service.as_str(), node.as_str(), &config, now)?;
+            let node_id = create(connection, service.as_str(), node.as_str(), &config, now)?;
             let sql = "INSERT INTO pubsub_maker (node, maker, service) VALUES (?1, ?2, ?3)";
-            execute(connection, sql, params![key, owner.jid, service])?;
-            affiliate(connection, key, &owner)
+            execute(connection, sql, params![node_id, owner.jid, service])?;
+            affiliate(connection, node_id, &owner)
         })
         .await
     }
@@ -160,23 +160,23 @@ impl Pubsub for Sqlite {
         node: i64,
         config: &[u8],
         version: i64,
-        keep: PubsubRetention,
-        along: PubsubExtraChanges<'_>,
+        retention: PubsubRetention,
+        extra: PubsubExtraChanges<'_>,
     ) -> Result<Vec<String>, Error> {
         let (service, config) = (service.to_owned(), config.to_vec());
-        let (news, moves) = (along.news.map(<[u8]>::to_vec), along.moves.to_vec());
+        let (notification, moves) = (extra.notification.map(<[u8]>::to_vec), extra.moves.to_vec());
         self.write(move |connection| {
             let sql = "UPDATE pubsub_node SET config = ?3, version = version + 1
                        WHERE id = ?1 AND service = ?2 AND version = ?4";
             if execute(connection, sql, params![node, service, config, version])? == 0 {
                 return Err(Error::Conflict("the pubsub node has changed"));
             }
-            if let Some(news) = news {
-                enqueue_or_drop(connection, node, &news)?;
+            if let Some(notification) = notification {
+                enqueue_or_drop(connection, node, &notification)?;
             }
             apply_moves(connection, &service, &moves)?;
-            expire_after(connection, node, keep.seconds)?;
-            trim(connection, node, keep.items)
+            set_max_age(connection, node, retention.seconds)?;
+            trim(connection, node, retention.items)
         })
         .await
     }
@@ -185,16 +185,16 @@ impl Pubsub for Sqlite {
         &self,
         service: &str,
         node: i64,
-        news: Option<&[u8]>,
+        notification: Option<&[u8]>,
     ) -> Result<bool, Error> {
-        let (service, news) = (service.to_owned(), news.map(<[u8]>::to_vec));
+        let (service, notification) = (service.to_owned(), notification.map(<[u8]>::to_vec));
         self.write(move |connection| {
             if !node_exists(connection, &service, node)? {
                 return Ok(false);
             }
-            if let Some(news) = news {
+            if let Some(notification) = notification {
                 // The queue limit does not apply to a node's last event.
-                add_event(connection, node, &news)?;
+                add_event(connection, node, &notification)?;
             }
             delete(connection, node)?;
             Ok(true)
@@ -207,43 +207,43 @@ impl Pubsub for Sqlite {
         service: &str,
         node: i64,
         item: &PubsubItem,
-        terms: PublishConditions,
-        news: Option<&PubsubNotifications>,
+        conditions: PublishConditions,
+        notification: Option<&PubsubNotifications>,
     ) -> Result<Option<PublishOutcome>, Error> {
         check_key("the id of a pubsub item", &[&item.id])?;
-        let (service, item, news) = (service.to_owned(), item.clone(), news.cloned());
+        let (service, item, notification) =
+            (service.to_owned(), item.clone(), notification.cloned());
         self.write(move |connection| {
             if !node_exists(connection, &service, node)? {
                 return Ok(None);
             }
-            let is_bounded = terms.service_bytes < u64::MAX;
             let stored = || {
-                if is_bounded {
+                if conditions.service_bytes < u64::MAX {
                     stored_bytes(connection, &service)
                 } else {
                     Ok(0)
                 }
             };
             let before = stored()?;
-            let outcome = publish(connection, node, &item, terms)?;
+            let outcome = publish(connection, node, &item, conditions)?;
             let after = stored()?;
-            if after > before && after > terms.service_bytes {
+            if after > before && after > conditions.service_bytes {
                 return Err(Error::Full("the items of a pubsub service"));
             }
-            if let Some(news) = news {
-                announce(connection, node, &news, &outcome.trimmed)?;
+            if let Some(notification) = notification {
+                enqueue_published(connection, node, &notification, &outcome.trimmed)?;
             }
             Ok(Some(outcome))
         })
         .await
     }
 
-    async fn pubsub_notify(&self, service: &str, node: i64, news: &[u8]) -> Result<bool, Error> {
-        let (service, news) = (service.to_owned(), news.to_vec());
+    async fn pubsub_notify(&self, service: &str, node: i64, event: &[u8]) -> Result<bool, Error> {
+        let (service, event) = (service.to_owned(), event.to_vec());
         self.write(move |connection| {
             let node_exists = node_exists(connection, &service, node)?;
             if node_exists {
-                enqueue(connection, node, &news)?;
+                enqueue(connection, node, &event)?;
             }
             Ok(node_exists)
         })
@@ -341,13 +341,13 @@ impl Pubsub for Sqlite {
     ) -> Result<Vec<PubsubItem>, Error> {
         let (service, node, ids) = (service.to_owned(), node.to_owned(), ids.to_vec());
         self.read(move |connection| {
-            let Some(key) = node_key(connection, &service, &node)? else {
+            let Some(node_id) = node_key(connection, &service, &node)? else {
                 return Ok(Vec::new());
             };
             let sql = format!("SELECT {ITEM} FROM pubsub_item i WHERE i.node = ?1 AND i.id = ?2");
             let mut items = Vec::new();
             for id in &ids {
-                items.extend(optional(connection, &sql, params![key, id], |row| {
+                items.extend(optional(connection, &sql, params![node_id, id], |row| {
                     item_at(row, 0)
                 })?);
             }
@@ -383,10 +383,10 @@ impl Pubsub for Sqlite {
         service: &str,
         node: i64,
         ids: &[String],
-        news: Option<&[u8]>,
+        notification: Option<&[u8]>,
     ) -> Result<Vec<String>, Error> {
         let (service, ids) = (service.to_owned(), ids.to_vec());
-        let news = news.map(<[u8]>::to_vec);
+        let notification = notification.map(<[u8]>::to_vec);
         self.write(move |connection| {
             if !node_exists(connection, &service, node)? {
                 return Ok(Vec::new());
@@ -398,8 +398,8 @@ impl Pubsub for Sqlite {
                     deleted.push(id);
                 }
             }
-            if let Some(news) = news.filter(|_| !deleted.is_empty()) {
-                enqueue(connection, node, &news)?;
+            if let Some(notification) = notification.filter(|_| !deleted.is_empty()) {
+                enqueue(connection, node, &notification)?;
             }
             Ok(deleted)
         })
@@ -410,15 +410,15 @@ impl Pubsub for Sqlite {
         &self,
         service: &str,
         node: i64,
-        news: Option<&[u8]>,
+        notification: Option<&[u8]>,
     ) -> Result<u64, Error> {
-        let (service, news) = (service.to_owned(), news.map(<[u8]>::to_vec));
+        let (service, notification) = (service.to_owned(), notification.map(<[u8]>::to_vec));
         self.write(move |connection| {
             if !node_exists(connection, &service, node)? {
                 return Ok(0);
             }
-            if let Some(news) = news {
-                enqueue(connection, node, &news)?;
+            if let Some(notification) = notification {
+                enqueue(connection, node, &notification)?;
             }
             let sql = "DELETE FROM pubsub_item WHERE node = ?1";
             Ok(execute(connection, sql, [node])? as u64)
@@ -440,9 +440,9 @@ impl Pubsub for Sqlite {
         let (service, new) = (service.to_owned(), subscription.clone());
         self.write(move |connection| {
             let sql = "SELECT subscriptions FROM pubsub_node WHERE id = ?1 AND service = ?2";
-            let found: Option<u32> =
+            let count: Option<u32> =
                 optional(connection, sql, params![node, service], |row| row.get(0))?;
-            if found.ok_or(Error::Conflict("no such pubsub node"))? >= subscriptions_max {
+            if count.ok_or(Error::Conflict("no such pubsub node"))? >= subscriptions_max {
                 return Err(Error::Full("subscriptions of the pubsub node"));
             }
             let sql =

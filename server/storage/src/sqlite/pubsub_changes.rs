@@ -130,7 +130,7 @@ pub(super) fn forget(connection: &Connection, account: &str) -> Result<(), Error
     Ok(())
 }
 
-pub(super) fn expire_after(
+pub(super) fn set_max_age(
     connection: &Connection,
     key: i64,
     seconds: Option<u32>,
@@ -179,14 +179,14 @@ pub(super) fn publish(
     connection: &Connection,
     key: i64,
     item: &PubsubItem,
-    terms: PublishConditions,
+    conditions: PublishConditions,
 ) -> Result<PublishOutcome, Error> {
     let sql =
         "UPDATE pubsub_node SET item_seq = item_seq + 1 WHERE id = ?1 RETURNING item_seq, version";
     let row = optional(connection, sql, [key], |row| Ok((row.get(0)?, row.get(1)?)))?;
     let (seq, version): (i64, i64) =
         row.ok_or(Error::Conflict("the pubsub node no longer exists"))?;
-    if !terms.replaces_others {
+    if !conditions.replaces_others {
         let sql = "SELECT 1 FROM pubsub_item WHERE node = ?1 AND id = ?2
                    AND substr(publisher, 1, instr(publisher || '/', '/') - 1)
                        <> substr(?3, 1, instr(?3 || '/', '/') - 1)";
@@ -213,22 +213,22 @@ pub(super) fn publish(
         ],
     )?;
     let mut trimmed = Vec::new();
-    if version == terms.version {
-        expire_after(connection, key, terms.keep.seconds)?;
-        trimmed = trim(connection, key, terms.keep.items)?;
+    if version == conditions.version {
+        set_max_age(connection, key, conditions.keep.seconds)?;
+        trimmed = trim(connection, key, conditions.keep.items)?;
     }
     Ok(PublishOutcome { replaced, trimmed })
 }
 
 /// Queues the notifications for a new item and for the items that it evicted.
-pub(super) fn announce(
+pub(super) fn enqueue_published(
     connection: &Connection,
     key: i64,
-    news: &PubsubNotifications,
+    notification: &PubsubNotifications,
     trimmed: &[String],
 ) -> Result<(), Error> {
-    enqueue(connection, key, &news.message)?;
-    match &news.retraction {
+    enqueue(connection, key, &notification.message)?;
+    match &notification.retraction {
         Some(retraction) if !trimmed.is_empty() => enqueue(connection, key, &retraction(trimmed)),
         _ => Ok(()),
     }

@@ -46,8 +46,8 @@ pub(super) fn apply_moves(
             let sql = "INSERT INTO pubsub_child (node, collection) VALUES (?1, ?2)";
             execute(connection, sql, [change.node, *to])?;
         }
-        for (collection, news) in change.from.iter().chain(&change.to) {
-            enqueue_or_drop(connection, *collection, news)?;
+        for (collection, notification) in change.from.iter().chain(&change.to) {
+            enqueue_or_drop(connection, *collection, notification)?;
         }
     }
     for change in moves {

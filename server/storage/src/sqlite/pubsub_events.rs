@@ -89,7 +89,7 @@ impl PubsubEvents for Sqlite {
                 Ok(PubsubEvent {
                     seq: row.get(0)?,
                     message: blob(row, 1)?.into(),
-                    told: row.get(2)?,
+                    progress: row.get(2)?,
                     service: row.get(3)?,
                     node: node(row, 4)?,
                     affiliations,

@@ -106,9 +106,9 @@ where
         let result =
             std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| work(connection, state)))
                 .unwrap_or_else(|_| Err(Error::Other("a write panicked".into())));
-        let keep = result.is_ok();
+        let succeeded = result.is_ok();
         self.result = Some(result);
-        keep
+        succeeded
     }
 
     fn finish(mut self: Box<Self>, committed: Result<(), Error>) {
@@ -248,7 +248,7 @@ fn write_loop(connection: &Connection, receiver: &Receiver<Box<dyn Write>>, wait
         unindexed: WORDS_STEP_TEXTS,
         ..WriterState::default()
     };
-    while let Some(first) = next(connection, &mut state, receiver) {
+    while let Some(first) = next_write(connection, &mut state, receiver) {
         let mut group = vec![first];
         while group.len() < GROUP_WRITES_MAX
             && let Ok(next) = receiver.try_recv()
@@ -280,7 +280,7 @@ fn write_loop(connection: &Connection, receiver: &Receiver<Box<dyn Write>>, wait
 }
 
 /// Waits for the next write. Before that, it updates the full-text index if enough texts are pending, or if the writer is idle.
-fn next(
+fn next_write(
     connection: &Connection,
     state: &mut WriterState,
     receiver: &Receiver<Box<dyn Write>>,
@@ -318,24 +318,24 @@ fn run_group(
             .map(drop)
             .map_err(error)
     };
-    let alone = group.len() == 1;
+    let is_single_write = group.len() == 1;
     if group.is_empty() {
         return Ok(());
     }
     run("BEGIN IMMEDIATE")?;
     for job in group {
-        if !alone {
+        if !is_single_write {
             run("SAVEPOINT one")?;
         }
         if job.run(connection, state) {
-            if !alone {
+            if !is_single_write {
                 run("RELEASE one")?;
             }
             continue;
         }
         state.heads.clear();
         state.next_message = 0;
-        if alone {
+        if is_single_write {
             return run("ROLLBACK");
         }
         // After a full disk, SQLite has already rolled back the transaction. This then fails, and so do the other writes.
@@ -352,7 +352,7 @@ fn commit(connection: &Connection) -> Result<(), Error> {
     match committed {
         Ok(_) => Ok(()),
         Err(failure) if failure.sqlite_error_code() == Some(ErrorCode::SystemIoFailure) => {
-            end_process(&failure)
+            exit_after_disk_failure(&failure)
         }
         Err(failure) => Err(error(failure)),
     }
@@ -360,7 +360,7 @@ fn commit(connection: &Connection) -> Result<(), Error> {
 
 /// Exits after an I/O error in a commit. The transaction may be complete in the WAL, so it must not be reported as failed. A
 /// second flush would not rewrite lost data; only a restart reads what is really on disk.
-fn end_process(failure: &rusqlite::Error) -> ! {
+fn exit_after_disk_failure(failure: &rusqlite::Error) -> ! {
     tracing::error!(
         %failure,
         "the disk failed while messages were being stored; exiting because it is unknown which of them were \

@@ -1,8 +1,8 @@
 //! An archive reads the same wherever its rows are: in closed months, in archive databases, or on their way between them.
 //!
 //! A *closed month* is a past partition of the main database. The *mover* copies old rows to archive databases, and deletes the
-//! originals after a *grace time*. *Draining* empties an archive database. `Twins` applies each change to PostgreSQL (`real`)
-//! and to SQLite (`model`). It starts with three accounts (*owners* 0 to 2) that have 700, 35 and 35 rows, spread evenly over
+//! originals after a *grace time*. *Draining* empties an archive database. `Twins` applies each change to PostgreSQL, and to
+//! SQLite as the reference. It starts with three accounts (*owners* 0 to 2) that have 700, 35 and 35 rows, spread evenly over
 //! seven months. `run_mover` takes the minimum age of rows in days, the grace time, and a limit of steps.
 
 mod health;
@@ -26,7 +26,7 @@ const UNMOVED_ROWS: i64 = 100 + 5 + 26;
 async fn restored(twins: &Twins, config: &Config) -> Side {
     let backup = twins.directory.join("backup");
     twins
-        .real
+        .postgres
         .storage
         .backup(&backup, &|_, _| {})
         .await
@@ -37,7 +37,7 @@ async fn restored(twins: &Twins, config: &Config) -> Side {
     std::fs::remove_file(backup).unwrap();
     Side {
         storage: eider_storage::open(config).await.unwrap(),
-        owners: twins.real.owners.clone(),
+        owners: twins.postgres.owners.clone(),
     }
 }
 
@@ -57,7 +57,7 @@ async fn closed_months_accept_changes_and_are_dropped_when_sparse() {
     let twins = Twins::start().await;
     assert!(twins.count("main", "archive_span") > 0);
     // The clock is set back into a closed month.
-    for Side { storage, owners } in [&twins.real, &twins.model] {
+    for Side { storage, owners } in [&twins.postgres, &twins.sqlite] {
         let rows = vec![row(
             owners[1],
             0,
@@ -77,15 +77,15 @@ async fn closed_months_accept_changes_and_are_dropped_when_sparse() {
                  WHERE flags & 2 = 2; DELETE FROM archive WHERE owner = 0; DELETE FROM archive_span WHERE owner = 0";
     twins.server.sql("main", bloat).unwrap();
     for owner in 0..3 {
-        twins.retain(owner, Some(days_ago(100)), None).await;
+        twins.expire(owner, Some(days_ago(100)), None).await;
     }
-    let s = &twins.real.storage;
+    let s = &twins.postgres.storage;
     let keep = eider_storage::ArchiveRetention {
         not_before: Some(days_ago(100)),
         rows_max: None,
     };
     assert_eq!(
-        s.archive_due(&[(twins.real.owners[0], keep)])
+        s.archive_due(&[(twins.postgres.owners[0], keep)])
             .await
             .unwrap(),
         []
@@ -120,7 +120,7 @@ async fn archives_read_the_same_while_databases_are_added_and_drained() {
         [770, 600, 30, 9]
     );
     twins.retract(0, 2).await;
-    twins.retain(1, None, Some(33)).await;
+    twins.expire(1, None, Some(33)).await;
     twins.run_mover(10, Duration::ZERO, 2).await;
     assert_eq!(
         twins.count("main", "archive"),
@@ -134,7 +134,7 @@ async fn archives_read_the_same_while_databases_are_added_and_drained() {
     assert!(twins.databases().set_draining("a", true).await.unwrap());
     twins.run_mover(10, GRACE, 2).await;
     twins.retract(0, 106).await;
-    twins.retain(0, None, Some(699)).await;
+    twins.expire(0, None, Some(699)).await;
     twins.assert_reads_agree().await;
     twins.move_old_rows().await;
     assert_eq!(
@@ -193,8 +193,8 @@ async fn a_restore_within_the_grace_time_loses_nothing_and_revives_nothing() {
     twins.assert_reads_agree().await;
 
     twins.retract(0, 302).await;
-    twins.retain(0, Some(days_ago(160)), None).await;
-    for Side { storage, owners } in [&twins.real, &twins.model] {
+    twins.expire(0, Some(days_ago(160)), None).await;
+    for Side { storage, owners } in [&twins.postgres, &twins.sqlite] {
         let erased = storage.erasure_replace_sender(
             owners[0],
             "peer2@example.org",
@@ -232,11 +232,11 @@ async fn a_wrong_empty_or_old_database_is_recognised() {
         .sql("main", "UPDATE archive_placement SET due_at = 0")
         .unwrap();
     let (s, owner, all) = (
-        &twins.real.storage,
-        twins.real.owners[0],
+        &twins.postgres.storage,
+        twins.postgres.owners[0],
         ArchiveFilter::default(),
     );
-    let whole = page(Direction::Backward, 1_000);
+    let all_backward = page(Direction::Backward, 1_000);
     for (archives, expected) in [
         (&[][..], "not in storage.archives"),
         (&[("a", "b")][..], "another name"),
@@ -245,9 +245,9 @@ async fn a_wrong_empty_or_old_database_is_recognised() {
         (&[("a", "outdated")][..], "old backup"),
     ] {
         twins.configure(archives);
-        let recent = s.archive_query(owner, &all, &whole).await.unwrap();
+        let recent = s.archive_query(owner, &all, &all_backward).await.unwrap();
         assert!(recent.rows.len() == 400 && !recent.complete, "{expected}");
-        let mut older = whole;
+        let mut older = all_backward;
         older.anchor = Some(recent.rows[0].pos);
         for request in [older, page(Direction::Forward, 1_000)] {
             let found = s.archive_query(owner, &all, &request).await;
@@ -258,7 +258,7 @@ async fn a_wrong_empty_or_old_database_is_recognised() {
         let found = problem(&twins).await;
         assert!(found.contains(expected), "{found}");
         assert_eq!(
-            s.archive_query_available(owner, &all, &whole)
+            s.archive_query_available(owner, &all, &all_backward)
                 .await
                 .unwrap()
                 .rows
@@ -282,7 +282,7 @@ async fn a_wrong_empty_or_old_database_is_recognised() {
     twins.move_old_rows().await;
     assert_eq!(problem(&twins).await, "");
     assert_eq!(
-        s.archive_query(owner, &all, &whole)
+        s.archive_query(owner, &all, &all_backward)
             .await
             .unwrap()
             .rows
@@ -324,7 +324,7 @@ async fn pause_mover(twins: &Twins, table: &str, meanwhile: impl AsyncFnOnce(Oth
     twins.configure(&[("a", "a")]);
     // No row is this old, so it only creates the tables.
     twins.run_mover(1_000, GRACE, 1).await;
-    let owner = twins.real.owners[0].0;
+    let owner = twins.postgres.owners[0].0;
     let trigger = format!(
         "CREATE SEQUENCE calls; CREATE FUNCTION pause() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
          IF nextval('calls') = 1 THEN PERFORM pg_advisory_xact_lock(1); END IF; RETURN new; END $$;
@@ -334,7 +334,7 @@ async fn pause_mover(twins: &Twins, table: &str, meanwhile: impl AsyncFnOnce(Oth
     let mut pause =
         OtherClient::holding(&twins.server, "a", "SELECT pg_advisory_xact_lock(1)").await;
     let paused = async move {
-        pause.blocks(1).await;
+        pause.until_blocking(1).await;
         meanwhile(pause).await;
     };
     // No mover runs after this step, as if it had crashed.
@@ -346,7 +346,7 @@ async fn pause_mover(twins: &Twins, table: &str, meanwhile: impl AsyncFnOnce(Oth
 }
 
 async fn remove_first_owner(twins: &Twins) {
-    let (storage, owner) = (&twins.real.storage, twins.real.owners[0]);
+    let (storage, owner) = (&twins.postgres.storage, twins.postgres.owners[0]);
     storage.account_remove(owner, &[]).await.unwrap();
     while storage.sweep(NOW).await.unwrap() > 0 {}
 }
@@ -368,7 +368,7 @@ async fn a_paused_mover_leaves_no_rows_of_a_removed_account() {
 async fn a_paused_mover_leaves_no_rows_of_a_deleted_history() {
     let twins = Twins::start().await;
     pause_mover(&twins, "archive_copy", async |pause: OtherClient| {
-        twins.retain(0, None, Some(50)).await;
+        twins.expire(0, None, Some(50)).await;
         twins.move_old_rows().await;
         pause.commit().await;
     })

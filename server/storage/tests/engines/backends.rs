@@ -84,7 +84,7 @@ async fn database_timeouts_do_not_apply_to_eider() {
     // A write also survives waiting for a lock for longer than `lock_timeout`.
     other.run("BEGIN; LOCK TABLE meta").await;
     let release = async {
-        other.blocks(1).await;
+        other.until_blocking(1).await;
         tokio::time::sleep(Duration::from_millis(600)).await;
         other.commit().await;
     };

@@ -32,10 +32,10 @@ async fn count_matches(s: &Arc<dyn Storage>, owner: AccountId, word: &str) -> us
 }
 
 /// Fills most tables, and gives alice 30 + `messages` archived messages. Returns her id and that of a removed account.
-async fn filled(config: &Config, messages: i64) -> (AccountId, AccountId) {
+async fn create_filled(config: &Config, messages: i64) -> (AccountId, AccountId) {
     let s = eider_storage::open(config).await.expect("opens");
     let alice = fill(&s).await;
-    let gone = account(&s, "gone").await;
+    let removed = account(&s, "gone").await;
     for n in 0..messages {
         let rows = vec![row(
             alice,
@@ -48,9 +48,9 @@ async fn filled(config: &Config, messages: i64) -> (AccountId, AccountId) {
             .await
             .expect("commits");
     }
-    s.account_remove(gone, &[]).await.expect("removes");
+    s.account_remove(removed, &[]).await.expect("removes");
     s.close().await;
-    (alice, gone)
+    (alice, removed)
 }
 
 /// Writes the rows that a server leaves behind if it was started, but never got an account.
@@ -68,11 +68,11 @@ async fn simulate_start(config: &Config) {
     s.close().await;
 }
 
-/// Checks that a copied database can be searched, and gives alice's next message the position `next`. Returns its row counts.
+/// Checks that a copied database can be searched, and gives alice's next message `next_position`. Returns its row counts.
 async fn check_usable(
     config: &Config,
     alice: AccountId,
-    next: i64,
+    next_position: i64,
 ) -> Vec<eider_storage::TableCount> {
     let s = eider_storage::open(config).await.expect("opens");
     assert_eq!(count_matches(&s, alice, "bulk77").await, 1);
@@ -81,7 +81,7 @@ async fn check_usable(
         s.archive_commit(commit_of("on", rows))
             .await
             .expect("commits"),
-        [Position(next)]
+        [Position(next_position)]
     );
     let counts = s.counts(&|_, _| {}).await.expect("counts");
     s.close().await;
@@ -97,7 +97,7 @@ async fn there_and_back() {
     let url = server.database("eider").expect("a database can be made");
     let from = Config::Sqlite(SqliteConfig::new(directory.file("first")));
     let to = Config::Postgres(PostgresConfig::new(url));
-    let (alice, gone) = filled(&from, 2500).await;
+    let (alice, removed) = create_filled(&from, 2500).await;
     simulate_start(&to).await;
 
     let reported = AtomicU64::new(0);
@@ -113,7 +113,7 @@ async fn there_and_back() {
     let s = eider_storage::open(&to).await.expect("opens");
     assert_eq!(s.counts(&|_, _| {}).await.expect("counts"), copied);
     // Ids and positions go on after what was copied.
-    assert!(account(&s, "new").await > gone);
+    assert!(account(&s, "new").await > removed);
     s.close().await;
     let before = check_usable(&to, alice, 2531).await;
 
@@ -135,7 +135,7 @@ async fn an_interrupted_copy_goes_on() {
     let directory = Directory::new();
     let from = Config::Sqlite(SqliteConfig::new(directory.file("source")));
     let to = Config::Postgres(PostgresConfig::new(url));
-    filled(&from, 5000).await;
+    create_filled(&from, 5000).await;
     // Interrupts the copy in the middle of the messages, by dropping its future.
     let (stop, stopped) = tokio::sync::oneshot::channel::<()>();
     let stop = parking_lot::Mutex::new(Some(stop));
@@ -193,7 +193,7 @@ async fn an_interrupted_copy_goes_on() {
 async fn a_copy_to_sqlite_has_all_indexes_and_reports_its_progress() {
     let directory = Directory::new();
     let config = |name: &str| Config::Sqlite(SqliteConfig::new(directory.file(name)));
-    filled(&config("source"), 100).await;
+    create_filled(&config("source"), 100).await;
     let shares = parking_lot::Mutex::new(Vec::new());
     let progress = |what: &str, done: u64| {
         if what == eider_storage::PERMILLE {
@@ -221,7 +221,7 @@ async fn alice_of(s: &Arc<dyn Storage>) -> AccountId {
 }
 
 /// Archives one more message, and returns its position.
-async fn receive(s: &Arc<dyn Storage>, owner: AccountId) -> Position {
+async fn archive_one_more(s: &Arc<dyn Storage>, owner: AccountId) -> Position {
     let rows = vec![row(owner, 0, "bob@example.org", ARCHIVED, at_second(9999))];
     let given = s.archive_commit(commit_of("later", rows)).await;
     given.expect("commits")[0]
@@ -239,23 +239,23 @@ async fn backups_are_restored_on_either_engine() {
     let postgres = Config::Postgres(PostgresConfig::new(
         server.database("eider").expect("creates"),
     ));
-    for (config, other) in [(&sqlite, "one"), (&postgres, "two")] {
+    for (config, name) in [(&sqlite, "one"), (&postgres, "two")] {
         let s = eider_storage::open(config).await.expect("opens");
         fill(&s).await;
-        let target = directory.file(&format!("backup-{other}"));
+        let target = directory.file(&format!("backup-{name}"));
         // The leftover file of an interrupted backup does not block the next one.
-        std::fs::write(directory.file(&format!("backup-{other}.part")), "half").expect("writes");
+        std::fs::write(directory.file(&format!("backup-{name}.part")), "half").expect("writes");
         let written = s.backup(&target, &|_, _| {}).await.expect("backs up");
-        assert!(!directory.file(&format!("backup-{other}.part")).exists());
+        assert!(!directory.file(&format!("backup-{name}.part")).exists());
         // Clients see a position and a roster version after the backup. A restored database must continue above both.
         let alice = alice_of(&s).await;
-        let seen = receive(&s, alice).await;
+        let last_position = archive_one_more(&s, alice).await;
         let version = roster_version(&s, alice).await;
         s.close().await;
-        let database = server.database(other).expect("creates");
+        let database = server.database(name).expect("creates");
         for restored in [
             Config::Sqlite(SqliteConfig::new(
-                directory.file(&format!("restored-{other}")),
+                directory.file(&format!("restored-{name}")),
             )),
             Config::Postgres(PostgresConfig::new(database)),
         ] {
@@ -265,7 +265,7 @@ async fn backups_are_restored_on_either_engine() {
             assert_eq!(counts, written);
             let s = eider_storage::open(&restored).await.expect("opens");
             let alice = alice_of(&s).await;
-            assert!(receive(&s, alice).await > seen);
+            assert!(archive_one_more(&s, alice).await > last_position);
             assert!(roster_version(&s, alice).await > version);
             s.close().await;
         }
@@ -359,7 +359,7 @@ async fn an_older_version_reads_an_exemption_as_no_policy() {
 }
 
 /// Pseudo-random letters, which PostgreSQL cannot compress to fit into an index.
-fn noise(length: usize) -> String {
+fn incompressible_text(length: usize) -> String {
     let mut state = 1_u64;
     let letter = |_| {
         state = state
@@ -376,9 +376,9 @@ async fn what_postgres_cannot_take_is_named_and_left_out() {
     let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
     let directory = Directory::new();
     let from = Config::Sqlite(SqliteConfig::new(directory.file("old")));
-    filled(&from, 100).await;
+    create_filled(&from, 100).await;
     let old = rusqlite::Connection::open(directory.file("old")).expect("opens");
-    let (long, compressible) = (noise(3000), "a".repeat(3000));
+    let (long, compressible) = (incompressible_text(3000), "a".repeat(3000));
     let alice = "(SELECT id FROM account WHERE localpart = 'alice')";
     let written = old.execute_batch(&format!(
         "INSERT INTO private_xml VALUES ({alice}, '{long}', 'notes', '<notes/>'),
@@ -419,8 +419,8 @@ async fn what_postgres_cannot_take_is_named_and_left_out() {
         }
         let s = eider_storage::open(&to).await.expect("opens");
         let alice = alice_of(&s).await;
-        let there = s.private_get(alice, &compressible, "notes").await;
-        assert_eq!(there.expect("reads").as_deref(), Some("<notes/>"));
+        let stored = s.private_get(alice, &compressible, "notes").await;
+        assert_eq!(stored.expect("reads").as_deref(), Some("<notes/>"));
         s.close().await;
     }
 }
@@ -432,7 +432,7 @@ async fn a_copy_interrupted_beside_a_long_row_resumes() {
     let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
     let directory = Directory::new();
     let from = Config::Sqlite(SqliteConfig::new(directory.file("old")));
-    filled(&from, 100).await;
+    create_filled(&from, 100).await;
     let old = rusqlite::Connection::open(directory.file("old")).expect("opens");
     // This name fits into an index, because it can be compressed.
     let compressible = "b".repeat(3000);
@@ -453,8 +453,8 @@ async fn a_copy_interrupted_beside_a_long_row_resumes() {
     // A constraint simulates a full disk.
     let fill_disk = "ALTER TABLE private_xml ADD CONSTRAINT room CHECK (namespace <> 'a')";
     server.sql("eider", fill_disk).expect("adds the constraint");
-    let ended = eider_storage::copy(&from, &to, &|_, _| {}).await;
-    assert!(matches!(ended, Err(Error::Other(_))), "{ended:?}");
+    let failed = eider_storage::copy(&from, &to, &|_, _| {}).await;
+    assert!(matches!(failed, Err(Error::Other(_))), "{failed:?}");
     let free_disk = "ALTER TABLE private_xml DROP CONSTRAINT room";
     server
         .sql("eider", free_disk)
@@ -468,8 +468,8 @@ async fn a_copy_interrupted_beside_a_long_row_resumes() {
     let s = eider_storage::open(&to).await.expect("opens");
     let alice = alice_of(&s).await;
     for namespace in ["a", &compressible] {
-        let there = s.private_get(alice, namespace, "notes").await;
-        assert_eq!(there.expect("reads").as_deref(), Some("<notes/>"));
+        let stored = s.private_get(alice, namespace, "notes").await;
+        assert_eq!(stored.expect("reads").as_deref(), Some("<notes/>"));
     }
     s.close().await;
 }

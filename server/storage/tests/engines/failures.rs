@@ -1,6 +1,6 @@
 //! PostgreSQL that crashes, hangs, turns read-only or loses a connection in the middle of a commit.
 //!
-//! A commit's *fate* is its positions, or `None` if it was not stored. `claim` locks the database against other Eider servers.
+//! A commit's outcome is its positions, or `None` if it was not stored. `claim` locks the database against other servers.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -36,7 +36,7 @@ pub async fn send(
     s.archive_commit(commit_of(text, rows)).await
 }
 
-/// Returns a commit's fate. If that is unknown, looks it up until the database answers, as the server does.
+/// Returns a commit's outcome. If that is unknown, looks it up until the database answers, as the server does.
 pub async fn resolve(
     s: &Arc<dyn Storage>,
     result: Result<Vec<Position>, CommitError>,
@@ -46,7 +46,7 @@ pub async fn resolve(
         Err(CommitError::Failed(_)) => None,
         Err(CommitError::Unknown(unknown)) => loop {
             match s.archive_resolve(&unknown).await {
-                Ok(fate) => return fate,
+                Ok(outcome) => return outcome,
                 Err(Error::Unavailable(_)) => tokio::time::sleep(Duration::from_millis(20)).await,
                 Err(other) => panic!("{other}"),
             }
@@ -82,9 +82,9 @@ pub async fn check_outcomes(
     let stored = read_archive(s, bob).await;
     let bodies: HashSet<_> = stored.iter().map(|(_, body)| body.clone()).collect();
     assert_eq!(bodies.len(), stored.len(), "stored twice");
-    for (text, fate) in outcomes {
+    for (text, outcome) in outcomes {
         let body = format!("<message><body>{text}</body></message>");
-        match fate {
+        match outcome {
             Some(positions) => {
                 assert!(
                     stored.contains(&(positions[1].0, body)),
@@ -96,7 +96,7 @@ pub async fn check_outcomes(
     }
     assert_eq!(
         stored.len(),
-        outcomes.iter().filter(|(_, fate)| fate.is_some()).count()
+        outcomes.iter().filter(|(_, at)| at.is_some()).count()
     );
 }
 
@@ -117,7 +117,7 @@ async fn check_reopened(
     s.close().await;
 }
 
-/// Commits messages until `stop` is set, and returns each text with its fate.
+/// Commits messages until `stop` is set, and returns each text with its outcome.
 pub fn spawn_writer(
     s: &Arc<dyn Storage>,
     alice: AccountId,
@@ -200,7 +200,7 @@ async fn connections_lost_during_commits() {
 }
 
 /// The default deadline of a call is four seconds.
-async fn by_the_deadline<T>(call: impl Future<Output = T>) -> T {
+async fn within_deadline<T>(call: impl Future<Output = T>) -> T {
     let answer = tokio::time::timeout(Duration::from_secs(5), call).await;
     answer.expect("an answer by the deadline")
 }
@@ -217,12 +217,12 @@ async fn a_hanging_server() {
     outcomes.push(("before".to_owned(), resolve(&s, before).await));
     server.pause();
     tokio::time::pause();
-    let login = by_the_deadline(s.account_login("example.org", "alice")).await;
+    let login = within_deadline(s.account_login("example.org", "alice")).await;
     assert!(matches!(login, Err(Error::Unavailable(_))), "{login:?}");
-    let hung = by_the_deadline(send(&s, alice, bob, "hung")).await;
+    let hung = within_deadline(send(&s, alice, bob, "hung")).await;
     assert!(matches!(hung, Err(CommitError::Unknown(_))), "{hung:?}");
-    // No later commit may overtake one whose fate is unknown.
-    let next = by_the_deadline(send(&s, alice, bob, "next")).await;
+    // No later commit may overtake one whose outcome is unknown.
+    let next = within_deadline(send(&s, alice, bob, "next")).await;
     assert!(
         matches!(next, Err(CommitError::Failed(Error::Unavailable(_)))),
         "{next:?}"
@@ -235,11 +235,11 @@ async fn a_hanging_server() {
         s.archive_resolve(unknown).await,
         Err(Error::Unavailable(_))
     ));
-    assert!(by_the_deadline(s.meta_set("k", b"v")).await.is_err());
+    assert!(within_deadline(s.meta_set("k", b"v")).await.is_err());
     tokio::time::resume();
     server.resume();
-    let fate = finishes("looking up the commit", resolve(&s, hung)).await;
-    outcomes.push(("hung".into(), fate));
+    let outcome = finishes("looking up the commit", resolve(&s, hung)).await;
+    outcomes.push(("hung".into(), outcome));
     let after = send(&s, alice, bob, "after").await;
     let after = resolve(&s, after).await;
     assert!(after.is_some());
@@ -328,7 +328,7 @@ async fn a_full_archive_pool_blocks_no_login() {
         let s = s.clone();
         tokio::spawn(async move { s.archive_query(bob, &ArchiveFilter::default(), &page).await })
     });
-    other.blocks(2).await;
+    other.until_blocking(2).await;
     let are_queued = async || s.pools().iter().any(|pool| pool.waiting == 4);
     until("the other pages wait for a connection", are_queued).await;
     let cancelled = tokio::time::timeout(Duration::ZERO, s.archive_metadata(bob)).await;
@@ -358,11 +358,11 @@ async fn pools_leak_nothing() {
     // Connections die under their pools again and again; none of the permits is lost.
     for _ in 0..6 {
         server.kill();
-        let lost: Vec<_> = (0..8)
+        let failing: Vec<_> = (0..8)
             .map(|_| s.account_login("example.org", "alice"))
             .collect();
-        for lost in futures_util::future::join_all(lost).await {
-            assert!(lost.is_err());
+        for login in futures_util::future::join_all(failing).await {
+            assert!(login.is_err());
         }
         server.run().expect("PostgreSQL starts again");
     }
@@ -383,16 +383,16 @@ async fn pools_leak_nothing() {
 async fn durability_is_raised() {
     let server = Postgres::start(&["synchronous_commit=off"]).expect("PostgreSQL starts");
     let s = open(&server).await;
-    let about = s.describe().await.expect("describes");
-    assert!(about.durable, "{about:?}");
+    let description = s.describe().await.expect("describes");
+    assert!(description.durable, "{description:?}");
     s.close().await;
     let mut config = PostgresConfig::new(server.url("eider"));
     config.synchronous_commit = Some("off".into());
     let s = eider_storage::open(&Config::Postgres(config))
         .await
         .expect("PostgreSQL opens");
-    let about = s.describe().await.expect("describes");
-    assert!(!about.durable, "{about:?}");
+    let description = s.describe().await.expect("describes");
+    assert!(!description.durable, "{description:?}");
     s.close().await;
 }
 
@@ -528,7 +528,7 @@ async fn a_backup_keeps_nobody_waiting() {
         let (s, file) = (s.clone(), folder.file("backup"));
         async move { s.backup(&file, &|_, _| {}).await }
     });
-    other.blocks(1).await;
+    other.until_blocking(1).await;
     finishes("a sweep", s.sweep(NOW)).await.expect("sweeps");
     finishes("a check", s.describe()).await.expect("describes");
     assert!(!backup.is_finished());
@@ -548,7 +548,7 @@ async fn a_migration_may_take_longer_than_a_request() {
     let lock = "SELECT pg_advisory_xact_lock(x'6569646572000001'::bigint)";
     let mut other = OtherClient::holding(&server, "eider", lock).await;
     let opening = tokio::spawn(async move { eider_storage::open(&Config::Postgres(config)).await });
-    other.blocks(1).await;
+    other.until_blocking(1).await;
     tokio::time::sleep(deadline + deadline / 4).await;
     assert!(!opening.is_finished(), "it does not wait");
     other.commit().await;
@@ -561,7 +561,7 @@ async fn a_migration_may_take_longer_than_a_request() {
 async fn copied_messages_leave_the_default_partition() {
     let server = Postgres::start(&["fsync=off"]).expect("PostgreSQL starts");
     server.database("eider").expect("creates");
-    let made = [
+    let old_schema = [
         include_str!("../../migrations/postgres/0001_initial.sql"),
         include_str!("../../migrations/postgres/0002_text_of_messages.sql"),
         "CREATE TABLE schema_migration (version bigint PRIMARY KEY, at timestamptz DEFAULT now());
@@ -571,7 +571,7 @@ async fn copied_messages_leave_the_default_partition() {
          INSERT INTO archive (owner, pos, month, at, message, flags, kind, peer)
          VALUES (1, 1, 0, 1, 7, 3, 1, 'bob@example.org'), (1, 2, 24312, 1, 8, 3, 1, 'bob@example.org');",
     ];
-    for sql in made {
+    for sql in old_schema {
         server.sql("eider", sql).expect("creates");
     }
     let s = open_again(&server).await;

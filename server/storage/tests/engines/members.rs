@@ -87,8 +87,8 @@ async fn a_dead_run_writes_nothing() {
     });
     let first = eider_storage::open(&long_deadline).await.expect("opens");
     let second = open(&server, SECOND).await;
-    let here = vec!["127.0.0.1".to_owned()];
-    assert_eq!(members.connected().await, Ok(here));
+    let local_address = vec!["127.0.0.1".to_owned()];
+    assert_eq!(members.connected().await, Ok(local_address));
     first.claim().await.expect("claims");
     let alice = account(&first, "alice").await;
     send(&first, alice).await.expect("commits");
@@ -97,7 +97,7 @@ async fn a_dead_run_writes_nothing() {
     let lock = "LOCK TABLE meta, archive IN EXCLUSIVE MODE";
     let mut other = OtherClient::holding(&server, "eider", lock).await;
     let kill = async {
-        other.blocks(2).await;
+        other.until_blocking(2).await;
         members.kill(FIRST).await.expect("fences");
     };
     let all = async { tokio::join!(first.meta_set("key", b"late"), send(&first, alice), kill) };
@@ -144,7 +144,7 @@ async fn a_frozen_transaction_keeps_nobody_waiting() {
     let mut put = first.roster_put(alice, &item, Expect::Any, 9);
     tokio::select! {
         done = &mut put => panic!("it did not wait for the lock: {done:?}"),
-        () = other.blocks(1) => {}
+        () = other.until_blocking(1) => {}
     }
     other.commit().await;
     let frozen = "SELECT count(*) FROM pg_stat_activity WHERE state = 'idle in transaction'";
@@ -181,25 +181,25 @@ async fn only_one_member_founds_the_cluster() {
     let handles = join_all((0..10).map(|_| members(&server))).await;
     assert_eq!(handles[0].founding().await, Ok(None));
     let founder = |n: u8| u64::MAX - u64::from(n);
-    let tries = handles.iter().zip(1_u8..);
-    let tries = tries.map(|(members, n)| members.found([n; 16], founder(n)));
-    let answers = join_all(tries).await;
+    let attempts = handles.iter().zip(1_u8..);
+    let attempts = attempts.map(|(members, n)| members.found([n; 16], founder(n)));
+    let answers = join_all(attempts).await;
     let created = |answer: &Result<_, _>| *answer == Ok(Founded::Created);
     assert_eq!(answers.iter().filter(|answer| created(answer)).count(), 1);
-    let (cluster, by) = handles[0]
+    let (cluster, founded_by) = handles[0]
         .founding()
         .await
         .expect("reads")
         .expect("is there");
-    assert_eq!(by, founder(cluster[0]));
+    assert_eq!(founded_by, founder(cluster[0]));
     assert!(created(&answers[usize::from(cluster[0]) - 1]));
-    let exists = Ok(Founded::Exists(cluster, by));
+    let exists = Ok(Founded::Exists(cluster, founded_by));
     assert!(answers.iter().all(|a| created(a) || *a == exists));
 
     let next = [99; 16];
     assert_eq!(handles[1].refound([98; 16], next, 5).await, Ok(false));
-    let tries = handles.iter().map(|m| m.refound(cluster, next, 5));
-    let replaced = join_all(tries).await;
+    let attempts = handles.iter().map(|m| m.refound(cluster, next, 5));
+    let replaced = join_all(attempts).await;
     assert_eq!(replaced.iter().filter(|done| **done == Ok(true)).count(), 1);
     assert_eq!(handles[2].founding().await, Ok(Some((next, 5))));
 }
@@ -208,8 +208,8 @@ async fn only_one_member_founds_the_cluster() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_standalone_server_excludes_members() {
     let server = server();
-    let alone = try_open(&server, None).await.expect("opens");
-    alone.claim().await.expect("claims");
+    let standalone = try_open(&server, None).await.expect("opens");
+    standalone.claim().await.expect("claims");
     let assert_in_use_by = |refused: Option<Error>, who: &str| match refused {
         Some(Error::InUse(holder)) => assert!(holder.contains(who), "{holder}"),
         other => panic!("{other:?}"),
@@ -217,12 +217,12 @@ async fn a_standalone_server_excludes_members() {
     let refused = Members::open(&config(&server, "eider")).await;
     assert_in_use_by(refused.err(), "process");
     assert_in_use_by(try_open(&server, Some(FIRST)).await.err(), "process");
-    alone.close().await;
+    standalone.close().await;
 
     let member = open(&server, FIRST).await;
-    let alone = try_open(&server, None).await.expect("reads");
-    assert_in_use_by(alone.claim().await.err(), "a member of a cluster");
-    alone.close().await;
+    let standalone = try_open(&server, None).await.expect("reads");
+    assert_in_use_by(standalone.claim().await.err(), "a member of a cluster");
+    standalone.close().await;
     let to = Config::Postgres(config(&server, "eider"));
     let copied = eider_storage::copy(&to, &to, &|_, _| {}).await;
     assert_in_use_by(copied.err(), "a member of a cluster");
@@ -372,7 +372,7 @@ async fn members_serve_while_tables_change() {
     let newer = tokio::spawn(async move { Members::open(&config).await.map(drop) });
     // Each query gets in line behind an attempt of the migration, which has to give way while the reader stays.
     for _ in 0..2 {
-        reader.blocks(1).await;
+        reader.until_blocking(1).await;
         finishes("a query beside a migration", serving.run(read)).await;
     }
     assert!(!newer.is_finished(), "the migration does not wait");

@@ -66,7 +66,7 @@ async fn during_transaction<T>(
     let mut ours = std::pin::pin!(ours);
     let unhindered = tokio::select! {
         outcome = &mut ours => Some(outcome),
-        () = theirs.blocks(1) => None,
+        () = theirs.until_blocking(1) => None,
     };
     theirs.run(then).await;
     theirs.commit().await;

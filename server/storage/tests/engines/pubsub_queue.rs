@@ -31,12 +31,12 @@ async fn create(server: &Postgres, s: &Arc<dyn Storage>, name: &str) -> i64 {
 }
 
 async fn publish(s: &Arc<dyn Storage>, node: i64, n: i64) {
-    let news = PubsubNotifications {
+    let notification = PubsubNotifications {
         message: Bytes::from(n.to_string()),
         retraction: None,
     };
     let item = item(&n.to_string(), n);
-    let published = s.pubsub_publish(SERVICE, node, &item, max_items(2), Some(&news));
+    let published = s.pubsub_publish(SERVICE, node, &item, max_items(2), Some(&notification));
     published.await.expect("publishes");
 }
 

@@ -41,8 +41,8 @@ async fn page_from_replica(
 ) -> Vec<String> {
     let began = Instant::now();
     loop {
-        let (texts, replica) = page(s, standby, owner).await;
-        if replica {
+        let (texts, is_from_replica) = page(s, standby, owner).await;
+        if is_from_replica {
             return texts;
         }
         assert!(began.elapsed() < TIMEOUT);
@@ -84,8 +84,8 @@ async fn pages_come_from_a_fresh_replica() {
         (vec!["<tombstone/>".into()], false)
     );
     archive_text(&s, alice, BOB, "two", 1).await;
-    let (texts, replica) = page(&s, &standby, alice).await;
-    assert!(texts.len() == 2 && !replica, "{texts:?}");
+    let (texts, is_from_replica) = page(&s, &standby, alice).await;
+    assert!(texts.len() == 2 && !is_from_replica, "{texts:?}");
 
     // The replica is used again once it has caught up. If it fails, the primary is used.
     let resume = "SELECT pg_wal_replay_resume()";

@@ -52,7 +52,7 @@ impl OtherClient {
     }
 
     /// Waits until at least this many connections wait for its locks.
-    pub async fn blocks(&mut self, connections: i64) {
+    pub async fn until_blocking(&mut self, connections: i64) {
         let sql = "SELECT count(DISTINCT pid) FROM pg_locks
                    WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid))";
         let are_blocked = async || self.count(sql).await >= connections;

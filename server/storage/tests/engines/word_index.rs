@@ -137,7 +137,7 @@ async fn a_retraction_during_the_script_leaves_no_text_behind() {
     let mut other = OtherClient::holding(&server, "eider", second).await;
     let shared = server.clone();
     let script = tokio::task::spawn_blocking(move || unpack(&shared));
-    other.blocks(1).await;
+    other.until_blocking(1).await;
     let release = async {
         let waiting = "SELECT count(*) FROM pg_locks WHERE NOT granted";
         until("the retraction waits", async || {
@@ -165,7 +165,7 @@ async fn a_retraction_locks_nothing_while_it_waits_for_retention() {
     let mut other =
         OtherClient::holding(&server, "eider", "DELETE FROM archive WHERE pos = 603").await;
     let retention = async {
-        other.blocks(1).await;
+        other.until_blocking(1).await;
         other
             .run("SELECT 1 FROM archive_words FOR UPDATE NOWAIT")
             .await;

@@ -33,7 +33,7 @@ pub(super) struct Claim {
     /// The key with which it last succeeded. It may replace that key at once.
     key: Option<String>,
     /// The time of the claim that it was last refused by.
-    refused_by: Option<i64>,
+    refused_by_claim_at: Option<i64>,
     /// Whether it has never held the claim, and has seen other servers renew it. It then does not take over, because they may
     /// only be restarting.
     has_rival: bool,
@@ -78,15 +78,15 @@ impl ArchiveDatabases {
         let renewed_at: i64 = get(&row, 0)?;
         let mut is_held: bool = get(&row, 1)?;
         if !is_held {
-            let known = database.claim.lock().clone();
+            let own_claim = database.claim.lock().clone();
             let sql = format!(
                 "UPDATE archive_claim SET holder = $1, renewed_at = {NOW_US}
                  WHERE holder IN ($1, $2) OR (NOT $3 AND abs({NOW_US} - renewed_at) > {EXPIRY_US})"
             );
             let renew = sqlx::query(AssertSqlSafe(sql))
                 .bind(&key)
-                .bind(known.key)
-                .bind(known.has_rival);
+                .bind(own_claim.key)
+                .bind(own_claim.has_rival);
             is_held = archive.write_counted(renew).await? > 0;
         }
         let mut claim = database.claim.lock();
@@ -96,7 +96,7 @@ impl ArchiveDatabases {
                 ..Claim::default()
             };
         } else {
-            let earlier = claim.refused_by.replace(renewed_at);
+            let earlier = claim.refused_by_claim_at.replace(renewed_at);
             claim.has_rival |= claim.key.is_none() && earlier.is_some_and(|at| at != renewed_at);
         }
         Ok(is_held)

@@ -99,7 +99,7 @@ impl CopyState {
     }
 
     /// Makes the moved rows the checked range. The caller has locked the copy, and may then change the rows outside that range.
-    pub(super) async fn check(
+    pub(super) async fn store_checked_range(
         &self,
         archive: &mut Lease,
         placement: &Placement,

@@ -113,63 +113,65 @@ impl ArchiveMover<'_> {
         let statement = sqlx::query(sql)
             .bind(placement.owner.0)
             .bind(self.grace.cutoff());
-        let Some(waiting) = self.databases.on_main(statement).await?.pop() else {
+        let Some(waiting) = self.databases.run_on_main(statement).await?.pop() else {
             return Ok(placement.deleted_up_to);
         };
-        self.expect_deletion(self.grace.end(get(&waiting, 1)?));
+        self.note_deletion_due(self.grace.end(get(&waiting, 1)?));
         Ok(placement.deleted_up_to.min(get(&waiting, 0)?))
     }
 
-    fn expect_deletion(&mut self, at: i64) {
+    fn note_deletion_due(&mut self, at: i64) {
         self.deletion_due = Some(self.deletion_due.map_or(at, |due| due.min(at)));
     }
 
-    /// Deletes a batch of a locked copy's rows: those up to `expired`, and those above what the main database has copied. Returns
-    /// whether there may be more.
+    /// Deletes a batch of a locked copy's rows: those up to `expired_up_to`, and those above what the main database has copied.
+    /// Returns whether there may be more.
     async fn delete_outside(
         &mut self,
         archive: &mut Lease,
         placement: &Placement,
         copy: &Assignment,
-        expired: i64,
+        expired_up_to: i64,
     ) -> Result<bool, Error> {
         // Otherwise another mover may have copied more rows, and may be about to delete their originals.
         placement.check_unchanged(self.databases).await?;
         let owner = placement.owner;
         let state = CopyState::read(archive, owner).await?.unwrap_or_default();
-        state.check(archive, placement, copy).await?;
-        if expired > 0 {
+        state.store_checked_range(archive, placement, copy).await?;
+        if expired_up_to > 0 {
             let sql = "UPDATE archive_copy SET deleted_up_to = $2 WHERE owner = $1 AND deleted_up_to < $2";
             archive
-                .execute(sqlx::query(sql).bind(owner.0).bind(expired))
+                .execute(sqlx::query(sql).bind(owner.0).bind(expired_up_to))
                 .await?;
-            if rows::delete(archive, owner, 0, expired).await? {
+            if rows::delete(archive, owner, 0, expired_up_to).await? {
                 return Ok(true);
             }
         }
-        let known = copy.copied_up_to.max(placement.deleted_up_to);
-        let unknown = sqlx::query(
+        let known_up_to = copy.copied_up_to.max(placement.deleted_up_to);
+        let unknown_row = sqlx::query(
             "SELECT pos FROM archive WHERE owner = $1 AND pos > $2 ORDER BY pos LIMIT 1",
         );
-        let unknown = archive.optional(unknown.bind(owner.0).bind(known)).await?;
+        let unknown_row = archive
+            .optional(unknown_row.bind(owner.0).bind(known_up_to))
+            .await?;
         // The copy in a draining database is discarded as a whole.
-        if unknown.is_none() || self.is_draining(&copy.name) {
+        if unknown_row.is_none() || self.is_draining(&copy.name) {
             return Ok(false);
         }
-        let end = self.grace.end(placement.copied_at);
-        if end > self.grace.now {
-            self.expect_deletion(end);
+        let grace_end = self.grace.end(placement.copied_at);
+        if grace_end > self.grace.now {
+            self.note_deletion_due(grace_end);
             return Ok(false);
         }
         let sql = "UPDATE archive_copy SET copied_up_to = least(copied_up_to, $2) WHERE owner = $1";
         archive
-            .execute(sqlx::query(sql).bind(owner.0).bind(known))
+            .execute(sqlx::query(sql).bind(owner.0).bind(known_up_to))
             .await?;
-        rows::delete(archive, owner, known, i64::MAX).await
+        rows::delete(archive, owner, known_up_to, i64::MAX).await
     }
 
     /// Deletes some discarded copies whose grace time has ended, and amends some that are still waiting.
-    pub(super) async fn work_on_discards(
+    pub(super) async fn process_discards(
         &mut self,
         registration: &Registration,
     ) -> Result<(), Error> {
@@ -182,7 +184,7 @@ impl ArchiveMover<'_> {
             .bind(&registration.name)
             .bind(self.grace.cutoff())
             .bind(STEP_OWNERS);
-        for row in self.databases.on_main(due).await? {
+        for row in self.databases.run_on_main(due).await? {
             let discard = Discard {
                 owner: AccountId(get(&row, 0)?),
                 assigned_at: get(&row, 1)?,
@@ -194,7 +196,7 @@ impl ArchiveMover<'_> {
                 }
                 None => self.discard(registration, &discard).await?,
             }
-            self.done.more = true;
+            self.result.more = true;
         }
         Ok(())
     }

@@ -96,18 +96,18 @@ pub(super) struct Database {
 impl Database {
     pub(super) fn new(main: &PostgresConfig, name: &str, url: &str) -> Result<Database, Error> {
         let config = settings(main, url);
-        let quick = Setup::new(&config, url, config.deadline, true)?;
-        let slow = quick.with_statement_timeout(MOVER_DEADLINE);
+        let read_setup = Setup::new(&config, url, config.deadline, true)?;
+        let mover_setup = read_setup.with_statement_timeout(MOVER_DEADLINE);
         Ok(Database {
             name: name.to_owned(),
             url: url.to_owned(),
             reads: Pool::new(
                 "archive",
-                quick,
+                read_setup,
                 config.archive_connections,
                 config.deadline,
             ),
-            mover: Pool::new("mover", slow, MOVER_CONNECTIONS, config.deadline),
+            mover: Pool::new("mover", mover_setup, MOVER_CONNECTIONS, config.deadline),
             claim: Mutex::default(),
             failure: Mutex::default(),
         })
@@ -157,26 +157,26 @@ impl Database {
         Ok(generation)
     }
 
-    async fn probe(&self, known: &Registration) -> Result<(), Error> {
+    async fn probe(&self, registration: &Registration) -> Result<(), Error> {
         let mut lease = self.mover.acquire().await?;
         if has_tables(&mut lease).await? {
-            identify(&mut lease, &known.id).await?;
-        } else if known.is_used {
+            identify(&mut lease, &registration.id).await?;
+        } else if registration.is_used {
             return Err(Error::Other(EMPTY.into()));
         }
         Ok(())
     }
 
     /// Checks the database, and returns its problem, if any. A failure is cached for `check_not_failed`.
-    pub(super) async fn check(&self, known: &Registration) -> Option<String> {
-        let failure = self.probe(known).await.err().map(reason);
+    pub(super) async fn check(&self, registration: &Registration) -> Option<String> {
+        let failure = self.probe(registration).await.err().map(reason);
         self.failure.lock().clone_from(&failure);
         if failure.is_some() {
             // The probe explains these failures, and also shows when they end.
             self.reads.forget_failure();
             self.mover.forget_failure();
         }
-        failure.or_else(|| known.has_missing.then(|| LACKS_MESSAGES.to_owned()))
+        failure.or_else(|| registration.has_missing.then(|| LACKS_MESSAGES.to_owned()))
     }
 
     pub(super) async fn size(&self) -> Result<u64, Error> {

@@ -17,9 +17,9 @@ const COPY_AGAIN: &str = "next_copied_up_to = 0";
 impl ArchiveMover<'_> {
     pub(super) fn is_draining(&self, name: &str) -> bool {
         !self
-            .known
+            .registrations
             .iter()
-            .any(|one| one.name == name && !one.is_draining)
+            .any(|registration| registration.name == name && !registration.is_draining)
     }
 
     /// Does the next batch of moving an owner out of its database.
@@ -32,7 +32,7 @@ impl ArchiveMover<'_> {
             }
             return self.relocate(placement, next).await;
         }
-        if !placement.has_moved_rows() || self.known.iter().all(|one| one.is_draining) {
+        if !placement.has_moved_rows() || self.registrations.iter().all(|r| r.is_draining) {
             return self.return_to_main(placement).await;
         }
         let Some(name) = self.choose_target(placement.owner).await? else {
@@ -69,7 +69,7 @@ impl ArchiveMover<'_> {
     /// Does the next step of moving an owner to the archive database `next`: copies a batch or, once the copy is complete and the
     /// grace time has passed, compares its checksum and makes `next` the current database.
     async fn relocate(&mut self, placement: &Placement, next: &Assignment) -> Result<(), Error> {
-        if !self.prepared.contains(&next.name) {
+        if !self.writable.contains(&next.name) {
             return self.postpone(placement).await;
         }
         let Some(is_intact) = self.update_copy(placement, next).await? else {
@@ -104,7 +104,7 @@ impl ArchiveMover<'_> {
                 Appended::Lacking => 0,
                 Appended::Blocked => return self.wait_for_deletion(placement).await,
             };
-            self.done.rows += batch.len() as u64;
+            self.result.rows += batch.len() as u64;
             let progress =
                 placement.update(&format!("next_copied_up_to = $3, copied_at = {NOW_US}"));
             return self.update_main(progress.bind(copied)).await;
@@ -143,19 +143,20 @@ impl ArchiveMover<'_> {
     async fn return_to_main(&mut self, placement: &Placement) -> Result<(), Error> {
         let batch = self.read_moved(placement, 0, Direction::Backward).await?;
         let Some(first) = batch.first() else {
-            let end = "database = NULL, due_at = NULL, deleted_up_to = 0, moved_up_to = 0, copied_up_to = 0, reserved_up_to = 0";
-            return self.update_main(placement.update(end)).await;
+            let clear = "database = NULL, due_at = NULL, deleted_up_to = 0, moved_up_to = 0, copied_up_to = 0, reserved_up_to = 0";
+            return self.update_main(placement.update(clear)).await;
         };
-        let below = rows::key(first).1 - 1;
+        let below_batch = rows::key(first).1 - 1;
         let mut main = self.databases.main().await?;
         tables::prepare_months(&mut main, &batch).await?;
-        let lower = placement.update(&format!(
+        let change = placement.update(&format!(
             "moved_up_to = $3, copied_up_to = $3, checksum = checksum - $4, copied_at = {NOW_US}"
         ));
         let returned = checksum(batch.iter().map(|row| rows::key(row).1));
-        begin_change(&mut main, placement.owner, lower.bind(below).bind(returned)).await?;
-        let inserted = rows::insert(&mut main, placement.owner, &batch, below).await;
-        self.done.rows += batch.len() as u64;
+        let change = change.bind(below_batch).bind(returned);
+        begin_change(&mut main, placement.owner, change).await?;
+        let inserted = rows::insert(&mut main, placement.owner, &batch, below_batch).await;
+        self.result.rows += batch.len() as u64;
         main.end(inserted).await
     }
 }

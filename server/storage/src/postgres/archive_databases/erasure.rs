@@ -67,7 +67,7 @@ impl ArchiveDatabases {
             }
             // Ends the grace time of the erased owners' copies that are waiting for deletion.
             let sql = "UPDATE archive_discard SET since = 0 WHERE NOT is_done AND since > 0 AND archive_is_erased(owner)";
-            self.on_main(sqlx::query(sql)).await.map(drop)
+            self.run_on_main(sqlx::query(sql)).await.map(drop)
         })
     }
 
@@ -91,7 +91,7 @@ impl ArchiveDatabases {
                    (SELECT archive_name(substring(service FROM '[.](.*)')) FROM room WHERE id = $1),
                    (SELECT host FROM archive_removal WHERE owner = $1), e.rooms)) GROUP BY sender";
         let erased = sqlx::query(sql).bind(room.id.0).bind(senders);
-        for row in self.on_main(erased).await? {
+        for row in self.run_on_main(erased).await? {
             // `a` blanks the sender's rows up to that time, except those that still have originals in the main database. The
             // second update clears their word hashes in the search index.
             let sql = "WITH a AS (UPDATE archive SET own_bytes = $4, unpacked_size = NULL, words = NULL, peer = '',

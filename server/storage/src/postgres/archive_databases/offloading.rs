@@ -45,11 +45,11 @@ impl ArchiveMover<'_> {
         let statement = sqlx::query(sql)
             .bind(after)
             .bind(EXAMINED_OWNERS)
-            .bind(self.before.0)
+            .bind(self.move_before.0)
             .bind(i64::MAX);
-        let owners = self.databases.on_main(statement).await?;
+        let owners = self.databases.run_on_main(statement).await?;
         self.examined_up_to = owners.last().map(|row| get::<i64>(row, 0)).transpose()?;
-        self.done.more |= self.examined_up_to.is_some();
+        self.result.more |= self.examined_up_to.is_some();
         for row in owners {
             let (owner, database) = (AccountId(get(&row, 0)?), get::<Option<String>>(&row, 1)?);
             if get::<bool>(&row, 2)?
@@ -65,7 +65,7 @@ impl ArchiveMover<'_> {
 
     async fn try_reserve(&mut self, owner: AccountId, database: Option<String>) {
         let reserved = self.reserve(owner, database.clone()).await;
-        if !self.succeeded(reserved) && self.failed_reservations.len() < RETRIES_MAX {
+        if !self.note_outcome(reserved) && self.failed_reservations.len() < RETRIES_MAX {
             self.failed_reservations.push_back((owner, database));
         }
     }
@@ -73,7 +73,7 @@ impl ArchiveMover<'_> {
     /// Reserves the old rows below the first undelivered one. The newest row stays, because logins and commits read it.
     async fn reserve(&mut self, owner: AccountId, database: Option<String>) -> Result<(), Error> {
         let mut main = self.databases.main().await?;
-        let (before, _) = clock_steps(&mut main).await?.around(self.before);
+        let (before, _) = clock_steps(&mut main).await?.around(self.move_before);
         let acked = watermark(&mut main, owner).await?.acked_up_to.0;
         // `old` finds the first row that is too new to move, or else the newest row. `paid` lowers that bound to an account's
         // first delivery debt above its watermark. The result is the last position below the bound, and an import's next
@@ -94,7 +94,8 @@ impl ArchiveMover<'_> {
             )
             .await?;
         drop(main);
-        let (Some(up_to), imported) = (get::<Option<i64>>(&row, 0)?, get::<Option<i64>>(&row, 1)?)
+        let (Some(up_to), next_import_pos) =
+            (get::<Option<i64>>(&row, 0)?, get::<Option<i64>>(&row, 1)?)
         else {
             return Ok(());
         };
@@ -117,7 +118,7 @@ impl ArchiveMover<'_> {
             .bind(owner.0)
             .bind(database)
             .bind(up_to)
-            .bind(imported);
+            .bind(next_import_pos);
         let mut main = self.databases.main().await?;
         begin_change(&mut main, owner, reserve).await?;
         // Rows that were deleted before they were reserved can still have copies from before a restore.
@@ -172,7 +173,7 @@ impl ArchiveMover<'_> {
             Appended::Lacking => return self.update_main(placement.update(COPY_AGAIN)).await,
             Appended::Blocked => return self.wait_for_deletion(placement).await,
         };
-        self.done.rows += batch.len() as u64;
+        self.result.rows += batch.len() as u64;
         let progress = placement.update(&format!("copied_up_to = $3, copied_at = {NOW_US}"));
         self.update_main(progress.bind(copied)).await
     }
@@ -182,11 +183,9 @@ impl ArchiveMover<'_> {
         if self.waits_for_grace(placement).await? {
             return Ok(());
         }
-        let (owner, target, all) = (
-            placement.owner,
-            &placement.current,
-            ArchiveFilter::default(),
-        );
+        let owner = placement.owner;
+        let target = &placement.current;
+        let all = ArchiveFilter::default();
         let mut scan = Scan::new(owner, &all, Direction::Forward, BATCH_ROWS);
         (scan.low, scan.high) = (placement.moved_up_to, target.copied_up_to + 1);
         let originals = scan.keys(&mut self.databases.main().await?).await?;
@@ -202,29 +201,29 @@ impl ArchiveMover<'_> {
         let copies = scan.keys(&mut archive).await?;
         let state = CopyState::read(&mut archive, owner).await?;
         drop(archive);
-        let is_kept = |key: &&(Position, Timestamp)| key.0.0 > placement.deleted_up_to;
-        let kept: Vec<_> = originals.iter().filter(is_kept).collect();
-        let is_complete = copies.iter().filter(is_kept).eq(kept.iter().copied());
+        let is_live = |key: &&(Position, Timestamp)| key.0.0 > placement.deleted_up_to;
+        let live: Vec<_> = originals.iter().filter(is_live).collect();
+        let is_complete = copies.iter().filter(is_live).eq(live.iter().copied());
         if !is_complete || !state.is_some_and(|state| state.reaches(target, last)) {
             return self.update_main(placement.update(COPY_AGAIN)).await;
         }
-        let read = self
+        let verified = self
             .databases
             .read_back(placement, target, placement.moved_up_to, last)
             .await;
-        if let Err(Error::Corrupt(_)) = read {
+        if let Err(Error::Corrupt(_)) = verified {
             let repair = format!("{COPY_AGAIN}, due_at = {NOW_US} + {RETRY_US}");
             self.update_main(placement.update(&repair)).await?;
         }
-        read?;
+        verified?;
         let newest = copies.iter().map(|(_, at)| at.0).max();
-        let moved = placement
+        let mark_moved = placement
             .update("moved_up_to = $3, newest_moved_at = greatest(newest_moved_at, $4), checksum = checksum + $5")
             .bind(last)
             .bind(newest)
-            .bind(checksum(kept.iter().map(|key| key.0.0)));
+            .bind(checksum(live.iter().map(|key| key.0.0)));
         let mut main = self.databases.main().await?;
-        begin_change(&mut main, owner, moved).await?;
+        begin_change(&mut main, owner, mark_moved).await?;
         let range = [PosRange {
             first: Position(placement.moved_up_to + 1),
             last: Position(last),

@@ -43,7 +43,7 @@ pub(in crate::postgres) trait Read: Sync {
 
 /// Which databases a read uses.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::postgres) enum Reach {
+pub(in crate::postgres) enum Source {
     Primaries,
     /// The read replica instead of the main database, if it is fresh.
     Replica,
@@ -56,14 +56,15 @@ impl Postgres {
         &self,
         owner: AccountId,
         read: &R,
-        reach: Reach,
+        source: Source,
     ) -> Result<R::Output, Error> {
         let mut failed: Option<(Placement, Error)> = None;
         loop {
-            let may_use_replica = reach != Reach::Primaries && failed.is_none();
+            let may_use_replica = source != Source::Primaries && failed.is_none();
             let (mut recent, placement) = self.read_recent(owner, read, may_use_replica).await?;
-            let Some(placement) =
-                placement.filter(|one| one.has_moved_rows() && read.needs_moved(&recent, one))
+            let Some(placement) = placement
+                .filter(Placement::has_moved_rows)
+                .filter(|placement| read.needs_moved(&recent, placement))
             else {
                 return Ok(recent);
             };
@@ -72,7 +73,7 @@ impl Postgres {
                 .take()
                 .filter(|(earlier, _)| earlier.has_same_moved_rows(&placement))
             {
-                return if read.mark_incomplete(&mut recent) || reach == Reach::Available {
+                return if read.mark_incomplete(&mut recent) || source == Source::Available {
                     Ok(recent)
                 } else {
                     Err(error)
@@ -104,7 +105,7 @@ impl Postgres {
             limit: 1,
         };
         Ok(!self
-            .read_archive(owner, &newest, Reach::Primaries)
+            .read_archive(owner, &newest, Source::Primaries)
             .await?
             .is_empty())
     }
@@ -316,8 +317,8 @@ impl Read for Peers<'_> {
         owner: AccountId,
         moved: Option<&Placement>,
     ) -> Result<Self::Output, Error> {
-        let (low, high) = moved.map_or((0, i64::MAX), |one| {
-            (one.deleted_up_to, one.moved_up_to + 1)
+        let (low, high) = moved.map_or((0, i64::MAX), |placement| {
+            (placement.deleted_up_to, placement.moved_up_to + 1)
         });
         let statement = sqlx::query("SELECT * FROM archive_peers($1, $2, $3, $4, $5)")
             .bind(owner.0)

@@ -61,7 +61,7 @@ impl ArchiveMover<'_> {
                 .bind(&registration.name)
                 .bind(registration.generation)
                 .bind(generation);
-            let changed = self.databases.on_main(statement).await?.pop();
+            let changed = self.databases.run_on_main(statement).await?.pop();
             registration.reconciled_at = scalar(changed)?.ok_or(CHANGED)?;
         }
         registration.generation = generation;
@@ -77,9 +77,9 @@ impl ArchiveMover<'_> {
                    WHERE name = $1 AND EXISTS (SELECT FROM d) RETURNING 1";
         let revisited = self
             .databases
-            .on_main(sqlx::query(sql).bind(&registration.name))
+            .run_on_main(sqlx::query(sql).bind(&registration.name))
             .await?;
-        self.done.more |= !revisited.is_empty();
+        self.result.more |= !revisited.is_empty();
         Ok(())
     }
 
@@ -96,7 +96,7 @@ impl ArchiveMover<'_> {
         let announce = sqlx::query(AssertSqlSafe(sql))
             .bind(&registration.name)
             .bind(registration.generation);
-        let Some(next) = scalar::<i64>(self.databases.on_main(announce).await?.pop())? else {
+        let Some(next) = scalar::<i64>(self.databases.run_on_main(announce).await?.pop())? else {
             return Ok(());
         };
         let mut archive = self
@@ -128,7 +128,7 @@ impl ArchiveMover<'_> {
         let trigger = Some(SweepTrigger {
             reconciled_at: registration.reconciled_at,
             erased_at,
-            before: self.before,
+            before: self.move_before,
         });
         let sweep = self.sweeps.entry(registration.name.clone()).or_default();
         if sweep.after.is_none() && sweep.trigger != trigger {
@@ -162,7 +162,7 @@ impl ArchiveMover<'_> {
             .entry(registration.name.clone())
             .or_default()
             .after = last;
-        self.done.more = true;
+        self.result.more = true;
         Ok(())
     }
 
@@ -208,7 +208,7 @@ impl ArchiveMover<'_> {
                 copied_up_to: get(row, 2)?,
             })
         };
-        let rooms = self.databases.on_main(statement).await?;
+        let rooms = self.databases.run_on_main(statement).await?;
         rooms.iter().map(room).collect()
     }
 }

@@ -35,11 +35,11 @@ pub(in crate::postgres) async fn record_deletion(
 }
 
 impl Postgres {
-    /// Deletes up to `limit` moved rows that exceed the retention limits `keep`, and returns their number.
+    /// Deletes up to `limit` moved rows that exceed the retention limits, and returns their number.
     pub(in crate::postgres) async fn retain_moved(
         &self,
         owner: AccountId,
-        keep: ArchiveRetention,
+        retention: ArchiveRetention,
         limit: u32,
     ) -> Result<u64, Error> {
         let mut main = self.archive.acquire().await?;
@@ -49,7 +49,7 @@ impl Postgres {
         else {
             return Ok(0);
         };
-        let (_, mut quota) = keep.limits(&placement.clock_steps);
+        let (_, mut quota) = retention.limits(&placement.clock_steps);
         if let Some(quota) = &mut quota {
             // Rows that move meanwhile are not counted, so too few are deleted rather than too many.
             let sql = "SELECT count(*) FROM (SELECT FROM archive WHERE owner = $1 AND pos > $2 AND flags & 1 = 1 LIMIT $3) r";
@@ -63,7 +63,7 @@ impl Postgres {
         drop(main);
         let mut archive = self.databases.open(&placement).await?;
         let mut end = 0;
-        if let Some(not_before) = keep.not_before {
+        if let Some(not_before) = retention.not_before {
             let (earliest, _) = placement.clock_steps.around(not_before);
             end = first_at_or_after(&mut archive, owner, earliest).await?;
         }

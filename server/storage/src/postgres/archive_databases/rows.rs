@@ -116,21 +116,21 @@ pub(super) async fn insert(
         Cell::Text(words) => (key(row).1, Some(words.clone())),
         _ => (key(row).1, None),
     };
-    let mut new: Vec<(i64, Option<String>)> = rows.iter().map(words).collect();
-    new.retain(|(pos, _)| *pos > indexed);
-    if inserted > new.len() as u64 {
+    let mut unindexed: Vec<(i64, Option<String>)> = rows.iter().map(words).collect();
+    unindexed.retain(|(pos, _)| *pos > indexed);
+    if inserted > unindexed.len() as u64 {
         let sql = "UPDATE archive_words SET hashes = NULL WHERE owner = $1 AND last_pos >= $2";
         lease
             .execute(sqlx::query(sql).bind(owner.0).bind(key(&rows[0]).1))
             .await?;
     }
-    if let Some((last, _)) = new.last() {
+    if let Some((last, _)) = unindexed.last() {
         let sql =
             "INSERT INTO archive_words AS w VALUES ($1, $2, $3, $4) ON CONFLICT (owner, after_pos)
                    DO UPDATE SET last_pos = greatest(w.last_pos, $3), hashes = NULL";
         let block = sqlx::query(sql).bind(owner.0).bind(indexed).bind(*last);
         lease
-            .execute(block.bind(word_index::encode(indexed, &new)))
+            .execute(block.bind(word_index::encode(indexed, &unindexed)))
             .await?;
     }
     Ok(())
@@ -168,11 +168,11 @@ pub(super) async fn append(
         .bind(owner.0)
         .bind(target.assigned_at)
         .bind(placement.amended);
-    let mut copied: i64 = get(&archive.one(lock).await?, 0)?;
+    let mut copied_up_to: i64 = get(&archive.one(lock).await?, 0)?;
     if let Err(error) = placement.check_unchanged(databases).await {
         return archive.end(Err(error)).await;
     }
-    if copied.max(placement.deleted_up_to) < target.copied_up_to {
+    if copied_up_to.max(placement.deleted_up_to) < target.copied_up_to {
         return archive.end(Ok(Appended::Lacking)).await;
     }
     let after = target.copied_up_to.max(placement.deleted_up_to);
@@ -181,15 +181,15 @@ pub(super) async fn append(
     let sql =
         "SELECT bool_and(pos = ANY ($4)) FROM archive WHERE owner = $1 AND pos > $2 AND pos <= $3";
     let present = sqlx::query(sql).bind(owner.0).bind(after).bind(last);
-    let are_known: Option<bool> = get(&archive.one(present.bind(positions)).await?, 0)?;
-    if are_known == Some(false) {
+    let are_all_in_batch: Option<bool> = get(&archive.one(present.bind(positions)).await?, 0)?;
+    if are_all_in_batch == Some(false) {
         return archive.end(Ok(Appended::Blocked)).await;
     }
-    if after < last && (are_known.is_some() || after < copied) {
+    if after < last && (are_all_in_batch.is_some() || after < copied_up_to) {
         delete(archive, owner, after, last).await?;
-        copied = after;
+        copied_up_to = after;
     }
-    insert(archive, owner, rows, copied).await?;
+    insert(archive, owner, rows, copied_up_to).await?;
     let sql = "UPDATE archive_copy SET copied_up_to = greatest(copied_up_to, $3), deleted_up_to = least(deleted_up_to, $2)
                WHERE owner = $1";
     archive

@@ -39,17 +39,16 @@ pub struct MoveStep {
 pub struct ArchiveMover<'a> {
     pub(super) databases: &'a ArchiveDatabases,
     /// The configured databases.
-    pub(super) known: Vec<Registration>,
+    pub(super) registrations: Vec<Registration>,
     /// The databases that must not receive new rows, because some member cannot read them.
     pub withheld: Vec<String>,
     /// The databases that this server may change now.
-    pub(super) prepared: Vec<String>,
+    pub(super) writable: Vec<String>,
     /// The databases that can receive rows now.
     pub(super) targets: Vec<String>,
     /// The approximate number of owners in each database.
-    owners: HashMap<String, i64>,
-    /// Rows before this time move.
-    pub(super) before: Timestamp,
+    owner_counts: HashMap<String, i64>,
+    pub(super) move_before: Timestamp,
     /// The last owner that was examined for rows to move, or `None` if all were.
     pub(super) examined_up_to: Option<i64>,
     /// The owners whose reservation has failed, each with its database.
@@ -61,25 +60,25 @@ pub struct ArchiveMover<'a> {
     /// For each database, the progress of its sweep, which looks for copies that the main database does not expect.
     pub(super) sweeps: HashMap<String, Sweep>,
     /// The result of the current step so far.
-    pub(super) done: MoveStep,
+    pub(super) result: MoveStep,
 }
 
 impl<'a> ArchiveMover<'a> {
     pub fn new(databases: &'a ArchiveDatabases) -> ArchiveMover<'a> {
         ArchiveMover {
             databases,
-            known: Vec::new(),
+            registrations: Vec::new(),
             withheld: Vec::new(),
-            prepared: Vec::new(),
+            writable: Vec::new(),
             targets: Vec::new(),
-            owners: HashMap::new(),
-            before: Timestamp(0),
+            owner_counts: HashMap::new(),
+            move_before: Timestamp(0),
             examined_up_to: None,
             failed_reservations: VecDeque::new(),
             grace: Grace::default(),
             deletion_due: None,
             sweeps: HashMap::new(),
-            done: MoveStep::default(),
+            result: MoveStep::default(),
         }
     }
 
@@ -92,13 +91,13 @@ impl<'a> ArchiveMover<'a> {
     ) -> BoxFuture<'_, Result<MoveStep, Error>> {
         Box::pin(async move {
             let databases = self.databases;
-            self.known = databases.register().await?;
-            self.known
+            self.registrations = databases.register().await?;
+            self.registrations
                 .retain(|registration| databases.named(&registration.name).is_ok());
             let (mut usable, mut targets) = (Vec::new(), Vec::new());
-            for mut registration in self.known.clone() {
+            for mut registration in self.registrations.clone() {
                 let prepared = self.prepare(&mut registration).await;
-                if self.succeeded(prepared) {
+                if self.note_outcome(prepared) {
                     let is_fit = databases.named(&registration.name)?.unfitness().await == Ok(None);
                     if is_fit
                         && !self.withheld.contains(&registration.name)
@@ -110,14 +109,16 @@ impl<'a> ArchiveMover<'a> {
                     usable.push(registration);
                 }
             }
-            self.prepared = usable
+            self.writable = usable
                 .iter()
                 .map(|registration| registration.name.clone())
                 .collect();
-            if self.before != before || self.targets != targets {
+            if self.move_before != before || self.targets != targets {
                 self.count_owners().await?;
                 self.failed_reservations.clear();
-                (self.before, self.targets, self.examined_up_to) = (before, targets, Some(0));
+                self.move_before = before;
+                self.targets = targets;
+                self.examined_up_to = Some(0);
             }
             self.reserve_next().await?;
             let sql = format!(
@@ -136,29 +137,29 @@ impl<'a> ArchiveMover<'a> {
                     reconciled_at: registration.reconciled_at,
                 };
                 let swept = self.sweep(registration, erased_at).await;
-                self.succeeded(swept);
-                let discarded = self.work_on_discards(registration).await;
-                self.succeeded(discarded);
-                let worked = self.work_on(registration).await;
-                self.succeeded(worked);
+                self.note_outcome(swept);
+                let discarded = self.process_discards(registration).await;
+                self.note_outcome(discarded);
+                let worked = self.advance_due_owners(registration).await;
+                self.note_outcome(worked);
             }
             // A new generation number in both databases lets a later step notice that one was restored to a state before this
             // one.
-            if self.done.more {
+            if self.result.more {
                 for registration in &usable {
                     let advanced = self.advance_generation(registration).await;
-                    self.succeeded(advanced);
+                    self.note_outcome(advanced);
                 }
             }
-            Ok(std::mem::take(&mut self.done))
+            Ok(std::mem::take(&mut self.result))
         })
     }
 
     /// Records a failure in the step's result, unless it is only a concurrent change. Returns whether `result` is a success.
-    pub(super) fn succeeded(&mut self, result: Result<(), Error>) -> bool {
+    pub(super) fn note_outcome(&mut self, result: Result<(), Error>) -> bool {
         let Err(error) = result else { return true };
         if error != CHANGED {
-            self.done.failure = Some(error);
+            self.result.failure = Some(error);
         }
         false
     }
@@ -177,14 +178,14 @@ impl<'a> ArchiveMover<'a> {
     }
 
     pub(super) async fn update_main(&self, statement: Statement<'_>) -> Result<(), Error> {
-        self.databases.on_main(statement).await.map(drop)
+        self.databases.run_on_main(statement).await.map(drop)
     }
 
     async fn count_owners(&mut self) -> Result<(), Error> {
         let sql = "SELECT coalesce(next_database, database), count(*) FROM archive_placement WHERE database IS NOT NULL GROUP BY 1";
-        self.owners.clear();
-        for row in self.databases.on_main(sqlx::query(sql)).await? {
-            self.owners.insert(get(&row, 0)?, get(&row, 1)?);
+        self.owner_counts.clear();
+        for row in self.databases.run_on_main(sqlx::query(sql)).await? {
+            self.owner_counts.insert(get(&row, 0)?, get(&row, 1)?);
         }
         Ok(())
     }
@@ -203,26 +204,26 @@ impl<'a> ArchiveMover<'a> {
             .one(sqlx::query(sql).bind(owner.0))
             .await?;
         let busy: Vec<String> = get(&row, 0)?;
-        let free = self.targets.iter().filter(|name| !busy.contains(name));
-        let chosen = free
-            .min_by_key(|name| self.owners.get(*name).copied().unwrap_or(0))
+        let candidates = self.targets.iter().filter(|name| !busy.contains(name));
+        let chosen = candidates
+            .min_by_key(|name| self.owner_counts.get(*name).copied().unwrap_or(0))
             .cloned();
         if let Some(name) = &chosen {
-            *self.owners.entry(name.clone()).or_default() += 1;
+            *self.owner_counts.entry(name.clone()).or_default() += 1;
         }
         Ok(chosen)
     }
 
-    async fn work_on(&mut self, registration: &Registration) -> Result<(), Error> {
+    async fn advance_due_owners(&mut self, registration: &Registration) -> Result<(), Error> {
         let sql = format!(
             "SELECT owner FROM archive_placement JOIN archive_owner USING (owner)
              WHERE database = $1 AND due_at <= (SELECT {NOW_US}) ORDER BY due_at LIMIT {STEP_OWNERS}"
         );
-        let due = self
+        let due_owners = self
             .databases
-            .on_main(sqlx::query(AssertSqlSafe(sql)).bind(&registration.name))
+            .run_on_main(sqlx::query(AssertSqlSafe(sql)).bind(&registration.name))
             .await?;
-        for row in due {
+        for row in due_owners {
             let owner = AccountId(get(&row, 0)?);
             let placement = Placement::of(&mut self.databases.main().await?, owner).await?;
             let Some(placement) =
@@ -230,9 +231,9 @@ impl<'a> ArchiveMover<'a> {
             else {
                 continue;
             };
-            self.done.more = true;
+            self.result.more = true;
             let advanced = self.advance(registration, &placement).await;
-            if !self.succeeded(advanced) {
+            if !self.note_outcome(advanced) {
                 self.postpone(&placement).await?;
             }
         }

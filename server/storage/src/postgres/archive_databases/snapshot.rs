@@ -45,7 +45,7 @@ impl MovedRows {
                    WHERE EXISTS (SELECT FROM archive_placement WHERE database = name AND moved_up_to > deleted_up_to)";
         for row in main.all(sqlx::query(sql)).await? {
             let (name, id): (String, String) = (get(&row, 0)?, get(&row, 1)?);
-            let Some((_, url)) = config.archives.iter().find(|one| one.0 == name) else {
+            let Some((_, url)) = config.archives.iter().find(|archive| archive.0 == name) else {
                 return Err(unusable(&name, NOT_CONFIGURED));
             };
             let archive = begin(settings(config, url), &id).await;
@@ -74,13 +74,13 @@ impl MovedRows {
         table: &Table,
         after: Option<&[Cell]>,
     ) -> Result<Vec<Vec<Cell>>, Error> {
-        let mut all = tables::batch(main, table, after).await?;
+        let mut rows = tables::batch(main, table, after).await?;
         if self.0.is_empty() || !matches!(table.name, "archive" | "archive_words") {
-            return Ok(all);
+            return Ok(rows);
         }
         // Merge in the moved rows. The batch ends at the last key up to which both the main and the moved rows have been read.
         // A key is (owner, position), and the position -1 comes before all rows of an owner.
-        let mut end = all.last().map_or((i64::MAX, 0), |row| key(row));
+        let mut end = rows.last().map_or((i64::MAX, 0), |row| key(row));
         let (mut cursor, mut count, mut bytes) = (after.map_or((0, -1), key), 0, 0);
         while cursor < end {
             let Some(placement) = Placement::first_moved(main, cursor.0).await? else {
@@ -91,15 +91,15 @@ impl MovedRows {
             cursor = moved.last().map_or((cursor.0 + 1, -1), |row| key(row));
             count += moved.len();
             bytes += moved.iter().map(|row| row_bytes(row)).sum::<usize>();
-            all.extend(moved);
+            rows.extend(moved);
             if count >= BATCH_ROWS || bytes >= BATCH_BYTES {
                 end = end.min(cursor);
             }
         }
-        all.retain(|row| key(row) <= end);
-        all.sort_by_key(|row| key(row));
-        all.dedup_by_key(|row| key(row));
-        Ok(all)
+        rows.retain(|row| key(row) <= end);
+        rows.sort_by_key(|row| key(row));
+        rows.dedup_by_key(|row| key(row));
+        Ok(rows)
     }
 
     /// Reads an owner's next moved rows after the position `after`, with pending amendments applied in memory. For the table

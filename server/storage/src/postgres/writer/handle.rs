@@ -9,7 +9,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use super::{Problem, RETRY_DELAY, Request, Task};
+use super::{ConnectProblem, RETRY_DELAY, Request, Task};
 use crate::heads::Heads;
 use crate::ledger::CommitLedger;
 use crate::postgres::connection::Setup;
@@ -29,7 +29,7 @@ pub(crate) struct Writer {
     ledger: Arc<Mutex<CommitLedger>>,
     connected: Arc<AtomicU32>,
     taken_by: LockHolder,
-    problem: Problem,
+    problem: ConnectProblem,
     waiting: Arc<AtomicU32>,
     next_ticket: AtomicU64,
     deadline: Duration,
@@ -42,9 +42,9 @@ impl Writer {
         let (sender, receiver) = mpsc::channel(QUEUE_COMMITS_MAX);
         let ledger = Arc::<Mutex<CommitLedger>>::default();
         let (connected, waiting) = (Arc::<AtomicU32>::default(), Arc::<AtomicU32>::default());
-        let (taken_by, problem) = (LockHolder::default(), Problem::default());
+        let (taken_by, problem) = (LockHolder::default(), ConnectProblem::default());
         let task = Task {
-            lock: if setup.is_member() {
+            lock_key: if setup.is_member() {
                 setup.run().map_or(lock::ARCHIVES, lock::writer)
             } else {
                 lock::DATABASE
@@ -53,16 +53,16 @@ impl Writer {
             ledger: ledger.clone(),
             connected: connected.clone(),
             connection: None,
-            server: PrimaryWatch::default(),
+            primary_watch: PrimaryWatch::default(),
             claimed: false,
             taken_by: taken_by.clone(),
             problem: problem.clone(),
             locking: None,
             backend: 0,
             heads: Heads::default(),
-            cleared: ClearedCache::default(),
-            next_message: 0,
-            block_end: 0,
+            outbox_cleared: ClearedCache::default(),
+            next_message_id: 0,
+            message_block_end: 0,
             unresolved: None,
         };
         let task = Mutex::new(Some(tokio::spawn(task.run(receiver, waiting.clone()))));

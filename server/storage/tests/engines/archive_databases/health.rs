@@ -46,7 +46,7 @@ async fn unfit_databases_and_failing_work_are_reported() {
     let described = twins.databases().describe("a").await.unwrap().unwrap();
     assert!(!described.durable, "the server runs with fsync = off");
 
-    let owner = twins.real.owners[0].0;
+    let owner = twins.postgres.owners[0].0;
     let damage = format!("UPDATE archive SET peer = upper(peer) WHERE owner = {owner} AND pos = 2");
     twins.server.sql("a", &damage).unwrap();
     try_to_move(&twins).await;
@@ -69,12 +69,12 @@ async fn unfit_databases_and_failing_work_are_reported() {
     let break_reads = "ALTER FUNCTION archive_scan RENAME TO missing";
     twins.server.sql("a", break_reads).unwrap();
     let (all, oldest) = (ArchiveFilter::default(), page(Direction::Forward, 1));
-    let storage = &twins.real.storage;
-    let read = storage.archive_query(twins.real.owners[0], &all, &oldest);
+    let storage = &twins.postgres.storage;
+    let read = storage.archive_query(twins.postgres.owners[0], &all, &oldest);
     assert!(read.await.is_err());
     assert!(problem(&twins).await.contains("reading from it fails"));
     let newest = page(Direction::Backward, 1_000);
-    let read = storage.archive_query(twins.real.owners[0], &all, &newest);
+    let read = storage.archive_query(twins.postgres.owners[0], &all, &newest);
     assert!(read.await.unwrap().is_cut_short);
 }
 
@@ -97,8 +97,8 @@ async fn a_drain_keeps_what_cannot_be_read_back_and_a_read_reveals_a_loss() {
 
     twins.server.sql("a", "DELETE FROM archive_copy").unwrap();
     let (all, oldest) = (ArchiveFilter::default(), page(Direction::Forward, 1));
-    let storage = &twins.real.storage;
-    let read = storage.archive_query(twins.real.owners[0], &all, &oldest);
+    let storage = &twins.postgres.storage;
+    let read = storage.archive_query(twins.postgres.owners[0], &all, &oldest);
     assert!(read.await.is_err());
     let mut mover = ArchiveMover::new(twins.databases());
     mover.step(days_ago(10), GRACE).await.unwrap();

@@ -28,7 +28,7 @@ use crate::waiting::TIMEOUT;
 /// Each round has a dump, changes and moves, and a restore.
 const ROUNDS: usize = 3;
 
-fn number(name: &str) -> Option<u64> {
+fn env_number(name: &str) -> Option<u64> {
     let value = std::env::var(name).ok()?;
     Some(value.parse().expect("a number"))
 }
@@ -45,9 +45,9 @@ impl Random {
     }
 }
 
-async fn change(world: &mut World, random: &mut Random) {
-    let live = world.live();
-    let archive = live[random.below(live.len())];
+async fn random_change(world: &mut World, random: &mut Random) {
+    let live_archives = world.live_archives();
+    let archive = live_archives[random.below(live_archives.len())];
     let any = random.below(world.model.archives.len());
     match random.below(12) {
         0..=3 => world.send(1 + random.below(3), random.below(3) > 0).await,
@@ -67,7 +67,7 @@ async fn run_seed(world: &mut World, seed: u64) {
         let dump_at = random.below(2);
         for half in 0..2 {
             for _ in 0..3 {
-                change(world, &mut random).await;
+                random_change(world, &mut random).await;
             }
             if half == dump_at {
                 world.dump([MAIN, MAIN, 1, 2][random.below(4)]).await;
@@ -85,17 +85,17 @@ async fn run_seed(world: &mut World, seed: u64) {
             world.check_reads().await;
         }
     }
-    world.check_end().await;
+    world.check_final_state().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn random_restores_keep_the_rule() {
-    let is_long = number("EIDER_TESTS_LONG") == Some(1);
+    let is_long = env_number("EIDER_TESTS_LONG") == Some(1);
     let scenario = std::env::var("SCENARIO").unwrap_or_default();
-    let first = number("FIRST").unwrap_or(1);
+    let first = env_number("FIRST").unwrap_or(1);
     if scenario != "point-in-time" {
         let mut world = World::start(None).await;
-        let seeds = number("SEEDS").unwrap_or(if is_long { 200 } else { 4 });
+        let seeds = env_number("SEEDS").unwrap_or(if is_long { 200 } else { 4 });
         for seed in first..first + seeds {
             run_seed(&mut world, seed).await;
         }
@@ -103,7 +103,7 @@ async fn random_restores_keep_the_rule() {
     if scenario == "point-in-time" || (is_long && scenario.is_empty()) {
         let main = Recoverable::start(&["fsync=off"]).unwrap();
         let mut world = World::start(Some(main)).await;
-        for seed in first..first + number("SEEDS").unwrap_or(3) {
+        for seed in first..first + env_number("SEEDS").unwrap_or(3) {
             run_seed(&mut world, seed).await;
         }
     }
@@ -120,7 +120,7 @@ async fn a_loss_by_a_restore_of_either_side_is_reported_before_anybody_reads() {
         world.restore(database).await;
         world.run_mover(GRACE, usize::MAX).await;
         assert!(world.check_reads().await.contains(&ROOM));
-        world.check_end().await;
+        world.check_final_state().await;
     }
 }
 
@@ -130,16 +130,16 @@ async fn restoring_the_main_database_undoes_a_mistake_within_the_grace_time() {
     world.send(3, true).await;
     world.run_mover(Duration::ZERO, usize::MAX).await;
     world.dump(MAIN).await;
-    let before = world.dumps.len() - 1;
-    let stored = world.stored().await.len();
+    let before_mistake = world.dumps.len() - 1;
+    let stored = world.stored_rows().await.len();
     world.clear(ROOM, 0).await;
     world.remove(1).await;
     world.run_mover(GRACE, usize::MAX).await;
     // The first restore goes back too far.
-    for dump in [MAIN, before] {
+    for dump in [MAIN, before_mistake] {
         world.restore(dump).await;
         world.run_mover(GRACE, usize::MAX).await;
-        assert_eq!(world.stored().await.len(), stored);
+        assert_eq!(world.stored_rows().await.len(), stored);
     }
     assert!(world.check_reads().await.is_empty());
 
@@ -152,15 +152,15 @@ async fn restoring_the_main_database_undoes_a_mistake_within_the_grace_time() {
     world.erase(1).await;
     world.run_mover(GRACE, usize::MAX).await;
     world.run_mover(Duration::ZERO, usize::MAX).await;
-    world.restore(before).await;
+    world.restore(before_mistake).await;
     assert_eq!(world.check_reads().await, [ROOM, 1, 2]);
-    world.check_end().await;
+    world.check_final_state().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_copy_of_the_main_database_changes_nothing_while_the_original_is_in_use() {
     let mut world = World::start(None).await;
-    let stored = world.stored().await;
+    let stored = world.stored_rows().await;
     let copy = world.open_copy(MAIN).await;
     copy.account_remove(world.model.archives[1].id, &[])
         .await
@@ -185,20 +185,20 @@ async fn a_copy_of_the_main_database_changes_nothing_while_the_original_is_in_us
 
     // The original renews its claims, and then restarts.
     world
-        .on_archives("UPDATE archive_claim SET renewed_at = renewed_at - 6000000")
+        .run_on_archives("UPDATE archive_claim SET renewed_at = renewed_at - 6000000")
         .await;
     world.databases().check().await.unwrap();
     assert!(is_refused().await);
     world.storage.close().await;
     assert!(is_refused().await);
-    assert_eq!(world.stored().await, stored);
+    assert_eq!(world.stored_rows().await, stored);
     world.open().await;
-    world.check_end().await;
+    world.check_final_state().await;
 
     // Other servers have taken over during an outage. The original does not have to restart once they are gone.
     let take_over = "UPDATE archive_claim SET holder = 'other', renewed_at = renewed_at + 1";
     for _ in 0..2 {
-        world.on_archives(take_over).await;
+        world.run_on_archives(take_over).await;
         assert!(
             world.databases().check().await.unwrap()[0]
                 .problem
@@ -206,7 +206,7 @@ async fn a_copy_of_the_main_database_changes_nothing_while_the_original_is_in_us
         );
     }
     world
-        .on_archives("UPDATE archive_claim SET renewed_at = 0")
+        .run_on_archives("UPDATE archive_claim SET renewed_at = 0")
         .await;
     assert_eq!(world.databases().check().await.unwrap()[0].problem, None);
 }
@@ -261,19 +261,19 @@ async fn a_running_mover_applies_each_erasure_in_its_scope_and_again_after_a_res
     ] {
         databases.erase(name, rooms).await.unwrap();
         world.drive(&mut mover, GRACE, usize::MAX).await;
-        let stored = world.stored().await;
-        let is_left = |one: &Archive| {
+        let stored = world.stored_rows().await;
+        let is_left = |archive: &Archive| {
             stored
                 .iter()
-                .any(|row| row.owner == one.id.0 && row.peer == sender)
+                .any(|row| row.owner == archive.id.0 && row.peer == sender)
         };
         let left: Vec<bool> = all.iter().map(is_left).collect();
         assert_eq!(left, expected, "{name} {rooms:?}");
     }
-    let stored = world.stored().await;
+    let stored = world.stored_rows().await;
     world.restore_archives().await;
     world.drive(&mut mover, GRACE, usize::MAX).await;
-    assert_eq!(world.stored().await, stored);
+    assert_eq!(world.stored_rows().await, stored);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -284,6 +284,6 @@ async fn a_drain_copies_rows_again_that_its_target_has_lost() {
     let room = world.model.archives[ROOM].id.0;
     let lose = format!("DELETE FROM archive WHERE owner = {room}");
     world.server.sql("b", &lose).unwrap();
-    world.check_end().await;
+    world.check_final_state().await;
     assert!(world.check_reads().await.is_empty());
 }

@@ -84,8 +84,8 @@ impl Side {
         Side { storage, owners }
     }
 
-    /// Pages through the archives with each kind of filter.
-    pub async fn read(&self) -> Vec<String> {
+    /// Pages through the archives with each kind of filter, and returns the results as lines of text.
+    pub async fn transcript(&self) -> Vec<String> {
         let mut filters: [ArchiveFilter; 6] = Default::default();
         filters[1].with = Some(("peer0@example.org".into(), Some("phone".into())));
         (filters[2].start, filters[2].end) = (
@@ -96,7 +96,7 @@ impl Side {
         (filters[4].text, filters[4].after) = (Some("京都 word2".into()), Some(Position(20)));
         let ids = [700, 2, 33, 600, 601].map(Position);
         filters[5].ids = Some(ids.to_vec());
-        let (s, mut seen) = (&self.storage, Vec::new());
+        let (s, mut transcript) = (&self.storage, Vec::new());
         for &owner in &self.owners {
             for filter in &filters[..if owner == self.owners[0] { 6 } else { 3 }] {
                 let counted = PageRequest {
@@ -112,12 +112,12 @@ impl Side {
                         }
                         for row in &found.rows {
                             let head = (row.pos, row.at, row.flags, &row.peer, &row.peer_resource);
-                            seen.push(format!(
+                            transcript.push(format!(
                                 "{head:?} {}",
                                 std::str::from_utf8(&row.bytes).unwrap()
                             ));
                         }
-                        seen.push(format!(
+                        transcript.push(format!(
                             "{filter:?} {request:?}: {} {:?}",
                             found.complete, found.count
                         ));
@@ -128,10 +128,10 @@ impl Side {
                     }
                 }
             }
-            seen.push(format!("{:?}", s.archive_exists(owner, &ids).await));
-            seen.push(format!("{:?}", s.archive_metadata(owner).await));
-            seen.push(format!("{:?}", s.archive_peers(owner, "", 5).await));
-            seen.push(format!(
+            transcript.push(format!("{:?}", s.archive_exists(owner, &ids).await));
+            transcript.push(format!("{:?}", s.archive_metadata(owner).await));
+            transcript.push(format!("{:?}", s.archive_peers(owner, "", 5).await));
+            transcript.push(format!(
                 "{:?}",
                 s.archive_debts(owner, Position(0), 9, 9_999)
                     .await
@@ -139,14 +139,14 @@ impl Side {
                     .rows
             ));
         }
-        seen
+        transcript
     }
 }
 
 pub struct Twins {
     pub server: Postgres,
-    pub real: Side,
-    pub model: Side,
+    pub postgres: Side,
+    pub sqlite: Side,
     pub directory: PathBuf,
 }
 
@@ -163,20 +163,20 @@ impl Twins {
         config.deadline = crate::waiting::TIMEOUT;
         let mut file = SqliteConfig::new(directory.join("model"));
         (file.synchronous, file.deadline) = (Synchronous::Off, config.deadline);
-        let (real, model) = (
+        let (postgres, sqlite) = (
             Side::filled(&Config::Postgres(config)).await,
             Side::filled(&Config::Sqlite(file)).await,
         );
         Twins {
             server,
-            real,
-            model,
+            postgres,
+            sqlite,
             directory,
         }
     }
 
     pub fn databases(&self) -> &ArchiveDatabases {
-        self.real.storage.archive_databases().unwrap()
+        self.postgres.storage.archive_databases().unwrap()
     }
 
     /// Configures names with their databases, which are created if necessary.
@@ -213,7 +213,7 @@ impl Twins {
     }
 
     pub async fn compare(&self, side: &Side) {
-        let (found, expected) = (side.read().await, self.model.read().await);
+        let (found, expected) = (side.transcript().await, self.sqlite.transcript().await);
         for (found, expected) in found.iter().zip(&expected) {
             assert_eq!(found, expected);
         }
@@ -221,7 +221,7 @@ impl Twins {
     }
 
     pub async fn assert_reads_agree(&self) {
-        self.compare(&self.real).await;
+        self.compare(&self.postgres).await;
     }
 
     /// Runs a new mover for at most `steps`, on rows older than `days`.
@@ -248,17 +248,17 @@ impl Twins {
     }
 
     pub async fn retract(&self, owner: usize, pos: i64) {
-        for side in [&self.real, &self.model] {
+        for side in [&self.postgres, &self.sqlite] {
             store_tombstone(&side.storage, side.owners[owner], pos).await;
         }
     }
 
-    pub async fn retain(&self, owner: usize, not_before: Option<Timestamp>, rows_max: Option<u64>) {
+    pub async fn expire(&self, owner: usize, not_before: Option<Timestamp>, rows_max: Option<u64>) {
         let keep = ArchiveRetention {
             not_before,
             rows_max,
         };
-        for Side { storage, owners } in [&self.real, &self.model] {
+        for Side { storage, owners } in [&self.postgres, &self.sqlite] {
             for due in storage.archive_due(&[(owners[owner], keep)]).await.unwrap() {
                 while storage.archive_retain(due, keep, 90).await.unwrap().more {}
             }

@@ -163,7 +163,7 @@ pub async fn a_clock_that_was_ahead(bench: &mut Bench) {
     bench.reopen().await;
     let s = &bench.storage;
     assert_eq!(archive_text(s, alice, BOB, "x", 500).await, 8);
-    let found = async |start: Option<i64>, end: Option<i64>, page: PageRequest| {
+    let between = async |start: Option<i64>, end: Option<i64>, page: PageRequest| {
         let filter = ArchiveFilter {
             start: start.map(at_second),
             end: end.map(at_second),
@@ -177,18 +177,18 @@ pub async fn a_clock_that_was_ahead(bench: &mut Bench) {
         .await;
     let stored: Vec<_> = page.unwrap().rows.iter().map(|row| row.at).collect();
     assert_eq!(stored[..7], times.map(at_second));
-    assert_eq!(found(Some(300), None, all).await, [3, 4, 6, 7, 8]);
-    assert_eq!(found(None, Some(400), all).await, [1, 2, 5, 6, 7]);
-    assert_eq!(found(None, Some(400), backward(None, 2)).await, [6, 7]);
-    assert_eq!(found(Some(100), Some(200), all).await, [2, 5]);
-    assert_eq!(found(Some(YEAR), Some(YEAR), all).await, [3]);
+    assert_eq!(between(Some(300), None, all).await, [3, 4, 6, 7, 8]);
+    assert_eq!(between(None, Some(400), all).await, [1, 2, 5, 6, 7]);
+    assert_eq!(between(None, Some(400), backward(None, 2)).await, [6, 7]);
+    assert_eq!(between(Some(100), Some(200), all).await, [2, 5]);
+    assert_eq!(between(Some(YEAR), Some(YEAR), all).await, [3]);
     let keep = ArchiveRetention {
         not_before: Some(at_second(300)),
         rows_max: None,
     };
     let retained = s.archive_retain(alice, keep, 9).await.unwrap();
     assert_eq!((retained.rows_deleted, retained.more), (3, false));
-    assert_eq!(found(None, None, all).await, [3, 4, 6, 7, 8]);
+    assert_eq!(between(None, None, all).await, [3, 4, 6, 7, 8]);
 }
 
 pub async fn pages(bench: &mut Bench) {

@@ -154,15 +154,15 @@ pub async fn unarchived_debts(bench: &mut Bench) {
 
 /// Deletes the paid, unarchived rows of all accounts in steps of `limit`, and returns their number.
 async fn forget_paid(s: &Arc<dyn Storage>, limit: u32) -> u64 {
-    let (mut gone, mut next) = (0, Some(AccountId(0)));
+    let (mut deleted, mut next) = (0, Some(AccountId(0)));
     while let Some(from) = next {
         let step = s.archive_forget_paid(from, limit).await.unwrap();
         assert!(step.rows_deleted <= u64::from(limit));
-        gone += step.rows_deleted;
+        deleted += step.rows_deleted;
         next = step.next;
     }
     while s.sweep(Timestamp(0)).await.unwrap() > 0 {}
-    gone
+    deleted
 }
 
 pub async fn paid_debts_of_many_accounts(bench: &mut Bench) {

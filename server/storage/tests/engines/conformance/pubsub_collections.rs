@@ -32,7 +32,10 @@ async fn rearrange(s: &Arc<dyn Storage>, moves: &[PubsubMove]) -> Result<(), Err
         .await?
         .expect("the node exists");
     let version = s.pubsub_node(SERVICE, &name).await?.unwrap().version;
-    let extra = PubsubExtraChanges { news: None, moves };
+    let extra = PubsubExtraChanges {
+        notification: None,
+        moves,
+    };
     s.pubsub_configure(SERVICE, first, b"{}", version, KEEP, extra)
         .await
         .map(drop)

@@ -1,7 +1,7 @@
 //! Pending pubsub notifications on either engine.
 //!
 //! Each change of a node queues an *event*, which stays until it has been sent to all subscribers. `pubsub_event_progress`
-//! records the last subscriber that was notified (the event's field `told`), or completes the event if it is given `None`.
+//! records the last subscriber that was notified (the event's field `progress`), or completes the event if it is given `None`.
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
@@ -13,7 +13,7 @@ use super::*;
 
 fn with_notification(message: &[u8]) -> PubsubExtraChanges<'_> {
     PubsubExtraChanges {
-        news: Some(message),
+        notification: Some(message),
         moves: &[],
     }
 }
@@ -58,7 +58,7 @@ pub async fn events_wait_in_the_order_of_changes(bench: &mut Bench) {
     s.pubsub_create_for(SERVICE, "n", b"{}", "alice@x", 9, NOW)
         .await
         .unwrap();
-    let news = PubsubNotifications {
+    let events = PubsubNotifications {
         message: Bytes::from_static(b"news"),
         retraction: Some(std::sync::Arc::new(|ids: &[String]| {
             Bytes::from(format!("without {}", ids.join(" ")))
@@ -66,7 +66,7 @@ pub async fn events_wait_in_the_order_of_changes(bench: &mut Bench) {
     };
     let node = node_id(s, SERVICE, "n").await;
     let publish = async |id| {
-        s.pubsub_publish(SERVICE, node, &item(id, 1), max_items(1), Some(&news))
+        s.pubsub_publish(SERVICE, node, &item(id, 1), max_items(1), Some(&events))
             .await
             .unwrap()
     };
@@ -277,5 +277,5 @@ pub async fn subscribers_are_notified_in_pages(bench: &mut Bench) {
         .await
         .unwrap();
     bench.reopen().await;
-    assert_eq!(next_event(bench).await.1.told, "bob@x/r");
+    assert_eq!(next_event(bench).await.1.progress, "bob@x/r");
 }

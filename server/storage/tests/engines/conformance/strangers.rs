@@ -126,7 +126,7 @@ fn item(jid: &str) -> RosterItem {
     }
 }
 
-fn published(id: &str) -> PubsubItem {
+fn pubsub_item(id: &str) -> PubsubItem {
     PubsubItem {
         id: id.into(),
         publisher: ALICE.into(),
@@ -204,7 +204,7 @@ async fn create_alice(s: &Arc<dyn Storage>) -> AccountId {
     }
     s.pubsub_create(ALICE, NODE, b"{}", 9, NOW).await.unwrap();
     let node = s.pubsub_node(ALICE, NODE).await.unwrap().unwrap().id;
-    s.pubsub_publish(ALICE, node, &published("i"), CONDITIONS, None)
+    s.pubsub_publish(ALICE, node, &pubsub_item("i"), CONDITIONS, None)
         .await
         .unwrap();
     s.pubsub_subscribe(ALICE, node, &relation("subscribed"), 9)
@@ -240,7 +240,7 @@ impl Coverage {
 }
 
 /// Names of the functions in the topics' traits.
-fn calls() -> BTreeSet<String> {
+fn all_calls() -> BTreeSet<String> {
     let mut calls = BTreeSet::new();
     for entry in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src")).unwrap() {
         let path = entry.unwrap().path();
@@ -512,24 +512,24 @@ pub async fn every_call(bench: &mut Bench) {
     client_calls(s, eve, &mut coverage).await;
     account_calls(s, eve, &mut coverage).await;
     archive_reads(s, eve, &mut coverage).await;
-    for (call, holds) in super::conversations::as_stranger(s, alice, eve).await {
-        coverage.check(call, holds);
+    for (call, is_isolated) in super::conversations::as_stranger(s, alice, eve).await {
+        coverage.check(call, is_isolated);
     }
     roster_calls(s, eve, &mut coverage).await;
     group_calls(s, eve, &mut coverage).await;
-    for (call, is_harmless) in profiles::calls_of_a_stranger(s, alice, eve).await {
-        coverage.check(call, is_harmless);
+    for (call, is_isolated) in profiles::calls_of_a_stranger(s, alice, eve).await {
+        coverage.check(call, is_isolated);
     }
     preference_calls(s, eve, &mut coverage).await;
     archive_writes(s, eve, &mut coverage).await;
-    for (call, is_harmless) in invitations::calls_of_a_stranger(s, alice, eve).await {
-        coverage.check(call, is_harmless);
+    for (call, is_isolated) in invitations::calls_of_a_stranger(s, alice, eve).await {
+        coverage.check(call, is_isolated);
     }
     let node = before.nodes[0].id;
     nodes::reads(s, node, &mut coverage).await;
     nodes::writes(s, node, &mut coverage).await;
-    for (call, holds) in topics_as_stranger(s, eve).await {
-        coverage.check(call, holds);
+    for (call, is_isolated) in topics_as_stranger(s, eve).await {
+        coverage.check(call, is_isolated);
     }
     // alice's upload does not count against eve's quota.
     let upload = uploads::file(eve, "eves", 1, 0);
@@ -554,5 +554,5 @@ pub async fn every_call(bench: &mut Bench) {
     listed.extend(EXEMPT_CALLS.iter().map(|(call, _)| *call));
     listed.insert(CLOSE);
     let listed: BTreeSet<String> = listed.into_iter().map(str::to_owned).collect();
-    assert_eq!(listed, calls(), "a call is neither checked nor exempt");
+    assert_eq!(listed, all_calls(), "a call is neither checked nor exempt");
 }

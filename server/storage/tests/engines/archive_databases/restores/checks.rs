@@ -14,7 +14,7 @@ use crate::conformance::message;
 
 /// A row in an archive database.
 #[derive(Debug, PartialEq)]
-pub struct Stored {
+pub struct StoredRow {
     database: &'static str,
     pub owner: i64,
     pos: i64,
@@ -54,10 +54,10 @@ impl World {
             );
             return true;
         }
-        let is_erased = archive.is_room && self.altered.contains(&expected.sender);
+        let is_erased = archive.is_room && self.retracted_or_erased.contains(&expected.sender);
         let is_tombstone = !String::from_utf8_lossy(&row.bytes).contains("hello");
         assert!(
-            is_tombstone && (is_erased || self.altered.contains(&expected.text)),
+            is_tombstone && (is_erased || self.retracted_or_erased.contains(&expected.text)),
             "a message has changed: {row:?}"
         );
         false
@@ -66,17 +66,20 @@ impl World {
     /// Checks what clients get. Returns the indexes of the archives that report missing messages.
     pub async fn check_reads(&self) -> Vec<usize> {
         let mut lacking = Vec::new();
-        for index in self.live() {
+        for index in self.live_archives() {
             let archive = &self.model.archives[index];
             let (mut rows, is_complete) = self.read(archive).await;
-            let kept = archive
+            let not_deleted = archive
                 .messages
                 .iter()
                 .rev()
-                .filter(|(_, one)| !one.is_deleted);
-            let mut expected: Vec<i64> = kept.map(|(pos, _)| *pos).collect();
+                .filter(|(_, message)| !message.is_deleted);
+            let mut expected: Vec<i64> = not_deleted.map(|(pos, _)| *pos).collect();
             if !is_complete {
-                assert!(self.model.may_lack, "archive {index} has lost messages");
+                assert!(
+                    self.model.may_lack_rows,
+                    "archive {index} has lost messages"
+                );
                 expected.truncate(rows.len());
                 lacking.push(index);
             }
@@ -100,7 +103,7 @@ impl World {
         lacking
     }
 
-    pub async fn stored(&self) -> Vec<Stored> {
+    pub async fn stored_rows(&self) -> Vec<StoredRow> {
         let mut all = Vec::new();
         for database in [NAMES[1], NAMES[2]] {
             let mut connection = PgConnection::connect(&self.server.url(database))
@@ -110,7 +113,7 @@ impl World {
                 "SELECT owner, pos, peer, words IS NOT NULL FROM archive ORDER BY 1, 2",
             );
             for row in select.fetch_all(&mut connection).await.unwrap() {
-                all.push(Stored {
+                all.push(StoredRow {
                     database,
                     owner: row.get(0),
                     pos: row.get(1),
@@ -122,15 +125,15 @@ impl World {
         all
     }
 
-    fn archive_of(&self, row: &Stored) -> Option<&Archive> {
-        self.model.archives.iter().find(|one| one.id.0 == row.owner)
+    fn archive_of(&self, row: &StoredRow) -> Option<&Archive> {
+        self.model.archives.iter().find(|a| a.id.0 == row.owner)
     }
 
     /// The names of the archive databases that have a problem.
     async fn unusable(&self) -> Vec<String> {
         let all = self.databases().check().await.unwrap().into_iter();
-        all.filter(|one| one.problem.is_some())
-            .map(|one| one.name)
+        all.filter(|status| status.problem.is_some())
+            .map(|status| status.name)
             .collect()
     }
 
@@ -143,10 +146,10 @@ impl World {
             unusable.is_empty(),
             "{lacking:?} lack messages, and {unusable:?} report it"
         );
-        self.model.may_lack = !lacking.is_empty();
-        let erased = self.model.archives.iter().filter(|one| one.is_erased);
-        let erased: Vec<&str> = erased.map(|one| one.address.as_str()).collect();
-        for row in self.stored().await {
+        self.model.may_lack_rows = !lacking.is_empty();
+        let erased = self.model.archives.iter().filter(|a| a.is_erased);
+        let erased: Vec<&str> = erased.map(|archive| archive.address.as_str()).collect();
+        for row in self.stored_rows().await {
             let Some(archive) = self.archive_of(&row) else {
                 continue;
             };
@@ -159,7 +162,7 @@ impl World {
                     "a room has a message of an erased account: {row:?}"
                 );
                 let known = archive.messages.get(&row.pos);
-                let is_retracted = known.is_some_and(|one| one.is_retracted);
+                let is_retracted = known.is_some_and(|message| message.is_retracted);
                 assert!(
                     !(is_retracted && row.has_text),
                     "a retracted message is stored: {row:?}"
@@ -169,7 +172,7 @@ impl World {
     }
 
     /// After the grace time, and after any loss is accepted, archive databases have only rows that the main database serves.
-    pub async fn check_end(&mut self) {
+    pub async fn check_final_state(&mut self) {
         self.run_mover(Duration::ZERO, usize::MAX).await;
         let lacking = self.check_reads().await;
         for name in self.unusable().await {
@@ -177,19 +180,19 @@ impl World {
             assert!(self.databases().accept_loss(&name).await.unwrap() > Some(0));
         }
         for index in lacking {
-            self.adopt_remains(index).await;
+            self.adopt_remaining_rows(index).await;
         }
         // Twice, because rows cannot move to a database until an earlier copy of them has been deleted from it.
         for _ in 0..2 {
             self.run_mover(Duration::ZERO, usize::MAX).await;
         }
-        assert!(!self.model.may_lack, "a loss cannot be accepted");
-        for row in self.stored().await {
+        assert!(!self.model.may_lack_rows, "a loss cannot be accepted");
+        for row in self.stored_rows().await {
             let known = self
                 .archive_of(&row)
-                .and_then(|one| one.messages.get(&row.pos));
+                .and_then(|archive| archive.messages.get(&row.pos));
             assert!(
-                known.is_some_and(|one| !one.is_deleted),
+                known.is_some_and(|message| !message.is_deleted),
                 "{row:?} stays in {}",
                 row.database
             );
@@ -197,13 +200,13 @@ impl World {
     }
 
     /// Reduces the model to what an archive has after its loss was accepted. That can include messages that were unknown.
-    async fn adopt_remains(&mut self, index: usize) {
+    async fn adopt_remaining_rows(&mut self, index: usize) {
         let mut archive = self.model.archives[index].clone();
         let (rows, is_complete) = self.read(&archive).await;
         assert!(is_complete, "archive {index} is still refused");
         archive
             .messages
-            .retain(|pos, one| one.is_deleted || rows.iter().any(|row| row.pos.0 == *pos));
+            .retain(|pos, message| message.is_deleted || rows.iter().any(|row| row.pos.0 == *pos));
         for row in &rows {
             let sent = &self.sent[&(archive.id.0, row.pos.0)];
             archive

@@ -49,7 +49,7 @@ pub struct Archive {
 pub struct Model {
     pub archives: Vec<Archive>,
     /// Whether something has happened that excuses missing messages.
-    pub may_lack: bool,
+    pub may_lack_rows: bool,
 }
 
 pub struct Dump {
@@ -58,7 +58,7 @@ pub struct Dump {
     name: String,
     point: Option<RestorePoint>,
     model: Model,
-    losses: usize,
+    loss_events: usize,
 }
 
 pub struct World {
@@ -71,15 +71,15 @@ pub struct World {
     /// The first three are the databases at the start.
     pub dumps: Vec<Dump>,
     /// The texts and senders that were retracted or erased at any time. A restore does not undo that in archive databases.
-    pub altered: HashSet<String>,
+    pub retracted_or_erased: HashSet<String>,
     /// The messages that were sent at any time, by owner and position.
     pub sent: BTreeMap<(i64, i64), Message>,
     /// Counts the events that can delete rows for good.
-    losses: usize,
+    loss_events: usize,
     /// Makes names, texts and times unique.
     counter: i64,
     /// The events so far, which are printed if the test fails.
-    story: Vec<String>,
+    event_log: Vec<String>,
 }
 
 pub fn archives(server: &Postgres) -> Vec<(String, String)> {
@@ -110,7 +110,7 @@ impl World {
             "max_wal_senders=0",
         ])
         .unwrap();
-        let main_server = recoverable.as_ref().map_or(&server, |one| &one.server);
+        let main_server = recoverable.as_ref().map_or(&server, |main| &main.server);
         let main = main_server.database(NAMES[MAIN]).unwrap();
         for name in &NAMES[1..] {
             server.database(name).unwrap();
@@ -122,11 +122,11 @@ impl World {
             recoverable,
             model: Model::default(),
             dumps: Vec::new(),
-            altered: HashSet::new(),
+            retracted_or_erased: HashSet::new(),
             sent: BTreeMap::new(),
-            losses: 0,
+            loss_events: 0,
             counter: 0,
-            story: Vec::new(),
+            event_log: Vec::new(),
         };
         world.storage.prepare_ahead(days_ago(100)).await.unwrap();
         for is_room in [true, false, false] {
@@ -149,17 +149,17 @@ impl World {
                 .await;
         }
         for dump in 0..NAMES.len() {
-            self.load(dump).await;
+            self.load_dump(dump).await;
         }
         self.model = self.dumps[MAIN].model.clone();
-        self.losses = self.dumps[MAIN].losses;
-        self.altered.clear();
-        self.story = vec![format!("FIRST={seed} SEEDS=1")];
+        self.loss_events = self.dumps[MAIN].loss_events;
+        self.retracted_or_erased.clear();
+        self.event_log = vec![format!("FIRST={seed} SEEDS=1")];
         self.open().await;
     }
 
     pub fn log_event(&mut self, event: String) {
-        self.story.push(event);
+        self.event_log.push(event);
     }
 
     pub fn databases(&self) -> &ArchiveDatabases {
@@ -170,7 +170,7 @@ impl World {
         let server = self
             .recoverable
             .as_ref()
-            .map_or(&self.server, |one| &one.server);
+            .map_or(&self.server, |main| &main.server);
         server.url(NAMES[MAIN])
     }
 
@@ -183,7 +183,7 @@ impl World {
         open(self.server.url(&self.dumps[dump].name), &self.server).await
     }
 
-    pub async fn on_archives(&self, sql: &str) {
+    pub async fn run_on_archives(&self, sql: &str) {
         for name in &NAMES[1..] {
             OtherClient::connect(&self.server, name)
                 .await
@@ -198,7 +198,7 @@ impl World {
     }
 
     /// The indexes of the archives that exist.
-    pub fn live(&self) -> Vec<usize> {
+    pub fn live_archives(&self) -> Vec<usize> {
         let all = 0..self.model.archives.len();
         all.filter(|index| !self.model.archives[*index].is_removed)
             .collect()
@@ -224,19 +224,19 @@ impl World {
     /// Adds `count` old messages to each archive. The accounts take turns as the sender.
     pub async fn send(&mut self, count: usize, is_compact: bool) {
         self.log_event(format!("send {count}, compact: {is_compact}"));
-        let live = self.live();
-        let accounts = live
+        let live_archives = self.live_archives();
+        let accounts = live_archives
             .iter()
             .map(|index| &self.model.archives[*index])
-            .filter(|one| !one.is_room);
-        let senders: Vec<String> = accounts.map(|one| one.address.clone()).collect();
+            .filter(|archive| !archive.is_room);
+        let senders: Vec<String> = accounts.map(|archive| archive.address.clone()).collect();
         let mut commit = Commit {
             is_compact,
             ..Commit::default()
         };
         let mut sent = Vec::new();
         for turn in 0..count {
-            for &index in &live {
+            for &index in &live_archives {
                 let number = self.next_number();
                 let new = Message {
                     text: format!("hello m{number}"),
@@ -267,24 +267,24 @@ impl World {
     fn is_refused<T>(&mut self, result: &Result<T, Error>) -> bool {
         let Err(error) = result else { return false };
         assert!(
-            self.model.may_lack && matches!(error, Error::Unavailable(_)),
+            self.model.may_lack_rows && matches!(error, Error::Unavailable(_)),
             "{error}"
         );
         self.log_event(format!("  refused: {error}"));
         true
     }
 
-    /// Deletes all but the newest `kept` messages of an archive.
-    pub async fn clear(&mut self, archive: usize, kept: usize) {
-        self.log_event(format!("clear archive {archive}, except {kept}"));
-        let keep = ArchiveRetention {
+    /// Deletes all but the newest `kept_count` messages of an archive.
+    pub async fn clear(&mut self, archive: usize, kept_count: usize) {
+        self.log_event(format!("clear archive {archive}, except {kept_count}"));
+        let retention = ArchiveRetention {
             not_before: None,
-            rows_max: Some(kept as u64),
+            rows_max: Some(kept_count as u64),
         };
         loop {
             let step = self
                 .storage
-                .archive_retain(self.model.archives[archive].id, keep, 4)
+                .archive_retain(self.model.archives[archive].id, retention, 4)
                 .await;
             if self.is_refused(&step) {
                 return;
@@ -297,7 +297,7 @@ impl World {
             .messages
             .values_mut()
             .rev()
-            .skip(kept)
+            .skip(kept_count)
         {
             message.is_deleted = true;
         }
@@ -311,13 +311,13 @@ impl World {
             .get_mut(&pos)
             .expect("the main database knows it");
         message.is_retracted = true;
-        self.altered.insert(message.text.clone());
+        self.retracted_or_erased.insert(message.text.clone());
     }
 
     pub async fn retract(&mut self, archive: usize, choice: usize) {
         let messages = self.model.archives[archive].messages.iter();
-        let kept = messages.filter(|(_, message)| !message.is_deleted);
-        if let Some((&pos, _)) = kept.cycle().nth(choice) {
+        let not_deleted = messages.filter(|(_, message)| !message.is_deleted);
+        if let Some((&pos, _)) = not_deleted.cycle().nth(choice) {
             self.log_event(format!("retract {pos} in archive {archive}"));
             self.replace_with_tombstone(archive, pos).await;
         }
@@ -349,7 +349,7 @@ impl World {
             return;
         }
         self.log_event(format!("erase archive {index}, {}", erased.address));
-        let rooms = self.model.archives.iter().rposition(|one| one.is_room);
+        let rooms = self.model.archives.iter().rposition(|a| a.is_room);
         let room = rooms.expect("the last room exists");
         let id = self.model.archives[room].id;
         let filter = ArchiveFilter {
@@ -380,8 +380,8 @@ impl World {
             .await
             .unwrap();
         self.model.archives[index].is_erased = true;
-        self.altered.insert(erased.address);
-        self.losses += 1;
+        self.retracted_or_erased.insert(erased.address);
+        self.loss_events += 1;
     }
 
     pub async fn drain(&mut self, database: usize, is_draining: bool) {
@@ -404,19 +404,19 @@ impl World {
             steps.min(STEPS_MAX)
         ));
         if grace.is_zero() {
-            self.losses += 1;
+            self.loss_events += 1;
             let server = self
                 .recoverable
                 .as_ref()
-                .map_or(&self.server, |one| &one.server);
+                .map_or(&self.server, |main| &main.server);
             let due = "UPDATE archive_placement SET due_at = 0 WHERE due_at > 0";
             OtherClient::connect(server, NAMES[MAIN])
                 .await
                 .run(due)
                 .await;
         }
-        for done in 0..steps {
-            assert!(done < STEPS_MAX, "the mover never runs out of work");
+        for step_count in 0..steps {
+            assert!(step_count < STEPS_MAX, "the mover never runs out of work");
             let step = mover.step(days_ago(10), grace).await.unwrap();
             assert_eq!(step.failure, None);
             if !step.more {
@@ -429,7 +429,7 @@ impl World {
         self.log_event(format!("dump {} of {}", self.dumps.len(), NAMES[database]));
         let name = format!("dump{}", self.next_number());
         let recoverable = self.recoverable.as_ref().filter(|_| database == MAIN);
-        let point = recoverable.map(|one| one.restore_point(&name).unwrap());
+        let point = recoverable.map(|main| main.restore_point(&name).unwrap());
         if point.is_none() {
             self.storage.close().await;
             self.admin
@@ -445,11 +445,11 @@ impl World {
             name,
             point,
             model: self.model.clone(),
-            losses: self.losses,
+            loss_events: self.loss_events,
         });
     }
 
-    async fn load(&mut self, dump: usize) {
+    async fn load_dump(&mut self, dump: usize) {
         let dump = &self.dumps[dump];
         if let (Some(point), Some(recoverable)) = (&dump.point, &mut self.recoverable) {
             return recoverable.recover(point).unwrap();
@@ -467,7 +467,7 @@ impl World {
     pub async fn restore_archives(&mut self) {
         self.databases().configure(&[]).unwrap();
         for dump in 1..NAMES.len() {
-            self.load(dump).await;
+            self.load_dump(dump).await;
         }
         self.databases().configure(&archives(&self.server)).unwrap();
     }
@@ -478,15 +478,15 @@ impl World {
             NAMES[self.dumps[index].database]
         ));
         self.storage.close().await;
-        self.load(index).await;
+        self.load_dump(index).await;
         self.open().await;
         let dump = &self.dumps[index];
         if dump.database == MAIN {
             self.model = dump.model.clone();
         }
-        if dump.database != MAIN || dump.losses != self.losses {
-            self.model.may_lack = true;
-            self.losses += 1;
+        if dump.database != MAIN || dump.loss_events != self.loss_events {
+            self.model.may_lack_rows = true;
+            self.loss_events += 1;
         }
     }
 }
@@ -494,7 +494,7 @@ impl World {
 impl Drop for World {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            println!("{}", self.story.join("\n"));
+            println!("{}", self.event_log.join("\n"));
         }
     }
 }

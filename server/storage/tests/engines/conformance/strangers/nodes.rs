@@ -51,7 +51,7 @@ pub(super) async fn writes(s: &Arc<dyn Storage>, node: i64, coverage: &mut Cover
         .await;
     coverage.check("pubsub_configure", configured.is_err());
     let published = s
-        .pubsub_publish(EVE, node, &published("i"), CONDITIONS, None)
+        .pubsub_publish(EVE, node, &pubsub_item("i"), CONDITIONS, None)
         .await
         .unwrap();
     coverage.check("pubsub_publish", published.is_none());
