@@ -27,13 +27,13 @@ use crate::store::{Backend, BlobStore, Bucket, Files, Folder, Part, direct_uploa
 /// An upload is aborted if the client sends nothing for this long.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The minimum average speed of an upload.
-const BYTES_PER_SECOND: u64 = 4 * 1024;
+const MIN_BYTES_PER_SECOND: u64 = 4 * 1024;
 const UNKNOWN_TYPE: &str = "application/octet-stream";
 /// A file that is opened as a page cannot run scripts or be framed. Images, audio and video are still displayed.
-const POLICY: &str = "default-src 'none'; img-src 'self'; media-src 'self'; style-src 'unsafe-inline'; \
+const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; img-src 'self'; media-src 'self'; style-src 'unsafe-inline'; \
      frame-ancestors 'none'; sandbox";
 /// The content at a URL never changes. A deleted file can stay in caches for a day.
-const CACHING: &str = "private, max-age=86400, immutable";
+const CACHE_CONTROL: &str = "private, max-age=86400, immutable";
 /// A cached redirect expires this long before its signed URL does.
 const REDIRECT_MARGIN: Duration = Duration::from_secs(300);
 
@@ -47,14 +47,14 @@ pub struct UploadHttpState {
 }
 
 /// The routes for uploads and downloads.
-pub fn routes(served: UploadHttpState) -> Router {
+pub fn routes(state: UploadHttpState) -> Router {
     Router::new()
         .route(
             &format!("{}/{{id}}/{{name}}", store::PATH),
             get(download).put(upload),
         )
         .fallback(download_imported)
-        .with_state(Arc::new(served))
+        .with_state(Arc::new(state))
 }
 
 /// The status and text of an error response.
@@ -106,14 +106,14 @@ struct PendingUpload {
 }
 
 async fn upload(
-    State(served): State<Arc<UploadHttpState>>,
+    State(state): State<Arc<UploadHttpState>>,
     Path((id, _)): Path<(String, String)>,
     request: Request,
 ) -> Response {
     let (head, body) = request.into_parts();
     let mut body = body.into_data_stream();
-    let received = match admit(&served, id, &head.headers).await {
-        Ok(pending) => receive(&served, pending, &mut body).await,
+    let received = match admit(&state, id, &head.headers).await {
+        Ok(pending) => receive(&state, pending, &mut body).await,
         Err(refusal) => Err(refusal),
     };
     let Err(refusal) = received else {
@@ -121,7 +121,7 @@ async fn upload(
     };
     // Many clients read the response only after sending the whole body. A client with `Expect` has not started sending.
     if !head.headers.contains_key(header::EXPECT) {
-        let bytes_max = served.config.borrow().uploads.file_max_bytes;
+        let bytes_max = state.config.borrow().uploads.file_max_bytes;
         discard(&mut body, bytes_max).await;
     }
     refusal.into_response()
@@ -129,15 +129,15 @@ async fn upload(
 
 /// Checks a PUT request against its upload slot, and creates the temporary file.
 async fn admit(
-    served: &UploadHttpState,
+    state: &UploadHttpState,
     id: String,
     headers: &HeaderMap,
 ) -> Result<PendingUpload, Refusal> {
-    let upload = served.find(&id).await?;
+    let upload = state.find(&id).await?;
     if upload.stored_at.is_some() {
         return Err(ALREADY_UPLOADED);
     }
-    let Backend::Directory(folder) = served.store()?.backend() else {
+    let Backend::Directory(folder) = state.store()?.backend() else {
         let use_put_url = "Upload the file to the PUT URL that you were given.\n";
         return Err((StatusCode::METHOD_NOT_ALLOWED, use_put_url));
     };
@@ -160,9 +160,9 @@ async fn admit(
         }
     }
     let content_type = content_type(headers);
-    let announced = upload.content_type.as_deref().map(essence);
+    let announced = upload.content_type.as_deref().map(bare_media_type);
     if let (Some(announced), Some(sent)) = (announced, content_type)
-        && essence(sent) != announced
+        && bare_media_type(sent) != announced
     {
         let other = "The Content-Type differs from the one in the upload request.\n";
         return Err((StatusCode::UNSUPPORTED_MEDIA_TYPE, other));
@@ -183,7 +183,7 @@ fn content_type(headers: &HeaderMap) -> Option<&str> {
 }
 
 /// A media type without its parameters, in lower case.
-fn essence(content_type: &str) -> String {
+fn bare_media_type(content_type: &str) -> String {
     let end = content_type.find(';').unwrap_or(content_type.len());
     content_type[..end].trim().to_ascii_lowercase()
 }
@@ -201,14 +201,14 @@ fn write_failed(error: &io::Error) -> Refusal {
 
 /// Writes the request body to the store. An incomplete upload leaves nothing behind.
 async fn receive(
-    served: &Arc<UploadHttpState>,
+    state: &Arc<UploadHttpState>,
     mut pending: PendingUpload,
     body: &mut BodyDataStream,
 ) -> Result<(), Refusal> {
-    let time_limit = Duration::from_secs(pending.size / BYTES_PER_SECOND) + IDLE_TIMEOUT;
+    let time_limit = Duration::from_secs(pending.size / MIN_BYTES_PER_SECOND) + IDLE_TIMEOUT;
     let deadline = Instant::now() + time_limit;
-    let mut missing = pending.size;
-    while missing > 0 {
+    let mut remaining_bytes = pending.size;
+    while remaining_bytes > 0 {
         let idle_deadline = Instant::now() + IDLE_TIMEOUT;
         let next = timeout_at(deadline.min(idle_deadline), body.next()).await;
         let chunk = next.map_err(|_| (StatusCode::REQUEST_TIMEOUT, "The upload timed out.\n"))?;
@@ -217,22 +217,22 @@ async fn receive(
         };
         let written = pending.incoming.write(&chunk).await;
         written.map_err(|error| write_failed(&error))?;
-        missing = missing.saturating_sub(chunk.len() as u64);
+        remaining_bytes = remaining_bytes.saturating_sub(chunk.len() as u64);
     }
     // Finish even if the client disconnects, or the row could refer to a missing file.
-    run_to_completion(commit_upload(served.clone(), pending)).await
+    run_to_completion(commit_upload(state.clone(), pending)).await
 }
 
 /// Records the file in the database before publishing it, so that a second upload to the same URL is refused.
 async fn commit_upload(
-    served: Arc<UploadHttpState>,
+    state: Arc<UploadHttpState>,
     mut pending: PendingUpload,
 ) -> Result<(), Refusal> {
     let synced = pending.incoming.sync().await;
     synced.map_err(|error| write_failed(&error))?;
     let (id, content_type) = (pending.id.as_str(), pending.content_type.as_deref());
-    let quota = served.config.borrow().uploads.quota_bytes;
-    let storage = &served.storage;
+    let quota = state.config.borrow().uploads.quota_bytes;
+    let storage = &state.storage;
     let stored = storage.upload_store(id, content_type, quota, clock::timestamp());
     match stored.await {
         Ok(true) => {}
@@ -257,7 +257,7 @@ async fn discard(body: &mut BodyDataStream, bytes_max: u64) {
 }
 
 async fn download(
-    State(served): State<Arc<UploadHttpState>>,
+    State(state): State<Arc<UploadHttpState>>,
     Path((id, name)): Path<(String, String)>,
     method: Method,
     headers: HeaderMap,
@@ -268,7 +268,7 @@ async fn download(
     } else {
         store::imported_id(&format!("{}/{id}/{name}", store::PATH))
     };
-    match serve_file(&served, &id, &method, &headers).await {
+    match serve_file(&state, &id, &method, &headers).await {
         Ok(response) => response,
         Err(refusal) => refusal.into_response(),
     }
@@ -276,7 +276,7 @@ async fn download(
 
 /// Serves a file at the URL that it had on the server from which it was imported.
 async fn download_imported(
-    State(served): State<Arc<UploadHttpState>>,
+    State(state): State<Arc<UploadHttpState>>,
     uri: Uri,
     method: Method,
     headers: HeaderMap,
@@ -286,7 +286,7 @@ async fn download_imported(
         return StatusCode::NOT_FOUND.into_response();
     }
     let id = store::imported_id(&percent_decoded(uri.path()));
-    let response = serve_file(&served, &id, &method, &headers).await;
+    let response = serve_file(&state, &id, &method, &headers).await;
     response.unwrap_or_else(IntoResponse::into_response)
 }
 
@@ -304,17 +304,17 @@ fn percent_decoded(path: &str) -> String {
 }
 
 async fn serve_file(
-    served: &Arc<UploadHttpState>,
+    state: &Arc<UploadHttpState>,
     id: &str,
     method: &Method,
     headers: &HeaderMap,
 ) -> Result<Response, Refusal> {
-    let mut upload = served.find(id).await?;
-    let store = served.store()?;
+    let mut upload = state.find(id).await?;
+    let store = state.store()?;
     if upload.stored_at.is_none() && matches!(store.backend(), Backend::Bucket(_)) {
         // Finish even if the client disconnects: copying a large file is slow, and the next request will find it.
-        run_to_completion(finalise(served.clone(), id.to_owned())).await?;
-        upload = served.find(id).await?;
+        run_to_completion(finalise(state.clone(), id.to_owned())).await?;
+        upload = state.find(id).await?;
     }
     if upload.stored_at.is_none() {
         return Err(NO_SUCH_FILE);
@@ -333,12 +333,12 @@ async fn serve_file(
 }
 
 /// Records a file that its client has uploaded to the bucket.
-async fn finalise(served: Arc<UploadHttpState>, id: String) -> Result<(), Refusal> {
-    let Backend::Bucket(bucket) = served.store()?.backend() else {
+async fn finalise(state: Arc<UploadHttpState>, id: String) -> Result<(), Refusal> {
+    let Backend::Bucket(bucket) = state.store()?.backend() else {
         return Ok(());
     };
-    let quota = served.config.borrow().uploads.quota_bytes;
-    let taken = direct_uploads::take_up(bucket, &*served.storage, &id, quota).await;
+    let quota = state.config.borrow().uploads.quota_bytes;
+    let taken = direct_uploads::take_up(bucket, &*state.storage, &id, quota).await;
     taken.map_err(|error| {
         tracing::error!(%error, id, "cannot finalise a file that was uploaded to the bucket");
         UNAVAILABLE
@@ -347,8 +347,8 @@ async fn finalise(served: Arc<UploadHttpState>, id: String) -> Result<(), Refusa
 
 /// Redirects to the bucket. The URL in a message must work for years, but a signed one lasts only minutes.
 async fn redirect_to_bucket(bucket: &Bucket, upload: &Upload) -> Result<Response, Refusal> {
-    let (kind, shown) = (file_type(upload), disposition(upload));
-    let address = bucket.address_to_get(&upload.id, kind, &shown, CACHING);
+    let (content_type, disposition) = (file_type(upload), disposition(upload));
+    let address = bucket.download_url(&upload.id, content_type, &disposition, CACHE_CONTROL);
     let (address, lifetime) = address.await.map_err(|error| {
         tracing::error!(%error, "cannot sign a download URL");
         UNAVAILABLE
@@ -367,7 +367,7 @@ async fn read(folder: &Folder, upload: &Upload, headers: &HeaderMap) -> Result<R
     let etag = etag(upload);
     let header_text = |name| headers.get(name).and_then(|value| value.to_str().ok());
     let matches_etag =
-        |tags: &str| tags == "*" || tags.split(',').any(|one| one.trim().ends_with(&etag));
+        |tags: &str| tags == "*" || tags.split(',').any(|tag| tag.trim().ends_with(&etag));
     let range = header_text(header::RANGE)
         .filter(|_| header_text(header::IF_RANGE).is_none_or(matches_etag));
     let wanted = match range {
@@ -466,8 +466,8 @@ fn add_download_headers(upload: &Upload, content_range: Option<&str>, headers: &
     headers.insert(header::CONTENT_TYPE, kind);
     for (name, value) in [
         (header::ACCEPT_RANGES, "bytes"),
-        (header::CACHE_CONTROL, CACHING),
-        (header::CONTENT_SECURITY_POLICY, POLICY),
+        (header::CACHE_CONTROL, CACHE_CONTROL),
+        (header::CONTENT_SECURITY_POLICY, CONTENT_SECURITY_POLICY),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ] {
         headers.insert(name, HeaderValue::from_static(value));
@@ -476,7 +476,7 @@ fn add_download_headers(upload: &Upload, content_range: Option<&str>, headers: &
 
 /// Whether the file is an image, audio or video. XML formats are excluded, because they can contain scripts.
 fn is_inline(upload: &Upload) -> bool {
-    let file_type = essence(file_type(upload));
+    let file_type = bare_media_type(file_type(upload));
     let kind = file_type.split_once('/').map(|(kind, _)| kind);
     matches!(kind, Some("image" | "audio" | "video")) && !file_type.contains("xml")
 }

@@ -87,13 +87,13 @@ async fn verify(store: &dyn BlobStore, storage: &dyn Storage) -> Result<(), Erro
     let mark = match storage.meta_get(MARKER_KEY).await? {
         Some(mark) => mark,
         None => {
-            let fresh = format!("{MARKER}{}", new_id());
-            store.mark(&fresh).await.map_err(unusable)?;
-            let first = storage.meta_init(MARKER_KEY, fresh.as_bytes()).await?;
-            if first != fresh.as_bytes() {
-                store.remove(&fresh).await.map_err(unusable)?;
+            let new_mark = format!("{MARKER}{}", new_id());
+            store.mark(&new_mark).await.map_err(unusable)?;
+            let recorded = storage.meta_init(MARKER_KEY, new_mark.as_bytes()).await?;
+            if recorded != new_mark.as_bytes() {
+                store.remove(&new_mark).await.map_err(unusable)?;
             }
-            first
+            recorded
         }
     };
     let mark = String::from_utf8_lossy(&mark).into_owned();
@@ -154,20 +154,20 @@ impl Files {
         let trouble = match verify(&*self.store, storage).await {
             // A database outage says nothing about the store.
             Err(Error::Storage(error)) if error.is_transient() => return,
-            found => found.err().map(|error| StoreProblem {
+            result => result.err().map(|error| StoreProblem {
                 why: error.to_string(),
                 is_away: matches!(error, Error::Store(..)),
             }),
         };
-        self.trouble.send_if_modified(|known| {
-            match (&known, &trouble) {
-                (_, Some(new)) if *known != trouble => {
+        self.trouble.send_if_modified(|current| {
+            match (&current, &trouble) {
+                (_, Some(new)) if *current != trouble => {
                     tracing::error!("uploaded files are not served: {}", new.why);
                 }
                 (Some(_), None) => tracing::info!("uploaded files are in {}", self.store.place()),
                 _ => return false,
             }
-            *known = trouble;
+            *current = trouble;
             true
         });
     }

@@ -43,7 +43,7 @@ const RELAYED_BYTES_PER_SECOND: u64 = 1 << 20;
 /// The key prefix to which clients upload. Finalising a file moves it to its final key.
 const ARRIVALS: &str = "arrivals/";
 /// The number of locks over which the files being finalised are spread.
-const LOCKS: usize = 64;
+const FINALISE_LOCKS: usize = 64;
 
 /// An S3 bucket. Its keys match the paths in a [`Folder`](super::Folder), so a directory of uploads can be copied into it.
 pub struct Bucket {
@@ -54,7 +54,7 @@ pub struct Bucket {
     /// When the credentials that were fetched last expire.
     expiry: Expiry,
     /// Prevents two tasks from finalising the same file at once.
-    locks: [Mutex<()>; LOCKS],
+    finalise_locks: [Mutex<()>; FINALISE_LOCKS],
 }
 
 type Expiry = Arc<parking_lot::Mutex<Option<SystemTime>>>;
@@ -143,7 +143,7 @@ impl Bucket {
             prefix: settings.prefix.clone(),
             place: format!("the bucket {name}/{} at {at}", settings.prefix),
             expiry,
-            locks: [const { Mutex::const_new(()) }; LOCKS],
+            finalise_locks: [const { Mutex::const_new(()) }; FINALISE_LOCKS],
         }
     }
 
@@ -156,9 +156,9 @@ impl Bucket {
     }
 
     /// Takes the lock for finalising this file.
-    pub async fn turn(&self, id: &str) -> MutexGuard<'_, ()> {
+    pub async fn lock_for_finalising(&self, id: &str) -> MutexGuard<'_, ()> {
         let sum: usize = id.bytes().map(usize::from).sum();
-        self.locks[sum % LOCKS].lock().await
+        self.finalise_locks[sum % FINALISE_LOCKS].lock().await
     }
 
     /// A signed URL for uploading a file of `size` bytes. It requires no extra headers. The content type is not signed, because
@@ -206,7 +206,7 @@ impl Bucket {
     }
 
     /// A signed download URL whose response has these headers, and the URL's lifetime.
-    pub fn address_to_get<'a>(
+    pub fn download_url<'a>(
         &'a self,
         id: &'a str,
         content_type: &'a str,
@@ -249,7 +249,7 @@ impl Bucket {
     }
 
     /// Looks up a file at its final key.
-    pub async fn kept(&self, id: &str) -> io::Result<Option<Arrival>> {
+    pub async fn finalised(&self, id: &str) -> io::Result<Option<Arrival>> {
         self.head(self.key(id)).await
     }
 
@@ -275,7 +275,7 @@ impl Bucket {
     }
 
     /// Copies an uploaded file to its final key.
-    pub fn keep<'a>(&'a self, id: &'a str, size: u64) -> BoxFuture<'a, io::Result<()>> {
+    pub fn promote<'a>(&'a self, id: &'a str, size: u64) -> BoxFuture<'a, io::Result<()>> {
         Box::pin(async move {
             let from = format!("{}/{}", self.name, self.arrival_key(id));
             let from: Vec<_> = from.split('/').map(percent_encoded).collect();

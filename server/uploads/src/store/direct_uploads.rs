@@ -21,23 +21,23 @@ pub async fn take_up(
     bytes_max: u64,
 ) -> Result<(), Error> {
     let unusable = |error| Error::Store(bucket.place(), error);
-    let _turn = bucket.turn(id).await;
+    let _lock = bucket.lock_for_finalising(id).await;
     let now = clock::timestamp();
     match storage.upload_get(id).await? {
         Some(upload) if upload.stored_at.is_some() => {}
         Some(upload) if upload.expires_at > now => {
             // After a restore of the database, the file can be at its final key already.
-            let (arrival, is_kept) = match bucket.arrival(id).await.map_err(unusable)? {
+            let (arrival, is_at_final_key) = match bucket.arrival(id).await.map_err(unusable)? {
                 Some(arrival) => (arrival, false),
-                None => match bucket.kept(id).await.map_err(unusable)? {
-                    Some(kept) => (kept, true),
+                None => match bucket.finalised(id).await.map_err(unusable)? {
+                    Some(finalised) => (finalised, true),
                     None => return Ok(()),
                 },
             };
             // Not every store enforces the signed length.
             if arrival.size == upload.size {
-                if !is_kept {
-                    bucket.keep(id, arrival.size).await.map_err(unusable)?;
+                if !is_at_final_key {
+                    bucket.promote(id, arrival.size).await.map_err(unusable)?;
                 }
                 let kind = arrival.content_type.filter(|kind| is_specific_type(kind));
                 let kind = kind.as_deref();

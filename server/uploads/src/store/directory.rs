@@ -251,14 +251,14 @@ impl Part {
 
     /// Starts writing the buffer.
     async fn start_write(&mut self) -> io::Result<()> {
-        self.written().await?;
+        self.finish_write().await?;
         let (file, bytes) = (self.file.clone(), std::mem::take(&mut self.buffer));
         self.writing = Some(spawn_blocking(move || (&*file).write_all(&bytes)));
         Ok(())
     }
 
     /// Waits for the current write.
-    async fn written(&mut self) -> io::Result<()> {
+    async fn finish_write(&mut self) -> io::Result<()> {
         let Some(writing) = &mut self.writing else {
             return Ok(());
         };
@@ -270,7 +270,7 @@ impl Part {
     /// Makes the content durable, still under the temporary name.
     pub async fn sync(&mut self) -> io::Result<()> {
         self.start_write().await?;
-        self.written().await?;
+        self.finish_write().await?;
         let file = self.file.clone();
         blocking(move || file.sync_all()).await
     }

@@ -78,10 +78,7 @@ async fn the_name_can_be_part_of_the_host() {
 async fn a_url_does_not_outlive_its_credentials() {
     let left = Duration::from_secs(100);
     let bucket = bucket_at("https://s3.example.org", None, Some(clock::now() + left));
-    let (address, lifetime) = bucket
-        .address_to_get(&new_id(), "a", "b", "c")
-        .await
-        .unwrap();
+    let (address, lifetime) = bucket.download_url(&new_id(), "a", "b", "c").await.unwrap();
     assert!(lifetime <= left, "{lifetime:?}");
     assert!(
         address.contains(&format!("Expires={}&", lifetime.as_secs())),
@@ -103,11 +100,11 @@ async fn a_file_is_relayed_if_the_store_cannot_copy() {
         (StatusCode::OK, String::new())
     });
     let (bucket, id) = (bucket.await, new_id());
-    bucket.keep(&id, 5).await.unwrap();
+    bucket.promote(&id, 5).await.unwrap();
     let (url, body) = seen.try_recv().unwrap();
     assert!(url.contains(&bucket.key(&id)), "{url}");
     assert_eq!(body, "hello");
-    assert!(bucket.keep(&id, 4).await.is_err());
+    assert!(bucket.promote(&id, 4).await.is_err());
 }
 
 #[tokio::test]
