@@ -45,7 +45,7 @@ impl AccountSources {
         let host = config.host(host)?;
         host.source.kind?;
         let mut open = self.open.lock();
-        let current = open.get(&host.name).filter(|one| one.is_for(host));
+        let current = open.get(&host.name).filter(|source| source.is_for(host));
         if let Some(current) = current {
             return Some(current.clone());
         }
@@ -59,12 +59,16 @@ impl AccountSources {
         Box::pin(async move {
             let mut config = self.config.clone();
             loop {
-                let now = config.borrow_and_update().clone();
-                self.open.lock().retain(|name, one| {
+                let latest = config.borrow_and_update().clone();
+                self.open.lock().retain(|name, opened| {
                     // Drop a source that could not be opened, so that it is opened again. A missing file may exist by now.
-                    one.source.is_ok() && now.host(name).is_some_and(|host| one.is_for(host))
+                    opened.source.is_ok()
+                        && latest.host(name).is_some_and(|host| opened.is_for(host))
                 });
-                let hosts = now.hosts.iter().filter(|host| host.source.kind.is_some());
+                let hosts = latest
+                    .hosts
+                    .iter()
+                    .filter(|host| host.source.kind.is_some());
                 let all: Vec<_> = hosts.filter_map(|host| self.of(&host.name)).collect();
                 let is_idle = all.is_empty();
                 let probes: Vec<_> = all.into_iter().map(HostSource::probe).collect();
@@ -79,13 +83,13 @@ impl AccountSources {
 
     /// Reports the state and the queries of each source.
     pub fn measure(&self, metrics: &Metrics) {
-        for one in self.open.lock().values() {
-            let host = one.host.as_str();
-            let is_failing = one.is_failing.load(Ordering::Relaxed) || one.doubt().is_some();
+        for source in self.open.lock().values() {
+            let host = source.host.as_str();
+            let is_failing = source.is_failing.load(Ordering::Relaxed) || source.doubt().is_some();
             metrics
                 .source_failing
                 .set(&[host], f64::from(u8::from(is_failing)));
-            for (outcome, count) in [("answered", &one.answered), ("failed", &one.failed)] {
+            for (outcome, count) in [("answered", &source.answered), ("failed", &source.failed)] {
                 let count = count.load(Ordering::Relaxed) as f64;
                 metrics.source_queries.set(&[host, outcome], count);
             }
@@ -103,7 +107,7 @@ pub struct HostSource {
     pub settings: SourceSettings,
     /// The recipients of recent stanzas that the source did not know.
     pub unknown: UnknownNames,
-    pub(crate) wrong: WrongPasswords,
+    pub(crate) wrong_passwords: WrongPasswords,
     source: Result<Arc<dyn Source>, Fault>,
     permits: Semaphore,
     /// Whether the last query ended in a fault.
@@ -111,7 +115,7 @@ pub struct HostSource {
     /// Whether the last query timed out.
     is_slow: AtomicBool,
     /// When and why the source's answers were last found implausible.
-    doubt: Mutex<Option<(Instant, Fault)>>,
+    implausible: Mutex<Option<(Instant, Fault)>>,
     answered: AtomicU64,
     failed: AtomicU64,
 }
@@ -129,8 +133,8 @@ impl HostSource {
             permits: Semaphore::new(host.source.concurrent_queries as usize),
             is_failing: AtomicBool::new(source.is_err()),
             is_slow: AtomicBool::new(false),
-            doubt: Mutex::default(),
-            wrong: WrongPasswords::new(),
+            implausible: Mutex::default(),
+            wrong_passwords: WrongPasswords::new(),
             answered: AtomicU64::new(0),
             failed: AtomicU64::new(0),
             source,
@@ -208,13 +212,13 @@ impl HostSource {
 
     /// Reports the source as failing although it answers, because its answers are implausible.
     pub fn set_doubt(&self, reason: Option<Fault>) {
-        *self.doubt.lock() = reason.map(|reason| (Instant::now(), reason));
+        *self.implausible.lock() = reason.map(|reason| (Instant::now(), reason));
     }
 
     /// The reason from [`HostSource::set_doubt`]. It expires, because another cluster member may have taken over the checks that
     /// would clear it.
     pub fn doubt(&self) -> Option<Fault> {
-        let (at, reason) = self.doubt.lock().clone()?;
+        let (at, reason) = self.implausible.lock().clone()?;
         let seconds = u64::from(self.settings.recheck_seconds.max(60));
         (at.elapsed().as_secs() < seconds).then_some(reason)
     }

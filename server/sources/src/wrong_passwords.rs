@@ -45,20 +45,20 @@ struct Refused {
     entry: u64,
     at: Instant,
     /// The index in [`HOLD_MINUTES`]. `None` if only another cluster member has sent the password to the source.
-    step: Option<usize>,
+    hold_index: Option<usize>,
 }
 
 impl Refused {
     fn is_held(&self, is_repeat: bool) -> bool {
-        match self.step {
-            Some(step) => self.at.elapsed().as_secs() < HOLD_MINUTES[step] * 60,
+        match self.hold_index {
+            Some(hold_index) => self.at.elapsed().as_secs() < HOLD_MINUTES[hold_index] * 60,
             None => is_repeat && self.at.elapsed() < HOUR,
         }
     }
 }
 
 /// The index in [`HOLD_MINUTES`] after another refusal. Holds stay short if the password can become right unnoticed.
-fn next_step(last: Option<usize>, person: &Person) -> usize {
+fn next_hold_index(last: Option<usize>, person: &Person) -> usize {
     let highest = if person.may_be_locked {
         1
     } else if person.password_version.trim().is_empty() {
@@ -74,20 +74,20 @@ fn next_step(last: Option<usize>, person: &Person) -> usize {
 struct History {
     refused: Vec<Refused>,
     /// The times at which wrong passwords were sent since the last right one. Empty if there is no limit.
-    sent: Vec<Instant>,
+    sent_at: Vec<Instant>,
 }
 
 impl History {
-    fn remember(&mut self, password: u32, entry: u64, step: Option<usize>) {
+    fn remember(&mut self, password: u32, entry: u64, hold_index: Option<usize>) {
         let at = Instant::now();
-        self.refused.retain(|one| one.password != password);
+        self.refused.retain(|refused| refused.password != password);
         self.refused.insert(
             0,
             Refused {
                 password,
                 entry,
                 at,
-                step,
+                hold_index,
             },
         );
         self.refused.truncate(PASSWORDS_MAX);
@@ -95,8 +95,11 @@ impl History {
 
     /// The time until the hourly limit allows another password, if it is used up.
     fn wait(&mut self, limit: usize) -> Option<Duration> {
-        self.sent.retain(|at| at.elapsed() < HOUR);
-        let oldest = self.sent.first().filter(|_| self.sent.len() >= limit)?;
+        self.sent_at.retain(|at| at.elapsed() < HOUR);
+        let oldest = self
+            .sent_at
+            .first()
+            .filter(|_| self.sent_at.len() >= limit)?;
         Some(HOUR.saturating_sub(oldest.elapsed()))
     }
 }
@@ -131,13 +134,13 @@ impl HostSource {
             if matches!(self.kind, SourceKind::Sql | SourceKind::Oidc) {
                 return Ok(self.check(name, password, &steps).await?);
             }
-            let WrongPasswords { hasher, names } = &self.wrong;
+            let WrongPasswords { hasher, names } = &self.wrong_passwords;
             let empty = || Ok::<_, Fault>(Arc::default());
             let limit = self.settings.wrong_passwords_per_hour as usize;
             let mut key = hasher.hash_one(name);
             // The aliases of an entry share its limit.
             if limit > 0 && self.kind == SourceKind::Ldap {
-                let (_, person) = self.entry(name).await?;
+                let (_, person) = self.entry_hash(name).await?;
                 key = person
                     .names
                     .first()
@@ -146,22 +149,22 @@ impl HostSource {
             let shared = names.get_or_insert_with(&key, empty)?;
             // Check the logins of one name one at a time, because several devices may have the same old password.
             let time = Duration::from_millis(self.settings.timeout_ms.into());
-            let turn = timeout(time, shared.lock()).await;
-            let mut history = turn
+            let locked = timeout(time, shared.lock()).await;
+            let mut history = locked
                 .map_err(|_| Fault::new("earlier logins of this user still wait for the source"))?;
 
             let hash = hasher.hash_one((name, password)) as u32;
             let earlier = history
                 .refused
                 .iter()
-                .find(|one| one.password == hash)
+                .find(|refused| refused.password == hash)
                 .copied();
             if let Some(earlier) = earlier {
-                if earlier.is_held(is_repeat) && earlier.entry == self.entry(name).await?.0 {
+                if earlier.is_held(is_repeat) && earlier.entry == self.entry_hash(name).await?.0 {
                     return Ok(Checked::Wrong);
                 }
             } else if is_repeat {
-                let (entry, _) = self.entry(name).await?;
+                let (entry, _) = self.entry_hash(name).await?;
                 history.remember(hash, entry, None);
                 return Ok(Checked::Wrong);
             }
@@ -170,13 +173,14 @@ impl HostSource {
             }
             let checked = self.check(name, password, &steps).await?;
             if checked == Checked::Wrong {
-                history.sent.extend((limit > 0).then(Instant::now));
-                let (entry, person) = self.entry(name).await.unwrap_or_default();
-                let step = next_step(earlier.and_then(|one| one.step), &person);
-                history.remember(hash, entry, Some(step));
+                history.sent_at.extend((limit > 0).then(Instant::now));
+                let (entry, person) = self.entry_hash(name).await.unwrap_or_default();
+                let hold_index =
+                    next_hold_index(earlier.and_then(|refused| refused.hold_index), &person);
+                history.remember(hash, entry, Some(hold_index));
             } else {
-                history.sent.clear();
-                history.refused.retain(|one| one.password != hash);
+                history.sent_at.clear();
+                history.refused.retain(|refused| refused.password != hash);
             }
             Ok(checked)
         })
@@ -184,13 +188,13 @@ impl HostSource {
 
     /// Looks a user up, which cannot cause a lockout, and also returns a hash of their entry. The hash changes when the user is
     /// created, enabled, unlocked or given a new password.
-    async fn entry(&self, name: &str) -> Result<(u64, Person), Fault> {
+    async fn entry_hash(&self, name: &str) -> Result<(u64, Person), Fault> {
         let steps = Steps::default();
         let Found::Exists(person) = self.look_up(name, &steps).await? else {
             return Ok((0, Person::default()));
         };
         let hash = self
-            .wrong
+            .wrong_passwords
             .hasher
             .hash_one((&person.id, &person.password_version));
         Ok((hash, person))
@@ -211,8 +215,8 @@ mod tests {
                 may_be_locked,
                 ..Person::default()
             };
-            let step = (0..9).fold(0, |last, _| next_step(Some(last), &person));
-            assert_eq!(HOLD_MINUTES[step], minutes);
+            let hold_index = (0..9).fold(0, |last, _| next_hold_index(Some(last), &person));
+            assert_eq!(HOLD_MINUTES[hold_index], minutes);
         }
     }
 }

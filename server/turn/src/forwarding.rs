@@ -59,12 +59,13 @@ impl Relay {
 
 impl State {
     fn send_to_peer(&mut self, client: ClientId, peer: SocketAddr, data: &[u8], now: Instant) {
-        let Some(own) = self.allocations.get(&client).map(|one| one.relayed) else {
+        let Some(relayed) = self.allocations.get(&client).map(|own| own.relayed) else {
             return;
         };
-        // Other programs may use ports in the relay range too.
-        let is_own = peer.ip() == own.ip() || self.settings.public_addresses.contains(&peer.ip());
-        let owner = is_own.then(|| self.owners.get(&peer).copied());
+        // On this machine, only the port of another allocation can be a peer: other programs may use the relay range too.
+        let is_local =
+            peer.ip() == relayed.ip() || self.settings.public_addresses.contains(&peer.ip());
+        let owner = is_local.then(|| self.owners.get(&peer).copied());
         if owner == Some(None) || self.settings.is_service_port(peer) {
             return self.counts.refuse(Refusal::Peer);
         }
@@ -73,7 +74,7 @@ impl State {
         }
         match owner.flatten() {
             // Many NAT routers would not send the datagram back to this machine.
-            Some(owner) => self.send_to_client(owner, own, data, now),
+            Some(owner) => self.send_to_client(owner, relayed, data, now),
             None => drop(
                 self.allocations[&client]
                     .socket
@@ -114,7 +115,7 @@ impl State {
     ) -> bool {
         let allocation = self.allocations.get(&client);
         let permitted = allocation.filter(|allocation| allocation.permits(peer.ip(), now));
-        let Some(account) = permitted.and_then(|one| self.accounts.get_mut(&one.account)) else {
+        let Some(account) = permitted.and_then(|own| self.accounts.get_mut(&own.account)) else {
             return false;
         };
         let (bytes, settings) = (HEADER_BYTES + data.len(), &self.settings);

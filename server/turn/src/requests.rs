@@ -34,7 +34,7 @@ const CHANNELS: RangeInclusive<u16> = 0x4000..=0x7fff;
 const REQUEST_BYTES_PER_SECOND: u64 = 128 << 10;
 const MAPPED_ADDRESS: AttributeType = AttributeType::new(1);
 /// The comprehension-required attributes that requests may have.
-const KNOWN: [AttributeType; 11] = [
+const KNOWN_ATTRIBUTES: [AttributeType; 11] = [
     Username::TYPE,
     Realm::TYPE,
     Nonce::TYPE,
@@ -70,7 +70,7 @@ impl State {
         now: Instant,
     ) -> Option<Vec<u8>> {
         let allocation = self.allocations.get(&client.id);
-        let account = allocation.and_then(|one| self.accounts.get_mut(&one.account));
+        let account = allocation.and_then(|own| self.accounts.get_mut(&own.account));
         let is_admitted = match account.filter(|_| message.has_attribute(MessageIntegrity::TYPE)) {
             Some(account) => {
                 account
@@ -202,7 +202,7 @@ impl State {
             Some(existing) if existing.created_by == id => {}
             Some(_) => return Err(ErrorCode::ALLOCATION_MISMATCH),
             None => {
-                let wanted = self.wanted(request)?;
+                let wanted = self.parse_allocate(request)?;
                 self.add(relay, client, &wanted).map_err(|refusal| {
                     self.counts.refuse(refusal);
                     match refusal {
@@ -225,13 +225,13 @@ impl State {
         Ok(response.with(&AddressErrorCode::new(AddressFamily::IPV6, unsupported)))
     }
 
-    fn wanted<'a>(&self, request: &'a Request) -> Result<AllocateRequest<'a>, u16> {
+    fn parse_allocate<'a>(&self, request: &'a Request) -> Result<AllocateRequest<'a>, u16> {
         let message = request.message;
         let transport = optional::<RequestedTransport>(message)?.ok_or(ErrorCode::BAD_REQUEST)?;
         if transport.protocol() != RequestedTransport::UDP {
             return Err(ErrorCode::UNSUPPORTED_TRANSPORT_PROTOCOL);
         }
-        let family = optional::<RequestedAddressFamily>(message)?.map(|one| one.family());
+        let family = optional::<RequestedAddressFamily>(message)?.map(|attr| attr.family());
         if family.is_some() && message.has_attribute(AdditionalAddressFamily::TYPE) {
             return Err(ErrorCode::BAD_REQUEST);
         }
@@ -244,7 +244,7 @@ impl State {
         let mut public = self.settings.public_addresses.iter();
         let public = public.find(|address| AddressFamily::from(*address) == family);
         let (_, account) = parse_username(&request.username).ok_or(ErrorCode::UNAUTHORIZED)?;
-        let seconds = granted(optional::<Lifetime>(message)?.map(|one| one.seconds()));
+        let seconds = granted_lifetime(optional::<Lifetime>(message)?.map(|attr| attr.seconds()));
         Ok(AllocateRequest {
             id: message.transaction_id(),
             username: &request.username,
@@ -259,12 +259,12 @@ impl State {
     fn refresh(&mut self, request: &Request) -> Answer {
         let allocation = self.allocation(request)?;
         let family = optional::<RequestedAddressFamily>(request.message)?;
-        if family.is_some_and(|one| one.family() != AddressFamily::from(&allocation.relayed)) {
+        if family.is_some_and(|attr| attr.family() != AddressFamily::from(&allocation.relayed)) {
             return Err(ErrorCode::PEER_ADDRESS_FAMILY_MISMATCH);
         }
-        let seconds = match optional::<Lifetime>(request.message)?.map(|one| one.seconds()) {
+        let seconds = match optional::<Lifetime>(request.message)?.map(|attr| attr.seconds()) {
             Some(0) => 0,
-            wanted => granted(wanted),
+            wanted => granted_lifetime(wanted),
         };
         match seconds {
             0 => self.remove(request.client.id),
@@ -276,7 +276,7 @@ impl State {
     /// RFC 8656 §12.2.
     fn bind_channel(&mut self, request: &Request) -> Answer {
         let peer = self.peers(request)?[0];
-        let number = optional::<ChannelNumber>(request.message)?.map(|one| one.channel());
+        let number = optional::<ChannelNumber>(request.message)?.map(|attr| attr.channel());
         let number = number.filter(|number| CHANNELS.contains(number));
         let number = number.ok_or(ErrorCode::BAD_REQUEST)?;
         if self.settings.is_service_port(peer) {
@@ -291,8 +291,8 @@ impl State {
     fn allocation(&mut self, request: &Request) -> Result<&mut Allocation, u16> {
         match self.allocations.get_mut(&request.client.id) {
             None => Err(ErrorCode::ALLOCATION_MISMATCH),
-            Some(one) if one.username != request.username => Err(ErrorCode::WRONG_CREDENTIALS),
-            Some(one) => Ok(one),
+            Some(own) if own.username != request.username => Err(ErrorCode::WRONG_CREDENTIALS),
+            Some(own) => Ok(own),
         }
     }
 
@@ -326,7 +326,7 @@ impl State {
 }
 
 /// The lifetime in seconds that a client gets for the one it asks for.
-fn granted(wanted: Option<u32>) -> u32 {
+fn granted_lifetime(wanted: Option<u32>) -> u32 {
     wanted
         .unwrap_or(0)
         .clamp(*LIFETIMES.start(), *LIFETIMES.end())
@@ -347,7 +347,7 @@ fn optional<'a, A: AttributeFromRaw<'a> + AttributeStaticType>(
 fn unknown_attributes(message: &Message) -> Option<Draft> {
     let kinds = message.iter_attributes().map(|(_, raw)| raw.get_type());
     let unknown: Vec<_> = kinds
-        .filter(|kind| kind.comprehension_required() && !KNOWN.contains(kind))
+        .filter(|kind| kind.comprehension_required() && !KNOWN_ATTRIBUTES.contains(kind))
         .collect();
     let error = || {
         Draft::error(message, ErrorCode::UNKNOWN_ATTRIBUTE).with(&UnknownAttributes::new(&unknown))

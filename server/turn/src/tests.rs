@@ -1,6 +1,10 @@
 //! The relay's rules, with messages passed to it directly and with real relay ports on loopback.
 //!
 //! Nothing here waits for a timeout. That a datagram was dropped is shown by a later one arriving first.
+//!
+//! Errors are STUN codes: 400 Bad Request, 401 Unauthorized, 403 Forbidden, 420 Unknown Attribute, 437 Allocation Mismatch,
+//! 438 Stale Nonce, 440 Address Family not Supported, 441 Wrong Credentials, 442 Unsupported Transport Protocol, 443 Peer Address
+//! Family Mismatch, 486 Allocation Quota Reached and 508 Insufficient Capacity.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -59,7 +63,7 @@ fn udp() -> RequestedTransport {
 }
 
 /// A client whose messages are passed to the relay by a call.
-struct Caller {
+struct TestClient {
     relay: Relay,
     client: Client,
     /// Only builds requests.
@@ -67,8 +71,8 @@ struct Caller {
     received: mpsc::Receiver<Vec<u8>>,
 }
 
-impl Caller {
-    async fn new(relay: &Relay, account: &str) -> Caller {
+impl TestClient {
+    async fn new(relay: &Relay, account: &str) -> TestClient {
         static NEXT: AtomicU64 = AtomicU64::new(1);
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         let (queue, received) = mpsc::channel(1_000);
@@ -81,14 +85,14 @@ impl Caller {
         let session = Session::open(address, credentials(account, 60))
             .await
             .unwrap();
-        let mut caller = Caller {
+        let mut user = TestClient {
             relay: relay.clone(),
             client,
             session,
             received,
         };
-        assert_eq!(caller.ask(ALLOCATE, &[&udp()]), Err(401));
-        caller
+        assert_eq!(user.ask(ALLOCATE, &[&udp()]), Err(401));
+        user
     }
 
     fn ask_as(
@@ -157,7 +161,7 @@ async fn peer(address: IpAddr) -> (UdpSocket, SocketAddr) {
     (socket, address)
 }
 
-async fn next(socket: &UdpSocket) -> (Vec<u8>, SocketAddr) {
+async fn receive(socket: &UdpSocket) -> (Vec<u8>, SocketAddr) {
     let mut data = Vec::with_capacity(8_000);
     let (_, from) = socket.recv_buf_from(&mut data).await.unwrap();
     (data, from)
@@ -165,14 +169,14 @@ async fn next(socket: &UdpSocket) -> (Vec<u8>, SocketAddr) {
 
 #[tokio::test]
 async fn datagrams_pass_only_with_a_permission() {
-    let mut anna = Caller::new(&Relay::new("test", settings()), "anna").await;
+    let mut anna = TestClient::new(&Relay::new("test", settings()), "anna").await;
     let relayed = anna.allocate().unwrap();
     let ((socket, address), (stranger, _)) = (peer(PEERS).await, peer(FORBIDDEN).await);
     anna.send(address, b"early");
     anna.permit(PEERS).unwrap();
     anna.send(address, &[0; PAYLOAD_BYTES_MAX + 1]);
     anna.send(address, b"out");
-    assert_eq!(next(&socket).await, (b"out".to_vec(), relayed));
+    assert_eq!(receive(&socket).await, (b"out".to_vec(), relayed));
     stranger.send_to(b"spam", relayed).await.unwrap();
     socket
         .send_to(&[0; PAYLOAD_BYTES_MAX + 1], relayed)
@@ -184,7 +188,7 @@ async fn datagrams_pass_only_with_a_permission() {
 
 #[tokio::test]
 async fn a_channel_belongs_to_one_peer() {
-    let mut anna = Caller::new(&Relay::new("test", settings()), "anna").await;
+    let mut anna = TestClient::new(&Relay::new("test", settings()), "anna").await;
     let relayed = anna.allocate().unwrap();
     let (socket, address) = peer(PEERS).await;
     anna.bind(0x4001, address).unwrap();
@@ -194,7 +198,7 @@ async fn a_channel_belongs_to_one_peer() {
     assert_eq!(anna.bind(0x8000, SocketAddr::new(PEERS, 9)), Err(400));
     anna.relay.handle(&anna.client, b"\x40\x02\x00\x02no");
     anna.relay.handle(&anna.client, b"\x40\x01\x00\x03out\0");
-    assert_eq!(next(&socket).await.0, b"out");
+    assert_eq!(receive(&socket).await.0, b"out");
     socket.send_to(b"in", relayed).await.unwrap();
     assert_eq!(
         anna.received.recv().await.unwrap(),
@@ -206,8 +210,8 @@ async fn a_channel_belongs_to_one_peer() {
 async fn the_own_address_leads_only_to_allocations() {
     let relay = Relay::new("test", settings());
     let (mut anna, mut ben) = (
-        Caller::new(&relay, "anna").await,
-        Caller::new(&relay, "ben").await,
+        TestClient::new(&relay, "anna").await,
+        TestClient::new(&relay, "ben").await,
     );
     let (of_anna, of_ben) = (anna.allocate().unwrap(), ben.allocate().unwrap());
     assert_eq!(anna.permit(FORBIDDEN), Err(403));
@@ -239,7 +243,7 @@ async fn the_own_address_leads_only_to_allocations() {
 
 #[tokio::test]
 async fn credentials_must_be_current_and_the_same() {
-    let mut anna = Caller::new(&Relay::new("test", settings()), "anna").await;
+    let mut anna = TestClient::new(&Relay::new("test", settings()), "anna").await;
     let valid = anna.session.credentials.clone();
     let forged = Secret::new(b"south").issue("anna", u64::MAX);
     for wrong in [forged, credentials("anna", -1)] {
@@ -267,7 +271,7 @@ async fn credentials_must_be_current_and_the_same() {
 
 #[tokio::test]
 async fn allocate_requests_are_checked() {
-    let mut anna = Caller::new(&Relay::new("test", settings()), "anna").await;
+    let mut anna = TestClient::new(&Relay::new("test", settings()), "anna").await;
     let tcp = RequestedTransport::new(RequestedTransport::TCP);
     let ipv6 = RequestedAddressFamily::new(AddressFamily::IPV6);
     assert_eq!(anna.ask(REFRESH, &[]), Err(437));
@@ -309,7 +313,7 @@ async fn limits_hold_per_account_and_in_total() {
         bytes_per_second: 2_000,
     };
     let relay = Relay::new("test", limited);
-    let mut callers = Vec::new();
+    let mut clients = Vec::new();
     for (account, answer) in [
         ("anna", Ok(())),
         ("anna", Ok(())),
@@ -317,19 +321,20 @@ async fn limits_hold_per_account_and_in_total() {
         ("ben", Ok(())),
         ("carl", Err(508)),
     ] {
-        let mut caller = Caller::new(&relay, account).await;
-        assert_eq!(caller.allocate().and_then(|_| caller.permit(PEERS)), answer);
-        callers.push(caller);
+        let mut user = TestClient::new(&relay, account).await;
+        assert_eq!(user.allocate().and_then(|_| user.permit(PEERS)), answer);
+        clients.push(user);
     }
     let (_socket, address) = peer(PEERS).await;
-    for (caller, passed) in [(0, 2), (1, 0), (3, 1)] {
-        (0..5).for_each(|_| callers[caller].send(address, &[0; 970]));
+    // Each datagram counts as about 1,000 bytes. Anna's first client uses up her limit, and Ben gets the rest of the total.
+    for (user, passed) in [(0, 2), (1, 0), (3, 1)] {
+        (0..5).for_each(|_| clients[user].send(address, &[0; 970]));
         assert_eq!(relay.take_counts().packets, passed);
     }
-    callers[0].ask(REFRESH, &[&Lifetime::new(0)]).unwrap();
-    callers[2].allocate().unwrap();
+    clients[0].ask(REFRESH, &[&Lifetime::new(0)]).unwrap();
+    clients[2].allocate().unwrap();
     advance(Duration::from_secs(1)).await;
-    let mut permit = |last| callers[2].permit(Ipv4Addr::new(127, 0, 1, last).into());
+    let mut permit = |last| clients[2].permit(Ipv4Addr::new(127, 0, 1, last).into());
     assert_eq!(
         (0..100).filter(|last| permit(*last).is_ok()).count(),
         PEERS_MAX
@@ -340,7 +345,7 @@ async fn limits_hold_per_account_and_in_total() {
 async fn permissions_nonces_and_allocations_expire() {
     let relay = Relay::new("test", settings());
     tokio::spawn(relay.clone().sweep());
-    let mut anna = Caller::new(&relay, "anna").await;
+    let mut anna = TestClient::new(&relay, "anna").await;
     anna.allocate().unwrap();
     let (_socket, address) = peer(PEERS).await;
     anna.permit(PEERS).unwrap();
@@ -389,7 +394,7 @@ async fn a_udp_client_learns_its_address_and_allocates() {
 
 #[tokio::test(start_paused = true)]
 async fn requests_are_limited_per_network_or_account() {
-    let mut anna = Caller::new(&Relay::new("test", settings()), "anna").await;
+    let mut anna = TestClient::new(&Relay::new("test", settings()), "anna").await;
     anna.allocate().unwrap();
     let binding = Draft::new(MessageClass::Request, BINDING, TransactionId::generate()).finish();
     let from = |last| {
@@ -423,7 +428,7 @@ async fn requests_are_limited_per_network_or_account() {
 
 #[tokio::test]
 async fn a_binding_request_without_cookie_gets_the_plain_address() {
-    let mut anna = Caller::new(&Relay::new("test", settings()), "anna").await;
+    let mut anna = TestClient::new(&Relay::new("test", settings()), "anna").await;
     anna.client.address = "192.0.2.1:258".parse().unwrap();
     let response = anna
         .relay
@@ -438,7 +443,7 @@ async fn a_binding_request_without_cookie_gets_the_plain_address() {
 #[tokio::test(start_paused = true)]
 async fn a_stream_is_framed_and_its_allocation_ends_with_it() {
     let relay = Relay::new("test", settings());
-    let anna = Caller::new(&relay, "anna").await;
+    let anna = TestClient::new(&relay, "anna").await;
     let connect = || {
         let (near, far) = tokio::io::duplex(1_000);
         (
@@ -476,7 +481,7 @@ async fn a_stream_is_framed_and_its_allocation_ends_with_it() {
 /// Every value of every byte, and every truncation, of a signed request.
 #[tokio::test]
 async fn damaged_messages_cause_no_panic() {
-    let mut anna = Caller::new(&Relay::new("test", settings()), "anna").await;
+    let mut anna = TestClient::new(&Relay::new("test", settings()), "anna").await;
     anna.allocate().unwrap();
     let id = TransactionId::generate();
     let (number, peer) = (

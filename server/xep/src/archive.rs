@@ -166,7 +166,7 @@ impl Archives {
                 self.preferences(&request).await
             };
         }
-        let asked = ArchiveRequest {
+        let own_archive = ArchiveRequest {
             config: &request.config,
             host: request.host(),
             owner: account,
@@ -175,27 +175,33 @@ impl Archives {
             senders: None,
             hidden_up_to: None,
         };
-        self.answer(&asked, &request.payload, request.set).await
+        self.answer(&own_archive, &request.payload, request.set)
+            .await
     }
 
     /// Answers a query or a metadata request for any archive. The caller must have checked access.
     ///
     /// # Errors
     /// The error for the requester.
-    pub async fn answer(&self, asked: &ArchiveRequest<'_>, payload: &Element, set: bool) -> Answer {
-        let deleted = Deleted::read(self, asked).await?;
+    pub async fn answer(
+        &self,
+        request: &ArchiveRequest<'_>,
+        payload: &Element,
+        set: bool,
+    ) -> Answer {
+        let deleted = Deleted::read(self, request).await?;
         match (payload.name(), set) {
-            ("query", true) => self.query(asked, payload, &deleted).await,
+            ("query", true) => self.query(request, payload, &deleted).await,
             ("query", false) => Ok(Some(mam::query_form(has_fulltext(
-                asked.config,
-                asked.host,
+                request.config,
+                request.host,
             )))),
             ("metadata", false) => metadata(
                 &*self.storage,
                 &self.ids,
-                asked.owner,
-                asked.archive,
-                asked.hidden_up_to.max(deleted.up_to(None)),
+                request.owner,
+                request.archive,
+                request.hidden_up_to.max(deleted.up_to(None)),
             )
             .await
             .map(Some),
@@ -217,17 +223,17 @@ impl Archives {
 
     async fn query(
         &self,
-        by: &ArchiveRequest<'_>,
+        request: &ArchiveRequest<'_>,
         payload: &Element,
         deleted: &Deleted<'_>,
     ) -> Answer {
         let mut query = Query::parse(payload).map_err(|error| query_error(&error))?;
-        if by.senders == Some(Senders::Hidden) && query.with.is_some() {
+        if request.senders == Some(Senders::Hidden) && query.with.is_some() {
             // Filtering by sender would reveal the real JID behind a nickname.
             let is_all = query
                 .with
                 .as_ref()
-                .is_some_and(|with| *with == *by.archive.as_str());
+                .is_some_and(|with| *with == *request.archive.as_str());
             query.with = None;
             if !is_all {
                 return Err(refuse(StanzaCondition::Forbidden));
@@ -236,47 +242,52 @@ impl Archives {
         if query.node.is_some() {
             return Err(refuse(StanzaCondition::ItemNotFound));
         }
-        if query.text.is_some() && !has_fulltext(by.config, by.host) {
+        if query.text.is_some() && !has_fulltext(request.config, request.host) {
             return Err(refuse(StanzaCondition::FeatureNotImplemented));
         }
-        let asked = query.set.as_ref().map(rsm::Request::parse).transpose();
-        let asked = asked
+        let paging = query.set.as_ref().map(rsm::Request::parse).transpose();
+        let paging = paging
             .map_err(|_| refuse(StanzaCondition::BadRequest))?
             .unwrap_or_default();
-        let (mut filter, page) = self.plan(by, &query, &asked).await?;
-        if let (Some(Senders::After(boundary)), Some(_)) = (by.senders, &filter.with) {
+        let (mut filter, page) = self.plan(request, &query, &paging).await?;
+        if let (Some(Senders::After(boundary)), Some(_)) = (request.senders, &filter.with) {
             // A search by sender would identify anonymous messages as well.
             filter.after = filter.after.max(Some(boundary));
         }
         let with = filter.with.as_ref().map(|(with, _)| with.as_str());
-        filter.after = filter.after.max(by.hidden_up_to).max(deleted.up_to(with));
-        let requester = by.by.account.unwrap_or(by.owner);
-        let limiter = self.limiter(requester, by.config.archive.queries_per_account);
+        filter.after = filter
+            .after
+            .max(request.hidden_up_to)
+            .max(deleted.up_to(with));
+        let requester = request.by.account.unwrap_or(request.owner);
+        let limiter = self.limiter(requester, request.config.archive.queries_per_account);
         let _turn = limiter.acquire().await;
         let found = if query.omits_markers {
-            without_markers::query(&*self.storage, by.owner, &filter, page).await
+            without_markers::query(&*self.storage, request.owner, &filter, page).await
         } else {
-            self.storage.archive_query(by.owner, &filter, &page).await
+            self.storage
+                .archive_query(request.owner, &filter, &page)
+                .await
         };
         let found = found.map_err(|error| storage_error(&error))?;
-        Ok(Some(self.send(by, &query, &page, found, deleted)))
+        Ok(Some(self.send(request, &query, &page, found, deleted)))
     }
 
     /// Converts the query to a storage filter and page. Ids that are not in the archive are refused (§4.1.3, §4.3.2).
     async fn plan(
         &self,
-        by: &ArchiveRequest<'_>,
+        request: &ArchiveRequest<'_>,
         query: &Query,
-        asked: &rsm::Request,
+        paging: &rsm::Request,
     ) -> Result<(ArchiveFilter, PageRequest), StanzaError> {
-        let account = by.owner;
-        let found = self
+        let account = request.owner;
+        let positions = self
             .ids
-            .find(&*self.storage, account, &named_ids(query, asked))
+            .find(&*self.storage, account, &named_ids(query, paging))
             .await;
-        let found = found.map_err(|error| storage_error(&error))?;
+        let positions = positions.map_err(|error| storage_error(&error))?;
         let position = |id: &String| -> Result<Position, StanzaError> {
-            let position = found.get(id).copied();
+            let position = positions.get(id).copied();
             position.ok_or_else(|| refuse(StanzaCondition::ItemNotFound))
         };
         let mut filter = ArchiveFilter {
@@ -295,7 +306,7 @@ impl Archives {
                 .transpose()?,
             text: query.text.clone(),
         };
-        let (direction, anchor) = match &asked.position {
+        let (direction, anchor) = match &paging.position {
             rsm::Position::First => (Direction::Forward, None),
             rsm::Position::After(id) => (Direction::Forward, Some(position(id)?)),
             rsm::Position::Before(id) => (Direction::Backward, Some(position(id)?)),
@@ -304,14 +315,14 @@ impl Archives {
                 return Err(refuse(StanzaCondition::FeatureNotImplemented));
             }
         };
-        if let Some(until) = &asked.until {
+        if let Some(until) = &paging.until {
             let until = position(until)?;
             filter.before = Some(filter.before.map_or(until, |before| before.min(until)));
         }
-        let named: Vec<Position> = found.values().copied().collect();
-        self.all_exist(account, &named).await?;
-        let config = &by.config.archive;
-        let limit = asked
+        let named_positions: Vec<Position> = positions.values().copied().collect();
+        self.all_exist(account, &named_positions).await?;
+        let config = &request.config.archive;
+        let limit = paging
             .max
             .unwrap_or(config.page_messages)
             .min(config.page_max_messages);
@@ -344,62 +355,70 @@ impl Archives {
     /// Sends the results, then answers with `<fin/>`.
     fn send(
         &self,
-        by: &ArchiveRequest<'_>,
+        request: &ArchiveRequest<'_>,
         query: &Query,
         page: &PageRequest,
-        found: ArchivePage,
+        archive_page: ArchivePage,
         deleted: &Deleted<'_>,
     ) -> Element {
         let backwards = page.direction == Direction::Backward;
-        let shown = rows_that_fit(&found.rows, backwards, MAX_PAGE_BYTES);
-        let complete = found.complete && shown.len() == found.rows.len();
+        let rows = rows_that_fit(&archive_page.rows, backwards, MAX_PAGE_BYTES);
+        let complete = archive_page.complete && rows.len() == archive_page.rows.len();
         // With Bind 2, offline messages are fetched from the archive. When the client acknowledges such a result, the message
         // counts as delivered, which clears its `debt` flag.
-        let counts_as_delivery = by.by.fetches_owed() && by.by.account == Some(by.owner);
+        let counts_as_delivery =
+            request.by.fetches_owed() && request.by.account == Some(request.owner);
         let delivery = |row: &ArchivedRow| {
             Some(Delivery {
                 debt: (counts_as_delivery && row.flags.debt).then_some(row.pos.0),
-                ..Delivery::answer(self.result(by, query, row)?)
+                ..Delivery::answer(self.result(request, query, row)?)
             })
         };
         let is_owed = |row: &ArchivedRow| counts_as_delivery && row.flags.debt;
-        let kept = shown
+        let visible = rows
             .iter()
             .filter(|row| is_owed(row) || !deleted.hides(row));
-        let mut results: Vec<Delivery> = kept.filter_map(delivery).collect();
+        let mut results: Vec<Delivery> = visible.filter_map(delivery).collect();
         if query.flip {
             results.reverse();
         }
         for result in results {
-            let _ = by.by.mailbox.push(result);
+            let _ = request.by.mailbox.push(result);
         }
-        let id = |row: &ArchivedRow| row_id(&self.ids, by.owner, by.archive, row);
-        let ends = shown.first().map(id).zip(shown.last().map(id));
+        let id = |row: &ArchivedRow| row_id(&self.ids, request.owner, request.archive, row);
+        let ends = rows.first().map(id).zip(rows.last().map(id));
         let set = Page {
             ends: ends
                 .as_ref()
                 .map(|(first, last)| (first.as_str(), last.as_str())),
             index: None,
-            count: found.count.and_then(|count| usize::try_from(count).ok()),
+            count: archive_page
+                .count
+                .and_then(|count| usize::try_from(count).ok()),
         };
         mam::fin(complete, set.to_element())
     }
 
     /// §4.2: wraps an archived message in a `<result/>` for the requester.
-    fn result(&self, by: &ArchiveRequest<'_>, query: &Query, row: &ArchivedRow) -> Option<Stanza> {
-        let account = by.owner;
+    fn result(
+        &self,
+        request: &ArchiveRequest<'_>,
+        query: &Query,
+        row: &ArchivedRow,
+    ) -> Option<Stanza> {
+        let account = request.owner;
         let Ok(mut stored) = Stanza::parse_stored(row.bytes.clone()) else {
             tracing::error!(%account, position = row.pos.0, "cannot parse an archived message; it is left out of the results");
             return None;
         };
-        let shows_sender = match by.senders {
+        let shows_sender = match request.senders {
             None | Some(Senders::Hidden) => false,
             Some(Senders::After(boundary)) => row.pos > boundary,
             Some(Senders::All) => true,
         };
-        let old_id = imported_id(&stored, by.archive.as_str());
+        let old_id = imported_id(&stored, request.archive.as_str());
         let is_imported = old_id.is_some() || row.pos.is_imported();
-        let sent = is_imported.then(|| imported_time(&stored, by.archive.as_str()));
+        let original_time = is_imported.then(|| imported_time(&stored, request.archive.as_str()));
         if shows_sender {
             stored = stored.rewrite().append(&sender(row)).build();
         }
@@ -410,10 +429,13 @@ impl Archives {
                 old_id.unwrap_or_else(|| self.ids.encode(account, row.pos.0)),
             );
         let message = Element::new("message", ns::CLIENT)
-            .with_attr("from", by.archive.as_str())
-            .with_attr("to", by.by.full.as_str())
+            .with_attr("from", request.archive.as_str())
+            .with_attr("to", request.by.full.as_str())
             .with_child(result);
-        let delay = Delay::new(sent.flatten().unwrap_or(row.at.0), by.archive.clone());
+        let delay = Delay::new(
+            original_time.flatten().unwrap_or(row.at.0),
+            request.archive.clone(),
+        );
         let mut forwarded = String::with_capacity(row.bytes.len() + WRAPPING_BYTES);
         forwarding::write(&mut forwarded, &stored, Some(&delay));
         let xml = message.to_xml();
@@ -423,12 +445,9 @@ impl Archives {
     }
 
     async fn preferences(&self, request: &Request) -> Answer {
-        let cache = self
-            .cache
-            .load(&request.to)
-            .await
-            .map_err(|error| storage_error(&error))?;
-        let chosen = cache.and_then(|cache| cache.archive_preferences.clone());
+        let cached = self.cache.load(&request.to).await;
+        let cached = cached.map_err(|error| storage_error(&error))?;
+        let chosen = cached.and_then(|cached| cached.archive_preferences.clone());
         Ok(Some(effective(request.host(), chosen).to_element()))
     }
 

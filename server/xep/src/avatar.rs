@@ -119,21 +119,21 @@ impl Avatars {
         request: &Request,
         id: AccountId,
         photo: Option<&Photo>,
-        before: &str,
+        old_hash: &str,
         hash: &str,
     ) {
         self.hashes.insert(id, Some(hash.into()));
-        if before == hash {
+        if old_hash == hash {
             return;
         }
         self.announce(request);
         let account = &request.to;
         let changes = match photo {
-            Some(photo) => published(photo, hash),
-            None => removal_requests(before),
+            Some(photo) => publish_requests(photo, hash),
+            None => removal_requests(old_hash),
         };
         for change in changes {
-            let published = if before.is_empty() {
+            let published = if old_hash.is_empty() {
                 self.publish_for_everybody(account, change).await
             } else {
                 let pubsub = Element::new("pubsub", ns::PUBSUB).with_child(change);
@@ -196,7 +196,7 @@ impl Avatars {
         if hash != old_hash && self.current(id).await.is_none_or(|own| own.is_empty()) {
             changes.extend(photo.map_or_else(
                 || removal_requests(old_hash),
-                |photo| published(&photo, &hash),
+                |photo| publish_requests(&photo, &hash),
             ));
         }
         for change in changes {
@@ -368,7 +368,7 @@ impl Avatars {
 }
 
 /// The requests that publish a photo as the avatar (XEP-0084 §3.1 and §3.2).
-fn published(photo: &Photo, hash: &str) -> Vec<Element> {
+fn publish_requests(photo: &Photo, hash: &str) -> Vec<Element> {
     let data = Element::new("data", ns::AVATAR_DATA).with_text(vcard::encode(&photo.bytes));
     let info = Element::new("info", ns::AVATAR_METADATA)
         .with_attr("id", hash)

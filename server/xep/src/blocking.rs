@@ -50,8 +50,8 @@ const REPORTS_PER_MINUTE: u32 = 20;
 
 /// Finds out whom a report about a room's messages concerns. The group chat service implements it.
 pub trait RoomReports: Send + Sync {
-    /// Removes the messages of rooms that the reporter may not read. If she may know who wrote them, it names that person in
-    /// place of the nickname. Returns whether the address that she gave should still be blocked.
+    /// Removes the messages of rooms that the reporter may not read. If the reporter may know who wrote them, replaces the
+    /// nickname with that person. Returns whether the originally reported address should still be blocked.
     fn examine<'a>(
         &'a self,
         reporter: &'a SessionHandle,
@@ -190,8 +190,8 @@ impl Blocking {
         }
     }
 
-    /// The reports of a block request that are within the limit. Where one turns out to concern a person and not a nickname, it
-    /// changes `blocked` accordingly.
+    /// The reports of a block request that are within the limit. If a report's nickname is resolved to a person,
+    /// `blocked` is updated to match.
     async fn examine_reports(
         &self,
         request: &Request,

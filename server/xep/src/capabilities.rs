@@ -26,7 +26,7 @@ use tokio::time::Instant;
 /// The prefix of our query ids. A number follows.
 const ID_PREFIX: &str = "caps-";
 /// The limit on pending queries. Beyond it, clients are not queried.
-const MAX_QUESTIONS: usize = 10_000;
+const MAX_PENDING: usize = 10_000;
 /// The limit on clients that wait for another client's answer.
 const MAX_WAITING: usize = 100_000;
 /// A client that does not answer in this time is passed over.
@@ -45,10 +45,9 @@ pub enum InterestChange {
 
 /// The pending queries. Only one client is queried at a time for each hash.
 #[derive(Default)]
-struct Questions {
+struct PendingQueries {
     last_id: u64,
-    /// By id.
-    asked: HashMap<u64, Question>,
+    by_id: HashMap<u64, PendingQuery>,
     /// The other clients that advertise a queried hash, by cache key.
     waiting: HashMap<String, Waiters>,
     waiting_count: usize,
@@ -61,7 +60,7 @@ struct Waiters {
     sessions: VecDeque<Weak<SessionHandle>>,
 }
 
-struct Question {
+struct PendingQuery {
     session: Weak<SessionHandle>,
     caps: Caps,
     key: String,
@@ -70,7 +69,7 @@ struct Question {
 /// The cache of capability hashes, and the queries that are waiting for an answer.
 pub struct Capabilities {
     known: Cache<String, Arc<Interests>>,
-    questions: Mutex<Questions>,
+    pending: Mutex<PendingQueries>,
 }
 
 impl Capabilities {
@@ -78,7 +77,7 @@ impl Capabilities {
     pub fn new(entries: usize) -> Capabilities {
         Capabilities {
             known: Cache::new(entries),
-            questions: Mutex::default(),
+            pending: Mutex::default(),
         }
     }
 
@@ -95,7 +94,7 @@ impl Capabilities {
         };
         let known = self.known.get(&key(&caps));
         match known.or_else(|| self.known.get(&session_key(&caps, session))) {
-            Some(interests) => learn(session, &interests, came_online),
+            Some(interests) => update_interests(session, &interests, came_online),
             None => {
                 if came_online {
                     session.set_interests(None);
@@ -112,38 +111,38 @@ impl Capabilities {
             Some(_) => key(&caps),
             None => session_key(&caps, session),
         };
-        let mut questions = self.questions.lock();
-        let full = questions.waiting_count >= MAX_WAITING;
-        if let Some(waiters) = questions.waiting.get_mut(&key) {
+        let mut pending = self.pending.lock();
+        let full = pending.waiting_count >= MAX_WAITING;
+        if let Some(waiters) = pending.waiting.get_mut(&key) {
             let (id, waiting) = (waiters.id, &mut waiters.sessions);
             let same = |other: &Weak<SessionHandle>| other.as_ptr() == Arc::as_ptr(session);
             // A client that repeats its presence is queued only once.
             if !full && waiting.back().is_none_or(|last| !same(last)) {
                 waiting.push_back(Arc::downgrade(session));
-                questions.waiting_count += 1;
+                pending.waiting_count += 1;
             }
             if can_answer(session, &caps) {
-                self.skip_unreachable_client(&mut questions, id);
+                self.skip_unreachable_client(&mut pending, id);
             }
             return;
         }
-        if questions.asked.len() < MAX_QUESTIONS && !full {
-            self.ask(&mut questions, session, caps, key, VecDeque::new());
+        if pending.by_id.len() < MAX_PENDING && !full {
+            self.ask(&mut pending, session, caps, key, VecDeque::new());
         }
     }
 
     /// Asks the client, on its account's behalf (XEP-0060 §9.2).
     fn ask(
         self: &Arc<Self>,
-        questions: &mut Questions,
+        pending: &mut PendingQueries,
         session: &Arc<SessionHandle>,
         caps: Caps,
         key: String,
         sessions: VecDeque<Weak<SessionHandle>>,
     ) {
-        questions.last_id += 1;
-        let id = questions.last_id;
-        questions
+        pending.last_id += 1;
+        let id = pending.last_id;
+        pending
             .waiting
             .insert(key.clone(), Waiters { id, sessions });
         let query = Element::new("query", ns::DISCO_INFO).with_attr("node", caps.disco_node());
@@ -153,12 +152,12 @@ impl Capabilities {
             .with_attr("from", query_sender(session).as_str())
             .with_attr("to", session.full.as_str())
             .with_child(query);
-        let question = Question {
+        let question = PendingQuery {
             session: Arc::downgrade(session),
             caps,
             key,
         };
-        questions.asked.insert(id, question);
+        pending.by_id.insert(id, question);
         let _ = session
             .mailbox
             .push(Delivery::copy(Stanza::from_element(&iq)));
@@ -172,7 +171,7 @@ impl Capabilities {
                 }
             }
             if let Some(this) = this.upgrade() {
-                let unanswered = this.questions.lock().asked.remove(&id);
+                let unanswered = this.pending.lock().by_id.remove(&id);
                 if let Some(question) = unanswered {
                     this.ask_another(question);
                 }
@@ -182,49 +181,47 @@ impl Capabilities {
 
     /// Checks on the client of a query. Returns whether its answer is still expected.
     fn keeps_waiting(self: &Arc<Self>, id: u64) -> bool {
-        let mut questions = self.questions.lock();
-        self.skip_unreachable_client(&mut questions, id);
-        questions.asked.contains_key(&id)
+        let mut pending = self.pending.lock();
+        self.skip_unreachable_client(&mut pending, id);
+        pending.by_id.contains_key(&id)
     }
 
     /// If the queried client cannot answer and a waiting one can, they swap places. The first may yet resume its session.
-    fn skip_unreachable_client(self: &Arc<Self>, questions: &mut Questions, id: u64) -> Option<()> {
-        let question = questions.asked.get(&id)?;
-        let waiting = &mut questions.waiting.get_mut(&question.key)?.sessions;
-        let able =
-            |one: &Weak<SessionHandle>| one.upgrade().filter(|one| can_answer(one, &question.caps));
-        if waiting.is_empty() || able(&question.session).is_some() {
+    fn skip_unreachable_client(
+        self: &Arc<Self>,
+        pending: &mut PendingQueries,
+        id: u64,
+    ) -> Option<()> {
+        let question = pending.by_id.get(&id)?;
+        let waiting = &mut pending.waiting.get_mut(&question.key)?.sessions;
+        let is_able = |client: &Arc<SessionHandle>| can_answer(client, &question.caps);
+        let if_reachable = |client: &Weak<SessionHandle>| client.upgrade().filter(is_able);
+        if waiting.is_empty() || if_reachable(&question.session).is_some() {
             return None;
         }
-        let (at, next) =
-            (waiting.iter().enumerate()).find_map(|(at, one)| Some((at, able(one)?)))?;
-        let question = questions.asked.remove(&id)?;
+        let (at, next) = (waiting.iter().enumerate())
+            .find_map(|(at, client)| Some((at, if_reachable(client)?)))?;
+        let question = pending.by_id.remove(&id)?;
         waiting[at] = question.session;
         let waiting = std::mem::take(waiting);
-        self.ask(questions, &next, question.caps, question.key, waiting);
+        self.ask(pending, &next, question.caps, question.key, waiting);
         Some(())
     }
 
     /// Queries the next client with the same hash, after one gave no usable answer.
-    fn ask_another(self: &Arc<Self>, question: Question) {
-        let mut questions = self.questions.lock();
-        let Some(waiters) = questions.waiting.remove(&question.key) else {
+    fn ask_another(self: &Arc<Self>, question: PendingQuery) {
+        let mut pending = self.pending.lock();
+        let Some(waiters) = pending.waiting.remove(&question.key) else {
             return;
         };
         let mut waiting = waiters.sessions;
         while let Some(next) = waiting.pop_front() {
-            questions.waiting_count -= 1;
+            pending.waiting_count -= 1;
             if let Some(session) = next
                 .upgrade()
                 .filter(|next| advertises(next, &question.caps))
             {
-                return self.ask(
-                    &mut questions,
-                    &session,
-                    question.caps,
-                    question.key,
-                    waiting,
-                );
+                return self.ask(&mut pending, &session, question.caps, question.key, waiting);
             }
         }
     }
@@ -236,7 +233,7 @@ impl Capabilities {
         session: &Arc<SessionHandle>,
         iq: &Stanza,
     ) -> Vec<(Arc<SessionHandle>, InterestChange)> {
-        let Some(question) = self.question(session, iq) else {
+        let Some(question) = self.take_query(session, iq) else {
             return Vec::new();
         };
         let query = iq.child("query", ns::DISCO_INFO);
@@ -246,46 +243,49 @@ impl Capabilities {
             return Vec::new();
         };
         let interests = Arc::new(Interests::of(&info));
-        let mut learned = Vec::new();
+        let mut changes = Vec::new();
         if advertises(session, &question.caps) {
-            learned.push((session.clone(), learn(session, &interests, false)));
+            changes.push((
+                session.clone(),
+                update_interests(session, &interests, false),
+            ));
         }
         if question.caps.verify(&info) != Verdict::Valid {
             let own = session_key(&question.caps, session);
             self.known.insert(own, interests);
             self.ask_another(question);
-            return learned;
+            return changes;
         }
         self.known.insert(question.key.clone(), interests.clone());
         for other in self.take_waiters(&question.key) {
             if advertises(&other, &question.caps) {
-                let new = learn(&other, &interests, false);
-                learned.push((other, new));
+                let new = update_interests(&other, &interests, false);
+                changes.push((other, new));
             }
         }
-        learned
+        changes
     }
 
-    fn question(&self, session: &Arc<SessionHandle>, iq: &Stanza) -> Option<Question> {
+    fn take_query(&self, session: &Arc<SessionHandle>, iq: &Stanza) -> Option<PendingQuery> {
         let id: u64 = iq.id()?.strip_prefix(ID_PREFIX)?.parse().ok()?;
         let query_sender = query_sender(session);
         let is_for_another = |to: &Jid| *to != query_sender;
         if iq.to().is_some_and(is_for_another) {
             return None;
         }
-        let mut questions = self.questions.lock();
-        let asked = questions.asked.get(&id)?;
-        if asked.session.as_ptr() != Arc::as_ptr(session) {
+        let mut pending = self.pending.lock();
+        let query = pending.by_id.get(&id)?;
+        if query.session.as_ptr() != Arc::as_ptr(session) {
             return None;
         }
-        questions.asked.remove(&id)
+        pending.by_id.remove(&id)
     }
 
     fn take_waiters(&self, key: &str) -> Vec<Arc<SessionHandle>> {
-        let mut questions = self.questions.lock();
-        let waiters = questions.waiting.remove(key);
+        let mut pending = self.pending.lock();
+        let waiters = pending.waiting.remove(key);
         let waiting = waiters.map(|waiters| waiters.sessions).unwrap_or_default();
-        questions.waiting_count -= waiting.len();
+        pending.waiting_count -= waiting.len();
         waiting.iter().filter_map(Weak::upgrade).collect()
     }
 
@@ -311,7 +311,11 @@ fn can_answer(session: &SessionHandle, caps: &Caps) -> bool {
     session.has_stream() && !session.ended().is_cancelled() && advertises(session, caps)
 }
 
-fn learn(session: &SessionHandle, interests: &Arc<Interests>, came_online: bool) -> InterestChange {
+fn update_interests(
+    session: &SessionHandle,
+    interests: &Arc<Interests>,
+    came_online: bool,
+) -> InterestChange {
     let before = session.set_interests(Some(interests.clone()));
     let is_new =
         |node: &&String| came_online || before.as_ref().is_none_or(|before| !before.include(node));

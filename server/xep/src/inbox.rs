@@ -95,11 +95,11 @@ impl Query {
         })
     }
 
-    fn includes(&self, one: &Conversation) -> bool {
-        (one.unread > 0 || !self.is_unread_only)
+    fn includes(&self, conversation: &Conversation) -> bool {
+        (conversation.unread > 0 || !self.is_unread_only)
             && self
                 .archived
-                .is_none_or(|wanted| wanted == one.state.is_archived)
+                .is_none_or(|wanted| wanted == conversation.state.is_archived)
     }
 }
 

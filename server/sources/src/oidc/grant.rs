@@ -148,7 +148,7 @@ impl Grants {
         };
         let (token, userinfo_claim) = match self.update(account, claim).await? {
             Ok(claimed) => claimed,
-            Err(standing) => return Ok(standing),
+            Err(status) => return Ok(status),
         };
         let request = [
             ("grant_type", "refresh_token"),

@@ -18,8 +18,9 @@ use super::FileProxy;
 
 /// How often the record of a running transfer is stored.
 pub(super) const UPDATE_INTERVAL: Duration = Duration::from_secs(60);
-/// The smallest and the largest reservation. The largest is the most that a crash can leave out of a record.
-const RESERVATION_BYTES: (u64, u64) = (16 << 20, 64 << 20);
+const MIN_RESERVATION_BYTES: u64 = 16 << 20;
+/// This is also the most that a crash can leave out of a record.
+const MAX_RESERVATION_BYTES: u64 = 64 << 20;
 /// How long a transfer waits for a database that fails.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -99,7 +100,7 @@ impl Meter {
             },
             reserved: 0,
         };
-        match meter.reserve(RESERVATION_BYTES.0).await {
+        match meter.reserve(MIN_RESERVATION_BYTES).await {
             Ok(Allowance::UpTo(_)) => Ok(meter),
             Ok(Allowance::Exhausted(quota)) => Err(proxy.refuse_by_limit(option(quota))),
             Ok(Allowance::Ended) | Err(_) => Err(Activation::Failed),
@@ -120,11 +121,9 @@ impl Meter {
     pub async fn allowed(&mut self, wanted: usize) -> Result<usize, Outcome> {
         let mut failing_since = None;
         while self.reserved <= self.record.bytes {
-            let (min, max) = RESERVATION_BYTES;
-            match self
-                .reserve(self.bytes().saturating_mul(4).clamp(min, max))
-                .await
-            {
+            let bytes = self.bytes().saturating_mul(4);
+            let bytes = bytes.clamp(MIN_RESERVATION_BYTES, MAX_RESERVATION_BYTES);
+            match self.reserve(bytes).await {
                 Ok(Allowance::UpTo(_)) => {}
                 Ok(Allowance::Exhausted(quota)) => {
                     self.proxy.metrics.refused(option(quota));

@@ -89,7 +89,8 @@ pub fn downsample<'a>(
                 seconds: 0,
                 cells: vec![None; series.len()],
             });
-            (step.start, step.seconds) = (step.start.min(from), step.seconds + to - from);
+            step.start = step.start.min(from);
+            step.seconds += to - from;
             for ((cell, value), rule) in step.cells.iter_mut().zip(&row.values).zip(&rules) {
                 if let Some(value) = value {
                     *cell = Some(add(*cell, f64::from(*value), (to - from) as f64, *rule));
