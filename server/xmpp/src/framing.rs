@@ -74,10 +74,11 @@ pub struct Framer {
     scanned: usize,
     /// Where the current tag starts.
     tag_start: usize,
+    /// The attributes of the current tag, and the elements of the current frame, counted for their limits.
     attributes: usize,
     elements: usize,
     /// Where the start tags of open elements begin.
-    open: SmallVec<[u32; 8]>,
+    open_tags: SmallVec<[u32; 8]>,
     keepalives: u64,
 }
 
@@ -92,7 +93,7 @@ impl Framer {
             tag_start: 0,
             attributes: 0,
             elements: 0,
-            open: SmallVec::new(),
+            open_tags: SmallVec::new(),
             keepalives: 0,
         }
     }
@@ -143,10 +144,10 @@ impl Framer {
             return Ok(None);
         }
         loop {
-            let Some(end) = self.step(buffer)? else {
+            let Some(ends_frame) = self.step(buffer)? else {
                 return self.check_size(buffer.len()).map(|()| None);
             };
-            if end {
+            if ends_frame {
                 self.check_size(self.scanned)?;
                 return self.complete(buffer);
             }
@@ -287,7 +288,7 @@ impl Framer {
                 if markup.len() < CDATA.len() {
                     return Ok(None);
                 }
-                if self.open.is_empty() {
+                if self.open_tags.is_empty() {
                     let condition = match self.stage {
                         Stage::Content => StreamCondition::BadFormat,
                         _ => StreamCondition::NotWellFormed,
@@ -298,7 +299,7 @@ impl Framer {
                 self.state = State::CData;
             }
             Some(b'?') => {
-                let declares = self.stage == Stage::Header && self.open.is_empty();
+                let declares = self.stage == Stage::Header && self.open_tags.is_empty();
                 if !declares || !DECLARATION.starts_with(&markup[..markup.len().min(6)]) {
                     return Err(restricted("processing instruction"));
                 }
@@ -334,7 +335,7 @@ impl Framer {
         self.state = State::Text;
         if tag[1] == b'/' {
             let name = tag[2..tag.len() - 1].trim_ascii_end();
-            let Some(start) = self.open.pop() else {
+            let Some(start) = self.open_tags.pop() else {
                 return self.closing(name);
             };
             let open = &buffer[start as usize + 1..];
@@ -342,27 +343,27 @@ impl Framer {
             if !open.starts_with(name) || !open.get(name.len()).is_some_and(ends) {
                 return Err(malformed("mismatched end tag"));
             }
-            return Ok(self.open.is_empty());
+            return Ok(self.open_tags.is_empty());
         }
         if self.stage != Stage::Content {
             return Ok(true);
         }
-        if self.open.is_empty() && is_stream_tag(tag) {
+        if self.open_tags.is_empty() && is_stream_tag(tag) {
             // RFC 6120 §4.9.3.24: a header within the stream is an unknown child.
             return Err(StreamError::with_text(
                 StreamCondition::UnsupportedStanzaType,
                 "stream header within the stream",
             ));
         }
-        if self.open.len() >= self.limits.depth.min(MAX_DEPTH) {
+        if self.open_tags.len() >= self.limits.depth.min(MAX_DEPTH) {
             return Err(violation("element_depth", "elements nested too deep"));
         }
         if tag[tag.len() - 2] == b'/' {
-            return Ok(self.open.is_empty());
+            return Ok(self.open_tags.is_empty());
         }
         let start = u32::try_from(self.tag_start)
             .map_err(|_| violation("stanza_bytes", "stanza too big"))?;
-        self.open.push(start);
+        self.open_tags.push(start);
         Ok(false)
     }
 

@@ -45,18 +45,18 @@ pub struct Outgoing {
     /// Whether the last fragment ended inside an element.
     in_element: bool,
     /// The beginning of a tag whose end is not written yet.
-    held: Vec<u8>,
+    partial_tag: Vec<u8>,
 }
 
 impl Outgoing {
     /// Whether the stream is between two elements, with none partly written.
     pub fn is_between(&self) -> bool {
-        !self.in_element && self.held.is_empty()
+        !self.in_element && self.partial_tag.is_empty()
     }
 
     /// Processes the next bytes of the stream.
     pub fn cut(&mut self, bytes: &[u8], mut each: impl FnMut(Written<'_>)) {
-        let joined = join(&mut self.held, bytes);
+        let joined = join(&mut self.partial_tag, bytes);
         let mut rest = joined.as_deref().unwrap_or(bytes);
         while let Some(first) = rest.first() {
             if is_space(*first) && !self.in_element {
@@ -70,7 +70,7 @@ impl Outgoing {
                 match Tag::read(rest) {
                     Some(tag) => tag,
                     None => {
-                        self.held = rest.to_vec();
+                        self.partial_tag = rest.to_vec();
                         return;
                     }
                 }
@@ -81,7 +81,7 @@ impl Outgoing {
             } else if whole.starts_with(b"</") {
                 each(Written::Close);
                 rest = after;
-            } else if &whole[..tag.name] == b"<stream:stream" {
+            } else if &whole[..tag.name_end] == b"<stream:stream" {
                 // The server wrote this header, so it is valid.
                 let header = StreamHeader::parse(whole, &Limits::TRUSTED);
                 each(Written::Open(header.unwrap_or_default()));
@@ -91,9 +91,9 @@ impl Outgoing {
                 self.in_element = end.is_none();
                 let (element, after) = rest.split_at(end.unwrap_or(rest.len()));
                 each(Written::Element {
-                    name: &element[..tag.name],
-                    declared: tag.missing(),
-                    rest: &element[tag.name..],
+                    name: &element[..tag.name_end],
+                    declared: tag.missing_declarations(),
+                    rest: &element[tag.name_end..],
                     ends: end.is_some(),
                 });
                 rest = after;
@@ -105,48 +105,47 @@ impl Outgoing {
 /// The relevant parts of a start tag. The default value needs no added declarations.
 #[derive(Default)]
 struct Tag {
-    /// Where its name ends.
-    name: usize,
+    name_end: usize,
     end: usize,
-    lacks_default: bool,
-    lacks_stream: bool,
+    lacks_default_ns: bool,
+    lacks_stream_ns: bool,
 }
 
 impl Tag {
     /// Reads the tag at the start of `bytes`. Returns `None` if it is incomplete.
     fn read(bytes: &[u8]) -> Option<Tag> {
         let ends_name = |byte: &u8| is_space(*byte) || matches!(byte, b'/' | b'>');
-        let name = 1 + bytes.get(1..)?.iter().position(ends_name)?;
+        let name_end = 1 + bytes.get(1..)?.iter().position(ends_name)?;
         let mut tag = Tag {
-            name,
+            name_end,
             end: 0,
-            lacks_default: true,
-            lacks_stream: bytes.starts_with(b"<stream:"),
+            lacks_default_ns: true,
+            lacks_stream_ns: bytes.starts_with(b"<stream:"),
         };
-        let (mut quote, mut attribute) = (None, name);
-        for (at, byte) in bytes.iter().enumerate().skip(name) {
+        let (mut quote, mut attribute_start) = (None, name_end);
+        for (at, byte) in bytes.iter().enumerate().skip(name_end) {
             match (quote, byte) {
                 (Some(open), byte) if open == byte => quote = None,
                 (Some(_), _) => {}
                 (None, b'\'' | b'"') => quote = Some(byte),
-                (None, b'=') => match &bytes[attribute..at] {
-                    b"xmlns" => tag.lacks_default = false,
-                    b"xmlns:stream" => tag.lacks_stream = false,
+                (None, b'=') => match &bytes[attribute_start..at] {
+                    b"xmlns" => tag.lacks_default_ns = false,
+                    b"xmlns:stream" => tag.lacks_stream_ns = false,
                     _ => {}
                 },
                 (None, b'>') => {
                     tag.end = at + 1;
                     return Some(tag);
                 }
-                (None, byte) if is_space(*byte) => attribute = at + 1,
+                (None, byte) if is_space(*byte) => attribute_start = at + 1,
                 (None, _) => {}
             }
         }
         None
     }
 
-    fn missing(&self) -> &'static str {
-        match (self.lacks_default, self.lacks_stream) {
+    fn missing_declarations(&self) -> &'static str {
+        match (self.lacks_default_ns, self.lacks_stream_ns) {
             (false, false) => "",
             (true, false) => " xmlns='jabber:client'",
             (false, true) => " xmlns:stream='http://etherx.jabber.org/streams'",
@@ -336,7 +335,7 @@ enum ScanState {
     /// In an end tag.
     End,
     /// In a CDATA section, after this many consecutive `]`.
-    Data(u8),
+    CData(u8),
 }
 
 impl ElementScanner {
@@ -349,7 +348,7 @@ impl ElementScanner {
                 ScanState::Markup => Some(0),
                 ScanState::Start { .. } => memchr3(b'>', b'\'', b'"', rest),
                 ScanState::Quoted(quote) => memchr(quote, rest),
-                ScanState::End | ScanState::Data(_) => memchr(b'>', rest),
+                ScanState::End | ScanState::CData(_) => memchr(b'>', rest),
             };
             let Some(found) = found else {
                 self.suspend(rest);
@@ -367,7 +366,7 @@ impl ElementScanner {
     fn suspend(&mut self, rest: &[u8]) {
         match &mut self.state {
             ScanState::Start { slash } => *slash = rest.ends_with(b"/"),
-            ScanState::Data(brackets) => *brackets = trailing_brackets(*brackets, rest),
+            ScanState::CData(brackets) => *brackets = trailing_brackets(*brackets, rest),
             _ => {}
         }
     }
@@ -378,7 +377,7 @@ impl ElementScanner {
         self.state = match (self.state, byte) {
             (ScanState::Text, _) => ScanState::Markup,
             (ScanState::Markup, b'/') => ScanState::End,
-            (ScanState::Markup, b'!') => ScanState::Data(0),
+            (ScanState::Markup, b'!') => ScanState::CData(0),
             (ScanState::Markup, _) => ScanState::Start { slash: false },
             (ScanState::Start { slash }, b'>') => {
                 let is_empty = before.last().map_or(slash, |last| *last == b'/');
@@ -393,10 +392,10 @@ impl ElementScanner {
                 ends = self.depth == 0;
                 ScanState::Text
             }
-            (ScanState::Data(brackets), _) if trailing_brackets(brackets, before) == 2 => {
+            (ScanState::CData(brackets), _) if trailing_brackets(brackets, before) == 2 => {
                 ScanState::Text
             }
-            (ScanState::Data(_), _) => ScanState::Data(0),
+            (ScanState::CData(_), _) => ScanState::CData(0),
         };
         ends
     }
@@ -404,14 +403,14 @@ impl ElementScanner {
 
 /// Counts the `]` at the end of `bytes`, up to two. `before` is the count at the end of the previous fragment.
 fn trailing_brackets(before: u8, bytes: &[u8]) -> u8 {
-    let here = bytes.iter().rev().take(2).take_while(|byte| **byte == b']');
-    let here = here.count();
-    let all = if here == bytes.len() {
-        here + usize::from(before)
+    let brackets = bytes.iter().rev().take(2).take_while(|byte| **byte == b']');
+    let count = brackets.count();
+    let total = if count == bytes.len() {
+        count + usize::from(before)
     } else {
-        here
+        count
     };
-    all.min(2) as u8
+    total.min(2) as u8
 }
 
 #[cfg(test)]

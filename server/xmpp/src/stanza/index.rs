@@ -20,8 +20,8 @@ pub(super) fn receive(
     context: &StreamContext,
     limits: &Limits,
 ) -> Result<Inner, ParseError> {
-    let read = read(&bytes, context, limits)?;
-    if read.reserialise {
+    let scanned = scan(&bytes, context, limits)?;
+    if scanned.reserialise {
         let tree = Element::parse_in(&bytes, context, limits)?;
         if tree.written_bytes(crate::ns::CLIENT) > limits.stanza_bytes {
             return Err(ParseError::Limit("stanza_bytes"));
@@ -33,10 +33,10 @@ pub(super) fn receive(
         };
         // The serialiser declares each namespace on the element that uses it, so its output needs no second conversion.
         let bytes = Bytes::from(tree.to_xml());
-        let again = self::read(&bytes, &neutral_context, &Limits::TRUSTED)?;
-        return finish(again, bytes, &neutral_context);
+        let rescanned = scan(&bytes, &neutral_context, &Limits::TRUSTED)?;
+        return finish(rescanned, bytes, &neutral_context);
     }
-    finish(read, bytes, context)
+    finish(scanned, bytes, context)
 }
 
 /// The result of scanning a stanza, before anything is inherited from its stream.
@@ -47,11 +47,11 @@ struct Scanned {
 }
 
 /// Adds the attributes that a stanza inherits from its stream.
-fn finish(read: Scanned, bytes: Bytes, context: &StreamContext) -> Result<Inner, ParseError> {
-    let mut inner = read.inner;
+fn finish(scanned: Scanned, bytes: Bytes, context: &StreamContext) -> Result<Inner, ParseError> {
+    let mut inner = scanned.inner;
     inner.bytes = bytes;
     let mut edits: Edits<'_> = SmallVec::new();
-    if let Some(cut) = read.default_ns {
+    if let Some(cut) = scanned.default_ns {
         edits.push(Edit::cut(cut));
     }
     if inner.attrs[Slot::Lang as usize].is_none()
@@ -111,7 +111,7 @@ impl Inner {
     }
 }
 
-fn read(bytes: &Bytes, context: &StreamContext, limits: &Limits) -> Result<Scanned, ParseError> {
+fn scan(bytes: &Bytes, context: &StreamContext, limits: &Limits) -> Result<Scanned, ParseError> {
     let mut scanner = Scanner::new(bytes, context, limits)?;
     let Some(Token::Start(root)) = scanner.next()? else {
         return Err(ParseError::NotWellFormed("no element"));

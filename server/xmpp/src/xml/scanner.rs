@@ -41,7 +41,9 @@ pub(crate) struct Scanner<'a> {
     bindings: SmallVec<[Binding; 8]>,
     /// The attributes of the last start tag.
     pub attrs: SmallVec<[Attr; 8]>,
+    /// The prefix and the namespace of each declaration in the last start tag.
     declared: SmallVec<[(Span, Span); 4]>,
+    /// The last start tag was self-closing, so the next token is its end.
     pending_end: bool,
     special_bytes: SpecialBytes,
     /// Whether the meaning of the bytes depends on the stream that they arrived on. That is so if they use a prefix from the
@@ -190,12 +192,12 @@ impl<'a> Scanner<'a> {
         let prefix = text::check_name(tag.name().0)?;
         let qname = self.span(tag.name().0);
         let mut default_ns = None;
-        let mut before = qname.end;
+        let mut previous_end = qname.end;
         // Duplicates are checked by this module, because two prefixes may stand for one namespace.
         for attribute in tag.attributes().with_checks(false) {
             let attribute =
                 attribute.map_err(|_| ParseError::NotWellFormed("malformed attribute"))?;
-            before = self.attribute(&attribute, before, &mut default_ns)?;
+            previous_end = self.attribute(&attribute, previous_end, &mut default_ns)?;
         }
         let ns = self.element_ns(qname, prefix)?;
         self.attribute_namespaces()?;
@@ -211,11 +213,11 @@ impl<'a> Scanner<'a> {
         }))
     }
 
-    /// Reads an attribute or a declaration, and returns its end. `before` is the end of the preceding item.
+    /// Reads an attribute or a declaration, and returns its end. `previous_end` is the end of the preceding item.
     fn attribute(
         &mut self,
         attribute: &Attribute<'_>,
-        before: u32,
+        previous_end: u32,
         default: &mut Option<Span>,
     ) -> Result<u32, ParseError> {
         if self.attrs.len() + self.declared.len() >= self.limits.attributes_per_element {
@@ -224,7 +226,7 @@ impl<'a> Scanner<'a> {
         let written = attribute.key.0;
         let prefix = text::check_name(written)?;
         let (name, value) = (self.span(written), self.span(&attribute.value));
-        if name.start == before {
+        if name.start == previous_end {
             return Err(ParseError::NotWellFormed("no space before an attribute"));
         }
         let references = self.special_bytes.references && attribute.value.contains('&');
@@ -234,7 +236,10 @@ impl<'a> Scanner<'a> {
         let end = value.end + 1;
         match attribute.key.as_namespace_binding() {
             Some(PrefixDeclaration::Default) => {
-                *default = Some(Span { start: before, end });
+                *default = Some(Span {
+                    start: previous_end,
+                    end,
+                });
                 self.declare(Span::default(), value, references)?;
             }
             Some(PrefixDeclaration::Named(prefix)) => {
