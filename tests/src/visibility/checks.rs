@@ -40,7 +40,7 @@ impl Violation {
 }
 
 const LEAK: &str = "a value leaks";
-const GAP: &str = "a value is missing";
+const MISSING: &str = "a value is missing";
 
 impl Sighting {
     fn fault(self, fault: &str, evidence: &str) -> anyhow::Error {
@@ -93,25 +93,26 @@ impl Life<'_> {
     pub async fn read(&mut self, topic: Topic) -> Result<()> {
         let mut sessions = std::mem::take(&mut self.sessions);
         let readers = EVERYBODY.zip(&mut sessions);
-        let counts = join_all(readers.map(|(who, own)| self.read_as(who, own, topic))).await;
+        let counts =
+            join_all(readers.map(|(who, clients)| self.read_as(who, clients, topic))).await;
         self.sessions = sessions;
         self.reads += counts.into_iter().sum::<Result<usize>>()?;
         Ok(())
     }
 
     /// Repeats each request until everything that must appear has done so. Returns the number of routes.
-    async fn read_as(&self, who: Person, own: &mut [Client], topic: Topic) -> Result<usize> {
+    async fn read_as(&self, who: Person, clients: &mut [Client], topic: Topic) -> Result<usize> {
         let routes = requests(&self.model, who, topic, self.step);
         for &route in &routes {
             let wait = Wait::new(self.timeout);
             let mut found = BTreeSet::new();
             loop {
-                let parts = self.fetch(who, route, own.first_mut()).await?;
+                let parts = self.fetch(who, route, clients.first_mut()).await?;
                 for part in &parts {
                     found.extend(self.allowed_in(part, who, route)?);
                 }
-                let gap = self.required(who, route).find(|one| !found.contains(one));
-                let mut fault = gap.map(|gap| gap.fault(GAP, &parts.concat()));
+                let missing = self.required(who, route).find(|one| !found.contains(one));
+                let mut fault = missing.map(|missing| missing.fault(MISSING, &parts.concat()));
                 if fault.is_none() && route == Route::ApiConversations {
                     let sort = "an entry of the list is wrong".to_owned();
                     fault = self
@@ -161,10 +162,10 @@ impl Life<'_> {
             for person in EVERYBODY {
                 self.take_stanzas(person)?;
             }
-            let Some(gap) = required.iter().find(|one| !self.received.contains(one)) else {
+            let Some(missing) = required.iter().find(|one| !self.received.contains(one)) else {
                 return Ok(());
             };
-            ensure!(wait.retry().await, gap.fault(GAP, "nothing"));
+            ensure!(wait.retry().await, missing.fault(MISSING, "nothing"));
         }
     }
 
@@ -190,17 +191,23 @@ impl Life<'_> {
         let query = format!("room-occupants?room={}", self.names.room(id));
         let answer = self.site.api(Host::A, &query, Value::Null).await?;
         // The removal of its last member deletes a members-only room.
-        let has_members = room.people.iter().any(|one| one.rank >= Rank::Member);
+        let has_members = room
+            .people
+            .iter()
+            .any(|standing| standing.rank >= Rank::Member);
         if answer.status == 404 && room.is_members_only && !has_members {
             self.model.destroy(id);
             return Ok(None);
         }
-        for (person, one) in room.people.iter_mut().enumerate() {
-            match (one.occupancy, answer.body.contains(&self.names.jid(person))) {
+        for (person, standing) in room.people.iter_mut().enumerate() {
+            match (
+                standing.occupancy,
+                answer.body.contains(&self.names.jid(person)),
+            ) {
                 _ if answer.status != 200 => return Ok(Some(answer.body)),
                 (MustNot, true) => return Ok(Some(format!("{} is in {name}", NAME[person]))),
                 (Must, false) => return Ok(Some(format!("{} is not in {name}", NAME[person]))),
-                (occupancy, is_there) => one.occupancy = occupancy & is_there,
+                (occupancy, is_there) => standing.occupancy = occupancy & is_there,
             }
         }
         Ok(None)
@@ -256,8 +263,8 @@ impl Life<'_> {
             self.check_receivers(&mut waiting)?;
         }
         let wait = Wait::new(self.timeout);
-        while let Some(gap) = required.iter().find(|one| !self.received.contains(one)) {
-            ensure!(wait.retry().await, gap.fault(GAP, "nothing"));
+        while let Some(missing) = required.iter().find(|one| !self.received.contains(one)) {
+            ensure!(wait.retry().await, missing.fault(MISSING, "nothing"));
             self.check_receivers(&mut waiting)?;
         }
         Ok(())

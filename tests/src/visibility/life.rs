@@ -116,7 +116,7 @@ impl<'a> Life<'a> {
         self.steps.push(step);
         outcome?;
         if !KEEPS_PUSH_QUEUE.contains(&step.kind.name) {
-            self.model.push_disturbed = self.model.now;
+            self.model.push_replaced_at = self.model.now;
         }
         self.model.settle();
         self.check_step().await?;

@@ -10,7 +10,7 @@ use super::*;
 
 /// What a person has chosen for one conversation. Each number is the step of the choice, or 0.
 #[derive(Clone, Copy, Default)]
-pub struct Choices {
+pub struct ChatSettings {
     pub is_muted: bool,
     pub is_pinned: bool,
     pub read: ValueId,
@@ -36,15 +36,17 @@ fn addresses() -> impl Iterator<Item = Address> {
 }
 
 impl Model {
-    pub fn choices(&self, person: Person, chat: Address) -> Choices {
-        let all = &self.accounts[person].choices;
+    pub fn settings_of(&self, person: Person, chat: Address) -> ChatSettings {
+        let all = &self.accounts[person].chat_settings;
         all.get(&chat).copied().unwrap_or_default()
     }
 
     /// The messages of a conversation since a step, oldest first and without corrections.
     fn messages_after(&self, reader: Person, chat: Address, step: ValueId) -> Vec<ValueId> {
         let mut all = Vec::from_iter(self.messages.range(step + 1..));
-        all.retain(|(_, one)| one.conversation(reader) == Some(chat) && one.original.is_none());
+        all.retain(|(_, message)| {
+            message.conversation(reader) == Some(chat) && message.original.is_none()
+        });
         all.into_iter().map(|(value, _)| *value).collect()
     }
 
@@ -52,13 +54,13 @@ impl Model {
     fn is_considered(&self, reader: Person, value: ValueId) -> Verdict {
         let message = &self.messages[&value];
         match message.to {
-            Address::Person(_) => message.shares[reader].copy & must_if(!message.is_retracted),
+            Address::Person(_) => message.receipts[reader].copy & must_if(!message.is_retracted),
             Address::Room(id) => self.is_in_list(reader, id, value),
         }
     }
 
     /// Whether a setting made at `step` still applies. The conversation's next message clears it.
-    fn lasts(&self, reader: Person, chat: Address, step: ValueId) -> Verdict {
+    fn still_applies(&self, reader: Person, chat: Address, step: ValueId) -> Verdict {
         let later = self.messages_after(reader, chat, step);
         let is_ended = |value: &ValueId| self.is_considered(reader, *value) == Must;
         must_if(later.is_empty()) & (step > 0) & !later.iter().any(is_ended)
@@ -66,8 +68,8 @@ impl Model {
 
     /// The lowest and the highest unread count that a conversation can have.
     fn unread(&self, reader: Person, chat: Address) -> RangeInclusive<u64> {
-        let choices = self.choices(reader, chat);
-        let mut start = choices.read.max(choices.deleted);
+        let settings = self.settings_of(reader, chat);
+        let mut start = settings.read.max(settings.deleted);
         // After the end of a subscription, the room may count as left. Another one then starts the count again.
         let mut sure_after = Some(0);
         if let Address::Room(id) = chat {
@@ -78,9 +80,9 @@ impl Model {
             }
         }
         // The tombstone of the reader's own correction looks like that of a reply.
-        for (&value, one) in &self.messages {
-            let is_own = one.author == reader && one.conversation(reader) == Some(chat);
-            if is_own && one.original.is_some() && self.is_considered(reader, value) != Must {
+        for (&value, message) in &self.messages {
+            let is_own = message.author == reader && message.conversation(reader) == Some(chat);
+            if is_own && message.original.is_some() && self.is_considered(reader, value) != Must {
                 sure_after = sure_after.map(|step| step.max(value));
             }
         }
@@ -97,16 +99,16 @@ impl Model {
                 most += u64::from(verdict != MustNot);
             }
         }
-        let is_marked = self.lasts(reader, chat, choices.marked_unread) != MustNot;
+        let is_marked = self.still_applies(reader, chat, settings.marked_unread) != MustNot;
         least.min(100)..=most.max(is_marked.into())
     }
 
     /// The lowest and the highest badge of a person's phone.
     pub fn badge(&self, reader: Person) -> RangeInclusive<u64> {
-        let counted = addresses().filter(|chat| !self.choices(reader, *chat).is_muted);
+        let counted = addresses().filter(|chat| !self.settings_of(reader, *chat).is_muted);
         let counts = Vec::from_iter(counted.map(|chat| self.unread(reader, chat)));
-        let least: u64 = counts.iter().map(|one| *one.start()).sum();
-        least..=counts.iter().map(|one| *one.end()).sum()
+        let least: u64 = counts.iter().map(|count| *count.start()).sum();
+        least..=counts.iter().map(|count| *count.end()).sum()
     }
 }
 
@@ -128,17 +130,20 @@ impl Life<'_> {
                 }
                 return Some(format!("{} has no entry for {with}", NAME[reader]));
             };
-            let choices = model.choices(reader, chat);
+            let settings = model.settings_of(reader, chat);
             let agrees = |flag: &str, verdict: Verdict| {
                 verdict == May || entry["state"][flag] == (verdict == Must)
             };
             let is_right = counts.contains(&entry["unread"].as_u64().unwrap_or(u64::MAX))
-                && agrees("muted", choices.is_muted.into())
-                && agrees("pinned", choices.is_pinned.into())
-                && agrees("archived", model.lasts(reader, chat, choices.archived))
+                && agrees("muted", settings.is_muted.into())
+                && agrees("pinned", settings.is_pinned.into())
+                && agrees(
+                    "archived",
+                    model.still_applies(reader, chat, settings.archived),
+                )
                 && agrees(
                     "marked_unread",
-                    model.lasts(reader, chat, choices.marked_unread),
+                    model.still_applies(reader, chat, settings.marked_unread),
                 );
             if !is_right {
                 return Some(format!(

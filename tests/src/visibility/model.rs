@@ -62,7 +62,7 @@ pub struct Account {
     pub is_in_group: bool,
     /// The rooms that it has ever been subscribed to. The end of a subscription can count as leaving.
     pub has_subscribed: [bool; ROOMS],
-    pub choices: BTreeMap<Address, Choices>,
+    pub chat_settings: BTreeMap<Address, ChatSettings>,
     /// The access models of its PEP nodes.
     pub access: BTreeMap<Field, &'static str>,
 }
@@ -123,33 +123,33 @@ impl Room {
         }
     }
 
-    pub fn shuts_out(&self, person: Person) -> bool {
+    pub fn bars(&self, person: Person) -> bool {
         let rank = self.rank(person);
         !self.exists || rank == Rank::Outcast || (self.is_members_only && rank == Rank::None)
     }
 
     /// Whether a person is an occupant or a subscriber.
-    pub fn has_inside(&self, person: Person) -> Verdict {
+    pub fn is_inside(&self, person: Person) -> Verdict {
         self.people[person].occupancy | self.people[person].subscribed.is_some()
     }
 }
 
 /// How one person must or may receive one message. Most of this is decided when it is sent.
 #[derive(Clone, Copy, Default)]
-pub struct Share {
+pub struct Receipt {
     /// A copy in the person's own archive or offline messages: of a chat message, or of a mention notification.
     pub copy: Verdict,
     /// Delivery as an occupant.
     pub live: Verdict,
     pub push: Verdict,
     /// The route by which it must arrive as soon as the person is online.
-    pub owed: Option<Route>,
+    pub due_by: Option<Route>,
 }
 
-impl Share {
+impl Receipt {
     pub fn lose(&mut self) {
         self.copy = MustNot;
-        self.owed = None;
+        self.due_by = None;
     }
 }
 
@@ -167,7 +167,7 @@ pub struct Message {
     pub is_in_room: bool,
     /// Whether the hook of host B is notified.
     pub hook: Verdict,
-    pub shares: [Share; PEOPLE],
+    pub receipts: [Receipt; PEOPLE],
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -213,7 +213,7 @@ pub struct Model {
     /// The room that a person has joined in the current step.
     pub joined: [Option<RoomId>; PEOPLE],
     /// The last step that can have replaced or cancelled a queued push notification.
-    pub push_disturbed: ValueId,
+    pub push_replaced_at: ValueId,
 }
 
 impl Model {
@@ -231,8 +231,8 @@ impl Model {
 
     /// The current value of a field.
     pub fn profile(&self, owner: Person, field: Field) -> Option<ValueId> {
-        let is_it = |one: &Profile| one.owner == owner && one.field == field && one.is_current;
-        Some(*self.profiles.iter().find(|(_, one)| is_it(one))?.0)
+        let is_match = |one: &Profile| one.owner == owner && one.field == field && one.is_current;
+        Some(*self.profiles.iter().find(|(_, one)| is_match(one))?.0)
     }
 
     /// Starts the next step. The previous one has delivered what was owed to those who are online.
@@ -240,8 +240,8 @@ impl Model {
         self.now = now;
         self.joined = [None; PEOPLE];
         for message in self.messages.values_mut() {
-            for (share, account) in message.shares.iter_mut().zip(&self.accounts) {
-                share.owed.take_if(|_| account.status == Status::Online);
+            for (receipt, account) in message.receipts.iter_mut().zip(&self.accounts) {
+                receipt.due_by.take_if(|_| account.status == Status::Online);
             }
         }
     }
@@ -268,7 +268,7 @@ impl Model {
             room.people[person].occupancy = std::mem::take(&mut room.people[person]).occupancy;
         }
         for message in self.messages.values_mut() {
-            message.shares[person].lose();
+            message.receipts[person].lose();
         }
         for profile in self.profiles.values_mut() {
             profile.is_current &= profile.owner != person;
@@ -280,7 +280,7 @@ impl Model {
         for (value, message) in &mut self.messages {
             if message.is_in_room && is_lost(*value, message) {
                 message.is_in_room = false;
-                LOCALS.for_each(|person| message.shares[person].lose());
+                LOCALS.for_each(|person| message.receipts[person].lose());
             }
         }
     }
@@ -295,23 +295,24 @@ impl Model {
     pub fn settle(&mut self) {
         for (id, person) in (0..ROOMS).flat_map(|id| EVERYBODY.map(move |person| (id, person))) {
             let room = &self.rooms[id];
-            let mut one = self.rooms[id].people[person];
-            one.subscribed.take_if(|_| room.shuts_out(person));
-            one.has_nickname = one.has_nickname & must_if(!room.shuts_out(person));
-            let is_welcome = !room.shuts_out(person) && !self.is_listed(person, id);
-            let is_undisturbed = self.reaches_room(person, id) && !self.meets_policy(person, id);
-            one.occupancy = one.occupancy & is_welcome & must_if(is_undisturbed);
+            let mut standing = self.rooms[id].people[person];
+            standing.subscribed.take_if(|_| room.bars(person));
+            standing.has_nickname = standing.has_nickname & must_if(!room.bars(person));
+            let is_welcome = !room.bars(person) && !self.is_listed(person, id);
+            let is_undisturbed =
+                self.reaches_room(person, id) && !self.has_policy_conflict(person, id);
+            standing.occupancy = standing.occupancy & is_welcome & must_if(is_undisturbed);
             // An occupant's role can lag behind the room's settings.
             let voice = Must & (!room.is_moderated || room.rank(person) >= Rank::Member);
-            let is_lagging = one.occupancy != MustNot && one.voice != voice;
-            one.voice = if is_lagging { May } else { voice };
-            self.accounts[person].has_subscribed[id] |= one.subscribed.is_some();
-            self.rooms[id].people[person] = one;
+            let is_lagging = standing.occupancy != MustNot && standing.voice != voice;
+            standing.voice = if is_lagging { May } else { voice };
+            self.accounts[person].has_subscribed[id] |= standing.subscribed.is_some();
+            self.rooms[id].people[person] = standing;
         }
         for room in &mut self.rooms {
-            for one in room.people.iter_mut().chain(&mut room.domains) {
-                let takes_part = one.rank >= Rank::Member || one.subscribed.is_some();
-                one.since = takes_part.then(|| one.since.unwrap_or(self.now));
+            for standing in room.people.iter_mut().chain(&mut room.domains) {
+                let takes_part = standing.rank >= Rank::Member || standing.subscribed.is_some();
+                standing.since = takes_part.then(|| standing.since.unwrap_or(self.now));
             }
         }
         self.allow_late_pushes();

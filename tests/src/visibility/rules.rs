@@ -4,8 +4,8 @@
 //! as `MustNot`. `must_if(c)` is `Must` if `c` holds, and otherwise `May`.
 //!
 //! A *value* is the unique text that a test step wrote, identified by the step's number. A *route* is a way to read it. A
-//! `Share` says how one person gets one message: as a `copy` in their own archive, `live` in a room, by `push`, or `owed` until
-//! they are online. `is_plain` means that no special case, such as a block or a contact policy, leaves the outcome open.
+//! `Receipt` says how one person gets one message. `is_clear_cut` means that no special case, such as a block or a contact
+//! policy, leaves the outcome open.
 
 use super::Route::*;
 use super::*;
@@ -65,7 +65,7 @@ impl Model {
     }
 
     /// Whether a contact policy stands between a person and an occupant, or all owners. The room then decides who stays.
-    pub fn meets_policy(&self, person: Person, room: RoomId) -> bool {
+    pub fn has_policy_conflict(&self, person: Person, room: RoomId) -> bool {
         let mut occupants =
             EVERYBODY.filter(|one| self.rooms[room].people[*one].occupancy != MustNot);
         occupants.any(|one| self.policy_separates(person, one)) || self.owners_exclude(person, room)
@@ -75,21 +75,22 @@ impl Model {
     pub fn admits(&self, person: Person, id: RoomId) -> Verdict {
         let room = &self.rooms[id];
         let by_owners = (May & room.people[person].occupancy) | !self.owners_exclude(person, id);
-        let is_welcome = !room.shuts_out(person) && !self.is_listed(person, id);
+        let is_welcome = !room.bars(person) && !self.is_listed(person, id);
         by_owners & is_welcome & self.reaches_room(person, id)
     }
 
     /// Whether a person can join or subscribe.
     pub fn may_enter(&self, person: Person, id: RoomId, knows_password: bool) -> Verdict {
         let room = &self.rooms[id];
-        let by_password = room.has_inside(person) | room.password.is_none() | knows_password;
-        let is_plain = room.people[person].occupancy != May && !self.meets_policy(person, id);
-        self.admits(person, id) & by_password & !self.filtered[person] & must_if(is_plain)
+        let by_password = room.is_inside(person) | room.password.is_none() | knows_password;
+        let is_clear_cut =
+            room.people[person].occupancy != May && !self.has_policy_conflict(person, id);
+        self.admits(person, id) & by_password & !self.filtered[person] & must_if(is_clear_cut)
     }
 
     pub fn may_write(&self, person: Person, id: RoomId) -> Verdict {
-        let has_voice = self.rooms[id].has_inside(person) & self.rooms[id].people[person].voice;
-        self.admits(person, id) & has_voice & must_if(!self.meets_policy(person, id))
+        let has_voice = self.rooms[id].is_inside(person) & self.rooms[id].people[person].voice;
+        self.admits(person, id) & has_voice & must_if(!self.has_policy_conflict(person, id))
     }
 
     /// Whether a user may make somebody a member, or invite them.
@@ -97,23 +98,25 @@ impl Model {
         let is_blocked = is_local(whom) && self.blocks(whom, Address::Person(who));
         let is_refused = is_blocked || self.policy_separates(who, whom);
         // Somebody who has come to the room voluntarily can always be made a member.
-        let has_come = self.rooms[id].has_inside(whom) | self.rooms[id].people[whom].has_registered;
-        let is_plain = self.reaches(who, whom) && self.reaches_room(whom, id);
-        must_if(is_plain) & (has_come | !is_refused) & !(self.filtered[who] || self.filtered[whom])
+        let has_come = self.rooms[id].is_inside(whom) | self.rooms[id].people[whom].has_registered;
+        let is_clear_cut = self.reaches(who, whom) && self.reaches_room(whom, id);
+        must_if(is_clear_cut)
+            & (has_come | !is_refused)
+            & !(self.filtered[who] || self.filtered[whom])
     }
 
     /// The one decision on reading: for the archive, search, push, mentions, MUC/Sub and the conversation list.
     fn may_read(&self, person: Person, id: RoomId) -> Verdict {
         let room = &self.rooms[id];
         let has_log = !room.has_no_public_log || room.rank(person) >= Rank::Member;
-        self.admits(person, id) & (room.has_inside(person) | (has_log && room.password.is_none()))
+        self.admits(person, id) & (room.is_inside(person) | (has_log && room.password.is_none()))
     }
 
     /// Whether a person can read a message in the room's archive.
-    fn may_read_back(&self, person: Person, id: RoomId, value: ValueId) -> Verdict {
+    fn may_read_archived(&self, person: Person, id: RoomId, value: ValueId) -> Verdict {
         let room = &self.rooms[id];
         let standings = [room.people[person], room.domains[HOST[person] as usize]];
-        let starts = || standings.iter().filter_map(|one| one.since);
+        let starts = || standings.iter().filter_map(|standing| standing.since);
         let is_later = |start| value > start;
         let shown =
             (must_if(starts().all(is_later)) & starts().any(is_later)) | !room.hides_history;
@@ -132,20 +135,20 @@ impl Model {
             Address::Person(to) => {
                 let arrives = must_if(self.is_enabled(to)) & self.exists(to);
                 let arrives = arrives & self.reaches(author, to);
-                let shares = &mut message.shares;
-                shares[author].copy = arrives | May;
-                shares[to].copy = arrives;
-                let is_muted = self.choices(to, Address::Person(author)).is_muted;
-                shares[to].push = arrives & must_if(is_new) & !is_muted;
-                shares[to].owed = (arrives == Must).then_some(Delivery);
+                let receipts = &mut message.receipts;
+                receipts[author].copy = arrives | May;
+                receipts[to].copy = arrives;
+                let is_muted = self.settings_of(to, Address::Person(author)).is_muted;
+                receipts[to].push = arrives & must_if(is_new) & !is_muted;
+                receipts[to].due_by = (arrives == Must).then_some(Delivery);
                 message.hook = (arrives | (May & is_from_b)) & (is_from_b || HOST[to] == Host::B);
             }
             Address::Room(room) if message.is_in_room => {
                 message.hook = (May & is_from_b) | (ROOM_HOST[room] == Host::B);
                 for person in EVERYBODY {
-                    let share = self.share_of(person, room, &message);
-                    message.hook = message.hook | (share.copy & (HOST[person] == Host::B));
-                    message.shares[person] = share;
+                    let receipt = self.receipt_of(person, room, &message);
+                    message.hook = message.hook | (receipt.copy & (HOST[person] == Host::B));
+                    message.receipts[person] = receipt;
                 }
             }
             Address::Room(_) => {}
@@ -153,35 +156,35 @@ impl Model {
         self.messages.insert(self.now, message);
     }
 
-    fn share_of(&self, person: Person, id: RoomId, message: &Message) -> Share {
+    fn receipt_of(&self, person: Person, id: RoomId, message: &Message) -> Receipt {
         let room = &self.rooms[id];
         let author = message.author;
-        let one = room.people[person];
+        let standing = room.people[person];
 
-        let is_subscribed = one.subscribed.is_some();
-        let is_member = one.rank >= Rank::Member;
-        let is_plain = self.reaches(person, author) && self.is_enabled(person);
-        let reads = self.may_read(person, id) & self.exists(person) & must_if(is_plain);
-        let is_known = one.has_nickname | is_member;
+        let is_subscribed = standing.subscribed.is_some();
+        let is_member = standing.rank >= Rank::Member;
+        let is_clear_cut = self.reaches(person, author) && self.is_enabled(person);
+        let reads = self.may_read(person, id) & self.exists(person) & must_if(is_clear_cut);
+        let is_known = standing.has_nickname | is_member;
         // Policies need not stop what an administrator sends in somebody's name.
         let is_exempt = May & message.is_by_admin;
         let by_policy = is_exempt | !self.policy_separates(person, author);
         let mention = reads & is_known & message.mentions_everybody & by_policy;
         // No ping can follow a notification to a remote server, so it is due only if its arrival can be awaited.
         let is_awaited = person != author && (is_local(person) || self.is_online(person));
-        let (owed, is_required) = match is_subscribed {
+        let (due_by, is_required) = match is_subscribed {
             true => (Subscription, reads == Must),
             false => (Mention, mention == Must && is_awaited),
         };
         let wakes = self.wakes(person, id, message);
-        let push = reads & (is_known | room.has_inside(person)) & wakes;
+        let push = reads & (is_known | room.is_inside(person)) & wakes;
         let push = push & must_if(is_subscribed || !self.accounts[person].has_subscribed[id]);
         let push = push & (is_exempt | !self.excludes(person, HOST[author]));
-        Share {
+        Receipt {
             copy: mention & May,
-            live: one.occupancy & self.reaches_room(person, id) & by_policy,
+            live: standing.occupancy & self.reaches_room(person, id) & by_policy,
             push: push & must_if(message.original.is_none()),
-            owed: (is_required && one.occupancy == MustNot).then_some(owed),
+            due_by: (is_required && standing.occupancy == MustNot).then_some(due_by),
         }
     }
 
@@ -189,7 +192,7 @@ impl Model {
     fn wakes(&self, person: Person, id: RoomId, message: &Message) -> bool {
         let room = &self.rooms[id];
         let wants_all = room.people[person].subscribed.is_some() || room.is_members_only;
-        let is_muted = self.choices(person, message.to).is_muted;
+        let is_muted = self.settings_of(person, message.to).is_muted;
         person != message.author && !is_muted && (wants_all || message.mentions_everybody)
     }
 
@@ -199,7 +202,10 @@ impl Model {
         for (&value, message) in &self.messages {
             let would_notify = |person: Person| match message.to {
                 Address::Person(to) => {
-                    to == person && !self.choices(to, Address::Person(message.author)).is_muted
+                    to == person
+                        && !self
+                            .settings_of(to, Address::Person(message.author))
+                            .is_muted
                 }
                 Address::Room(id) => self.wakes(person, id, message),
             };
@@ -212,7 +218,7 @@ impl Model {
         }
         for (value, person) in allowed {
             if let Some(message) = self.messages.get_mut(&value) {
-                message.shares[person].push = message.shares[person].push | May;
+                message.receipts[person].push = message.receipts[person].push | May;
             }
         }
     }
@@ -220,18 +226,19 @@ impl Model {
     /// Records the retraction of a chat message and its corrections. Only host B erases them.
     pub fn retract_chat(&mut self, target: ValueId, to: Person) {
         let author = self.messages[&target].author;
-        let before = self.messages[&target].shares;
+        let before = self.messages[&target].receipts;
         let arrives = self.reaches(author, to) && self.is_enabled(to);
         let all = self.messages.iter_mut();
-        for (_, one) in all.filter(|(value, one)| **value == target || one.original == Some(target))
+        for (_, message) in
+            all.filter(|(value, message)| **value == target || message.original == Some(target))
         {
-            one.is_retracted = true;
+            message.is_retracted = true;
             for person in [author, to].into_iter().filter(|one| HOST[*one] == Host::B) {
-                let share = &mut one.shares[person];
-                share.copy = share.copy & May;
-                share.owed = None;
+                let receipt = &mut message.receipts[person];
+                receipt.copy = receipt.copy & May;
+                receipt.due_by = None;
                 if arrives && before[person].copy == Must {
-                    share.lose();
+                    receipt.lose();
                 }
             }
         }
@@ -251,22 +258,22 @@ impl Model {
         let Some(message) = self.messages.get(&value) else {
             return self.expect_profile(reader, route, value);
         };
-        let share = message.shares[reader];
+        let receipt = message.receipts[reader];
         let is_latest = || self.is_latest(value, reader);
         let is_open = |to| self.reaches(message.author, to);
         let verdict = match (route, message.to) {
             (Hook, _) => message.hook,
             // A notification that is already waiting can still show a lost text.
-            (Push, _) => share.push & must_if(value > self.push_disturbed && is_latest()),
+            (Push, _) => receipt.push & must_if(value > self.push_replaced_at && is_latest()),
             // An error can quote the stanza that caused it.
             (OtherStanza, _) => May & (reader == message.author && value == self.now),
-            (Archive | Search | ApiArchive | Export, _) => share.copy,
+            (Archive | Search | ApiArchive | Export, _) => receipt.copy,
             (_, Address::Room(room)) => self.expect_in_room(reader, route, value, room),
             (_, Address::Person(to)) => match route {
-                Delivery => share.copy & must_if(share.owed == Some(route) && is_open(to)),
-                Carbons => share.copy & must_if(value == self.now && FIRST.contains(&reader)),
+                Delivery => receipt.copy & must_if(receipt.due_by == Some(route) && is_open(to)),
+                Carbons => receipt.copy & must_if(value == self.now && FIRST.contains(&reader)),
                 Conversations | ApiConversations => {
-                    share.copy & must_if(is_open(to) && is_latest())
+                    receipt.copy & must_if(is_open(to) && is_latest())
                 }
                 _ => MustNot,
             },
@@ -278,7 +285,7 @@ impl Model {
     fn survives_deletion(&self, reader: Person, route: Route, value: ValueId) -> Verdict {
         let message = &self.messages[&value];
         let chat = message.conversation(reader);
-        let deleted = chat.map_or(0, |chat| self.choices(reader, chat).deleted);
+        let deleted = chat.map_or(0, |chat| self.settings_of(reader, chat).deleted);
         match (route, message.to) {
             _ if value > deleted => Must,
             (Conversations | ApiConversations, _) | (Archive | Search, Address::Person(_)) => {
@@ -298,33 +305,33 @@ impl Model {
         };
         let message = &self.messages[&value];
         let mut later = self.messages.range(value + 1..);
-        let is_newest = later.all(|(_, one)| conversation(one) != conversation(message));
+        let is_newest = later.all(|(_, other)| conversation(other) != conversation(message));
         is_newest && message.original.is_none() && !message.is_retracted
     }
 
     fn expect_in_room(&self, reader: Person, route: Route, value: ValueId, id: RoomId) -> Verdict {
         let message = &self.messages[&value];
         let room = &self.rooms[id];
-        let share = message.shares[reader];
-        let one = room.people[reader];
-        let archived = self.may_read_back(reader, id, value);
-        let is_plain = self.reaches(reader, message.author);
+        let receipt = message.receipts[reader];
+        let standing = room.people[reader];
+        let archived = self.may_read_archived(reader, id, value);
+        let is_clear_cut = self.reaches(reader, message.author);
         let is_separated = self.policy_separates(reader, message.author) && !message.is_by_admin;
-        let is_owed = share.owed == Some(route) && is_plain;
+        let is_due = receipt.due_by == Some(route) && is_clear_cut;
         let is_own_host = HOST[reader] == ROOM_HOST[id];
         match route {
-            Occupant => share.live & (value == self.now),
-            History => archived & (self.joined[reader] == Some(id)) & must_if(is_plain),
-            Mention => share.copy | (archived & is_owed),
+            Occupant => receipt.live & (value == self.now),
+            History => archived & (self.joined[reader] == Some(id)) & must_if(is_clear_cut),
+            Mention => receipt.copy | (archived & is_due),
             Subscription if is_separated => MustNot,
             Subscription => {
-                archived & one.subscribed.is_some_and(|at| value > at) & must_if(is_owed)
+                archived & standing.subscribed.is_some_and(|at| value > at) & must_if(is_due)
             }
             RoomArchive(read) | RoomSearch(read) => archived & (read == id),
             ApiRoom(read) => Must & (read == id) & message.is_in_room & is_own_host,
             ApiConversations if !is_own_host => MustNot,
             // To a remote server, a mention notification is a message like any other.
-            Conversations if !is_local(reader) => share.copy,
+            Conversations if !is_local(reader) => receipt.copy,
             Conversations | ApiConversations => {
                 self.is_in_list(reader, id, value) & must_if(self.is_latest(value, reader))
             }
@@ -335,11 +342,11 @@ impl Model {
     /// Whether a room is in the reader's conversation list, and this message is considered there.
     pub fn is_in_list(&self, reader: Person, id: RoomId, value: ValueId) -> Verdict {
         let room = &self.rooms[id];
-        let one = room.people[reader];
-        let listed = (May & (room.rank(reader) >= Rank::Member)) | one.since.is_some();
+        let standing = room.people[reader];
+        let listed = (May & (room.rank(reader) >= Rank::Member)) | standing.since.is_some();
         // The list belongs to the account, so being an occupant need not replace the password.
-        let needs_occupancy = room.password.is_some() && one.subscribed.is_none();
-        self.may_read_back(reader, id, value) & listed & must_if(!needs_occupancy)
+        let needs_occupancy = room.password.is_some() && standing.subscribed.is_none();
+        self.may_read_archived(reader, id, value) & listed & must_if(!needs_occupancy)
     }
 
     fn expect_profile(&self, reader: Person, route: Route, value: ValueId) -> Verdict {

@@ -12,7 +12,7 @@ use crate::scripts::client::{Endpoint, Transport};
 use crate::scripts::run::PASSWORD;
 
 /// The account that owns the ban list, on a third host that no step changes.
-const CLERK: &str = "clerk@localhost";
+const BAN_LIST_OWNER: &str = "clerk@localhost";
 
 pub struct Site {
     /// The first gets the API requests and commands.
@@ -22,7 +22,7 @@ pub struct Site {
     token: String,
     remote_token: String,
     /// For each local host, a token that can read only its archives.
-    readers: Vec<String>,
+    archive_tokens: Vec<String>,
     pub records: SharedRecords,
     pub lives: AtomicUsize,
     pub unchecked_routes: Vec<String>,
@@ -68,7 +68,7 @@ impl Site {
         let mut site = Self {
             token: members[0].token("root --scope all").await?,
             remote_token: remote.token("root --scope all").await?,
-            readers: Vec::new(),
+            archive_tokens: Vec::new(),
             records: Arc::default(),
             lives: AtomicUsize::new(1),
             unchecked_routes: Vec::new(),
@@ -84,9 +84,9 @@ impl Site {
 
     /// The hosts are stored in the database, so that steps can change their options.
     async fn add_hosts(&mut self, hook_url: &str) -> Result<()> {
-        self.add_account(Host::A, CLERK).await?;
-        let mut clerk = self.connect(CLERK, "desk", 0).await?;
-        change_ban_list(&mut clerk, "<create node='bans'/>").await?;
+        self.add_account(Host::A, BAN_LIST_OWNER).await?;
+        let mut owner = self.connect(BAN_LIST_OWNER, "desk", 0).await?;
+        change_ban_list(&mut owner, "<create node='bans'/>").await?;
         let a = Host::A.domain();
         let b = Host::B.domain();
         let ban_list = json!({ "rooms.ban_lists": ["pubsub.localhost/bans"] });
@@ -96,7 +96,8 @@ impl Site {
             let arguments = json!({ "host": host, "no_dns": true, "options": options });
             self.call(Host::A, "host-add", arguments).await?;
             let rights = format!("{host} --scope archive:read --host {host}");
-            self.readers.push(self.members[0].token(&rights).await?);
+            self.archive_tokens
+                .push(self.members[0].token(&rights).await?);
         }
         let events = ["message", "room_message"];
         let hook = json!({ "name": "copies", "host": b, "events": events, "url": hook_url });
@@ -122,7 +123,7 @@ impl Site {
     /// Reads the archive of an account or a room with the token of a host. Returns each row, or else the refusal.
     pub async fn read_archive(&self, host: Host, verb: &str, of: String) -> Result<Vec<String>> {
         let query = format!("{verb}?account={of}&reason=test&limit=1000");
-        let token = &self.readers[host as usize];
+        let token = &self.archive_tokens[host as usize];
         let answer = self.members[0].api(token, &query, Value::Null).await?;
         ensure!(answer.status < 500, "{verb}: {}", answer.body);
         let result = answer.json()["result"].take();
@@ -138,12 +139,12 @@ impl Site {
         self.call(host, "user-add", account).await
     }
 
-    /// Logs in. In a cluster, `spread` selects the member.
-    pub async fn connect(&self, jid: &str, resource: &str, spread: usize) -> Result<Client> {
+    /// Logs in. In a cluster, `member_index` selects the member.
+    pub async fn connect(&self, jid: &str, resource: &str, member_index: usize) -> Result<Client> {
         let (user, domain) = jid.split_once('@').context("no user name")?;
         let server = match domain == Host::Remote.domain() {
             true => &self.remote,
-            false => &*self.members[spread % self.members.len()],
+            false => &*self.members[member_index % self.members.len()],
         };
         let endpoint = Endpoint {
             address: server.address,
@@ -158,9 +159,9 @@ impl Site {
         Ok(client)
     }
 
-    /// Restarts the server, or the member that `spread` selects.
-    pub fn restart(&self, spread: usize) -> Result<()> {
-        let member = &self.members[spread % self.members.len()];
+    /// Restarts the server, or the member that `member_index` selects.
+    pub fn restart(&self, member_index: usize) -> Result<()> {
+        let member = &self.members[member_index % self.members.len()];
         ensure!(member.terminate()? == Some(0), "the shutdown has failed");
         member.run()?;
         if let Some(cluster) = &self.cluster {
@@ -171,19 +172,19 @@ impl Site {
     }
 
     /// Applies changes to the ban list of host A, and waits until these rooms know the list. Its notifications come in order, so
-    /// the clerk then bans and unbans itself.
+    /// the list's owner then bans and unbans itself.
     pub async fn update_ban_list(&self, change: Option<String>, rooms: &[String]) -> Result<()> {
-        let mut clerk = self.connect(CLERK, "desk", 0).await?;
+        let mut owner = self.connect(BAN_LIST_OWNER, "desk", 0).await?;
         let wait = Wait::new(TIMEOUT);
         if let Some(change) = change {
-            change_ban_list(&mut clerk, &change).await?;
+            change_ban_list(&mut owner, &change).await?;
         }
         let info = "<query xmlns='http://jabber.org/protocol/disco#info'/>";
         let is_refusal = |answer: Node| answer.summary().ends_with("forbidden");
         for is_listed in [true, false] {
-            change_ban_list(&mut clerk, &ban_list_entry(CLERK, is_listed)).await?;
+            change_ban_list(&mut owner, &ban_list_entry(BAN_LIST_OWNER, is_listed)).await?;
             for room in rooms {
-                while is_refusal(request(&mut clerk, "get", room, info).await?) != is_listed {
+                while is_refusal(request(&mut owner, "get", room, info).await?) != is_listed {
                     ensure!(wait.retry().await, "{room} ignores the ban list");
                 }
             }
@@ -207,9 +208,9 @@ pub fn ban_list_entry(jid: &str, is_listed: bool) -> String {
     }
 }
 
-async fn change_ban_list(clerk: &mut Client, change: &str) -> Result<()> {
+async fn change_ban_list(owner: &mut Client, change: &str) -> Result<()> {
     let payload = format!("<pubsub xmlns='{PUBSUB}'>{change}</pubsub>");
-    let answer = request(clerk, "set", "pubsub.localhost", &payload).await?;
+    let answer = request(owner, "set", "pubsub.localhost", &payload).await?;
     ensure!(answer.attr("type") == Some("result"), "ban list: {answer}");
     Ok(())
 }

@@ -40,21 +40,24 @@ pub async fn arrange(life: &mut Life<'_>, step: Step) -> Result<()> {
         require!(life.judge(verdict, is_accepted)?);
     }
     let now = life.model.now;
-    let choices = life.model.accounts[who].choices.entry(chat).or_default();
+    let settings = life.model.accounts[who]
+        .chat_settings
+        .entry(chat)
+        .or_default();
     match flag {
-        "muted" => choices.is_muted = is_on,
-        "pinned" => choices.is_pinned = is_on,
-        "archived" => choices.archived = if is_on { now } else { 0 },
+        "muted" => settings.is_muted = is_on,
+        "pinned" => settings.is_pinned = is_on,
+        "archived" => settings.archived = if is_on { now } else { 0 },
         "read" if is_on => {
-            choices.read = now;
-            choices.marked_unread = 0;
+            settings.read = now;
+            settings.marked_unread = 0;
         }
-        "read" => choices.marked_unread = now,
+        "read" => settings.marked_unread = now,
         _ => {
-            *choices = Choices {
-                is_muted: choices.is_muted,
+            *settings = ChatSettings {
+                is_muted: settings.is_muted,
                 deleted: now,
-                ..Choices::default()
+                ..ChatSettings::default()
             };
         }
     }

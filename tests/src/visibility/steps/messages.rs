@@ -6,12 +6,12 @@
 //!
 //! Each message has a unique text, its *value*, which is identified by the number of the step that sent it.
 
-use super::rooms::{by_rank, manager};
+use super::rooms::{choose_manager, requires_rank};
 use super::*;
 
 /// Directs the step at an address, and returns whether `who` can write to it. No ping can follow an administrator's message to a
 /// remote server, so there are none.
-fn aim(life: &mut Life<'_>, to: Address) -> bool {
+fn set_target(life: &mut Life<'_>, to: Address) -> bool {
     let model = &life.model;
     let step = &mut life.step;
     let who = step.who;
@@ -24,7 +24,7 @@ fn aim(life: &mut Life<'_>, to: Address) -> bool {
         }
         Address::Room(id) => {
             step.room = id;
-            let tries = step.tries_forbidden || model.rooms[id].has_inside(who) != MustNot;
+            let tries = step.tries_forbidden || model.rooms[id].is_inside(who) != MustNot;
             model.rooms[id].exists
                 && (is_client && tries || !is_client && HOST[who] == ROOM_HOST[id])
         }
@@ -69,7 +69,7 @@ async fn write(
     target: Option<ValueId>,
 ) -> Result<()> {
     let is_room = matches!(to, Address::Room(_));
-    require!(aim(life, to) && (step.via != Via::Command || target.is_none()));
+    require!(set_target(life, to) && (step.via != Via::Command || target.is_none()));
     let mut action = format!("writes to {}", if is_room { "$room" } else { "$whom" });
     let mut body = format!("{COMMON_WORD},{}", life.names.value(life.model.now));
     let mut xml = String::new();
@@ -96,7 +96,7 @@ async fn write(
         mentions_everybody,
         is_retracted: false,
         hook: MustNot,
-        shares: Default::default(),
+        receipts: Default::default(),
     };
     life.model.send(message);
     Ok(())
@@ -122,10 +122,13 @@ pub async fn say(life: &mut Life<'_>, step: Step) -> Result<()> {
 /// The newest matching message that is neither a correction nor retracted or deleted. This choice
 /// is more stable during shrinking than an index.
 fn newest(life: &Life<'_>, fits: impl Fn(ValueId, &Message) -> bool) -> Option<(ValueId, Address)> {
-    let is_chat = |one: &Message| matches!(one.to, Address::Person(_)) && !one.is_retracted;
-    let stands = |one: &Message| one.original.is_none() && (one.is_in_room || is_chat(one));
+    let is_chat =
+        |message: &Message| matches!(message.to, Address::Person(_)) && !message.is_retracted;
+    let is_candidate =
+        |message: &Message| message.original.is_none() && (message.is_in_room || is_chat(message));
     let mut all = life.model.messages.iter().rev();
-    let (value, message) = all.find(|(value, one)| stands(one) && fits(**value, one))?;
+    let (value, message) =
+        all.find(|(value, message)| is_candidate(message) && fits(**value, message))?;
     Some((*value, message.to))
 }
 
@@ -156,14 +159,14 @@ async fn stanza_id(life: &Life<'_>, room: RoomId, value: ValueId) -> Result<Stri
 }
 
 fn lose_with_corrections(model: &mut Model, target: ValueId) {
-    model.lose_in_rooms(|value, one| value == target || one.original == Some(target));
+    model.lose_in_rooms(|value, message| value == target || message.original == Some(target));
 }
 
 pub async fn retract(life: &mut Life<'_>, step: Step) -> Result<()> {
     let Some((target, to)) = newest_own(life, step.who) else {
         return Ok(());
     };
-    require!(step.via != Via::Command && aim(life, to));
+    require!(step.via != Via::Command && set_target(life, to));
     life.narrate(&format!("{} retracts step {target}", author(step)));
     let id = match to {
         Address::Person(_) => life.message_id(target),
@@ -183,7 +186,7 @@ pub async fn moderate(life: &mut Life<'_>, step: Step) -> Result<()> {
     let Some((target, _)) = newest(life, |_, one| one.to == Address::Room(step.room)) else {
         return Ok(());
     };
-    let who = manager(life, step);
+    let who = choose_manager(life, step);
     let jid = life.names.room(step.room);
     require!(step.via != Via::Client || life.model.is_online(who));
     let author = life.model.messages[&target].author;
@@ -195,7 +198,7 @@ pub async fn moderate(life: &mut Life<'_>, step: Step) -> Result<()> {
         life.narrate(&format!("$actor moderates the message of step {target}"));
     }
     if step.via == Via::Client {
-        let verdict = by_rank(life, Rank::Admin) & life.model.rooms[step.room].has_inside(who);
+        let verdict = requires_rank(life, Rank::Admin) & life.model.rooms[step.room].is_inside(who);
         let xml = "<retract xmlns='urn:xmpp:message-retract:1'/>";
         let xml =
             format!("<moderate xmlns='urn:xmpp:message-moderate:1' id='{id}'>{xml}</moderate>");
@@ -212,9 +215,9 @@ pub async fn moderate(life: &mut Life<'_>, step: Step) -> Result<()> {
 pub async fn clear(life: &mut Life<'_>, step: Step) -> Result<()> {
     let room = Address::Room(step.room);
     let jid = life.names.room(step.room);
-    require!(newest(life, |_, one| one.to == room).is_some());
+    require!(newest(life, |_, message| message.to == room).is_some());
     life.narrate("$admin clears the history of $room");
-    life.model.lose_in_rooms(|_, one| one.to == room);
+    life.model.lose_in_rooms(|_, message| message.to == room);
     let fields = json!({ "room": jid });
     let command = format!("room clear-history {jid}");
     life.administer("room-clear-history", fields, &command)
@@ -238,8 +241,8 @@ pub async fn forget(life: &mut Life<'_>, step: Step) -> Result<()> {
     let kept = life.names.values_in(&rows.concat());
     for (value, message) in &mut life.model.messages {
         let is_chat = matches!(message.to, Address::Person(_));
-        if is_chat && message.shares[who].owed.is_none() && !kept.contains(value) {
-            message.shares[who].lose();
+        if is_chat && message.receipts[who].due_by.is_none() && !kept.contains(value) {
+            message.receipts[who].lose();
         }
     }
     Ok(())

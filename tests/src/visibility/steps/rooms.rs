@@ -10,7 +10,7 @@ const MUC: &str = "http://jabber.org/protocol/muc";
 
 /// Selects and returns the actor: the room's highest-ranking online user, or the step's random
 /// person if the step tries something that should be refused (`tries_forbidden`).
-pub fn manager(life: &mut Life<'_>, step: Step) -> Person {
+pub fn choose_manager(life: &mut Life<'_>, step: Step) -> Person {
     let online = EVERYBODY.filter(|one| !step.tries_forbidden && life.model.is_online(*one));
     let highest = online.max_by_key(|one| life.model.rooms[step.room].rank(*one));
     life.step.who = highest.unwrap_or(step.who);
@@ -18,7 +18,7 @@ pub fn manager(life: &mut Life<'_>, step: Step) -> Person {
 }
 
 /// The verdict on a request that requires at least this rank.
-pub fn by_rank(life: &Life<'_>, least: Rank) -> Verdict {
+pub fn requires_rank(life: &Life<'_>, least: Rank) -> Verdict {
     let Step { who, room, .. } = life.step;
     life.model.admits(who, room) & (life.model.rooms[room].rank(who) >= least)
 }
@@ -31,7 +31,7 @@ fn stolen_name(life: &mut Life<'_>, step: Step) -> Option<String> {
 
 /// Adds an attempt to join or subscribe to the story. Returns the nickname, the password, and
 /// whether the nickname is allowed.
-fn enter(life: &mut Life<'_>, step: Step, verb: &str) -> (String, String, bool) {
+fn narrate_entry(life: &mut Life<'_>, step: Step, verb: &str) -> (String, String, bool) {
     let stolen = stolen_name(life, step);
     let password = life.model.rooms[step.room].password.clone();
     let with = password.as_ref().map_or("", |_| " with[|out] the password");
@@ -50,7 +50,7 @@ async fn send_join(life: &mut Life<'_>, nick: &str, password: &str, v: Verdict) 
     let x = format!("<x xmlns='{MUC}'><password>{password}</password></x>");
     let has_no_error = life.send("presence", &to, &x).await?;
     let mut stanzas = life.sessions[life.step.who][0].queue.iter();
-    let is_in = stanzas.any(|one| one.attr("from") == Some(&to) && one.attr("type").is_none());
+    let is_in = stanzas.any(|node| node.attr("from") == Some(&to) && node.attr("type").is_none());
     life.judge(v, has_no_error && is_in)
 }
 
@@ -107,7 +107,7 @@ pub async fn destroy(life: &mut Life<'_>, step: Step) -> Result<()> {
 pub async fn configure(life: &mut Life<'_>, step: Step) -> Result<()> {
     let id = step.room;
     let jid = life.names.room(step.room);
-    let who = manager(life, step);
+    let who = choose_manager(life, step);
     let flag = step.or("1", "0");
     let secret = format!("secret{}", life.model.now);
     let field = step.choose(&[
@@ -122,7 +122,7 @@ pub async fn configure(life: &mut Life<'_>, step: Step) -> Result<()> {
     require!(step.via != Via::Client || life.model.is_online(who));
     life.narrate(&format!("$actor sets {name}={value} in $room"));
     if step.via == Via::Client {
-        let verdict = by_rank(life, Rank::Owner);
+        let verdict = requires_rank(life, Rank::Owner);
         require!(life.set(&jid, &configuration(&[field]), verdict).await?);
     } else {
         let fields = json!({ "room": jid, "fields": [field] });
@@ -137,8 +137,10 @@ pub async fn configure(life: &mut Life<'_>, step: Step) -> Result<()> {
         "hidehistory" => room.hides_history = step.on,
         _ => room.password = step.on.then(|| secret.clone()),
     }
-    for one in room.people.iter_mut().filter(|_| name == "roomsecret") {
-        one.subscribed.take_if(|_| one.rank != Rank::Owner);
+    for standing in room.people.iter_mut().filter(|_| name == "roomsecret") {
+        standing
+            .subscribed
+            .take_if(|_| standing.rank != Rank::Owner);
     }
     Ok(())
 }
@@ -148,7 +150,7 @@ pub async fn affiliate(life: &mut Life<'_>, step: Step) -> Result<()> {
     use Rank::{Admin, Member, Outcast, Owner};
     let whom = step.whom;
     let id = step.room;
-    let who = manager(life, step);
+    let who = choose_manager(life, step);
     let model = &life.model;
     let jid = life.names.room(id);
     let is_client = step.via == Via::Client;
@@ -167,10 +169,10 @@ pub async fn affiliate(life: &mut Life<'_>, step: Step) -> Result<()> {
     require!(id != GROUP_ROOM && room.exists && model.exists(whom) && old != rank && old != Owner);
     require!(!is_client || model.is_online(who));
     let least = if old.max(rank) >= Admin { Owner } else { Admin };
-    let is_plain = !model.filtered.contains(&true) && model.reaches(who, whom) && who != whom;
+    let is_clear_cut = !model.filtered.contains(&true) && model.reaches(who, whom) && who != whom;
     let verdict = match !is_domain && who != whom && old < Member && rank >= Member {
-        true => by_rank(life, least) & model.may_add(who, whom, id),
-        false => by_rank(life, least) & must_if(is_plain),
+        true => requires_rank(life, least) & model.may_add(who, whom, id),
+        false => requires_rank(life, least) & must_if(is_clear_cut),
     };
     let subscribes =
         !(is_client || step.on || is_domain) && rank >= Member && host == ROOM_HOST[id];
@@ -187,12 +189,12 @@ pub async fn affiliate(life: &mut Life<'_>, step: Step) -> Result<()> {
         let command = format!("room set {jid} --{word} {target}{option}");
         life.administer("room-set", fields, &command).await?;
     }
-    let one = match is_domain {
+    let standing = match is_domain {
         true => &mut life.model.rooms[id].domains[host as usize],
         false => &mut life.model.rooms[id].people[whom],
     };
-    one.set_rank(rank);
-    one.subscribed = one.subscribed.or(subscribes.then_some(life.model.now));
+    standing.set_rank(rank);
+    standing.subscribed = standing.subscribed.or(subscribes.then_some(life.model.now));
     Ok(())
 }
 
@@ -200,15 +202,16 @@ pub async fn affiliate(life: &mut Life<'_>, step: Step) -> Result<()> {
 pub async fn invite(life: &mut Life<'_>, step: Step) -> Result<()> {
     let whom = step.whom;
     let id = step.room;
-    let who = manager(life, step);
+    let who = choose_manager(life, step);
     let model = &life.model;
     let room = &life.model.rooms[id];
     require!(room.exists && model.is_online(who) && who != whom && room.rank(whom) == Rank::None);
     // An invitation that cannot be delivered causes an error whether or not it has made a member.
     require!(model.is_enabled(whom) && model.reaches(who, whom) && model.reaches_room(whom, id));
-    let verdict = model.admits(who, id) & (by_rank(life, Rank::Admin) | !room.is_members_only);
-    let verdict = verdict & room.has_inside(who) & model.may_add(who, whom, id);
-    let verdict = verdict & must_if(!model.meets_policy(who, id));
+    let verdict =
+        model.admits(who, id) & (requires_rank(life, Rank::Admin) | !room.is_members_only);
+    let verdict = verdict & room.is_inside(who) & model.may_add(who, whom, id);
+    let verdict = verdict & must_if(!model.has_policy_conflict(who, id));
     life.narrate("$who invites $whom to $room");
     let invitee = life.names.jid(whom);
     let x = format!("<x xmlns='{MUC}#user'><invite to='{invitee}'/></x>");
@@ -223,8 +226,8 @@ pub async fn join(life: &mut Life<'_>, step: Step) -> Result<()> {
     let id = step.room;
     let room = &life.model.rooms[step.room];
     require!(room.exists && life.model.is_online(who) && room.people[who].occupancy != Must);
-    require!(step.tries_forbidden || !room.shuts_out(who));
-    let (nick, password, is_own) = enter(life, step, "joins");
+    require!(step.tries_forbidden || !room.bars(who));
+    let (nick, password, is_own) = narrate_entry(life, step, "joins");
     let verdict = life.model.may_enter(who, id, step.on) & is_own;
     require!(send_join(life, &nick, &password, verdict).await?);
     life.model.rooms[id].people[who].occupancy = Must;
@@ -251,12 +254,12 @@ pub async fn subscribe(life: &mut Life<'_>, step: Step) -> Result<()> {
     let ns = "xmlns='urn:xmpp:mucsub:0'";
     let is_new = room.people[who].subscribed.is_none();
     require!(room.exists && model.is_online(who) && is_local(who));
-    require!((step.tries_forbidden || !room.shuts_out(who)) && (is_new || !step.on));
+    require!((step.tries_forbidden || !room.bars(who)) && (is_new || !step.on));
     // Occupants and admins may be spared the password.
-    let is_spared = May & (room.has_inside(who) | (room.rank(who) >= Rank::Admin));
+    let is_spared = May & (room.is_inside(who) | (room.rank(who) >= Rank::Admin));
     let verdict = model.may_enter(who, id, true) & (is_spared | step.on | room.password.is_none());
     let (verdict, xml) = if is_new {
-        let (nick, password, is_own) = enter(life, step, "subscribes to");
+        let (nick, password, is_own) = narrate_entry(life, step, "subscribes to");
         let event = "<event node='urn:xmpp:mucsub:nodes:messages'/>";
         let xml =
             format!("<subscribe {ns} nick='{nick}' password='{password}'>{event}</subscribe>");
@@ -269,9 +272,9 @@ pub async fn subscribe(life: &mut Life<'_>, step: Step) -> Result<()> {
         )
     };
     require!(life.set(&life.names.room(id), &xml, verdict).await?);
-    let one = &mut life.model.rooms[id].people[who];
-    one.subscribed = is_new.then_some(life.model.now);
-    one.has_nickname = one.has_nickname & May;
+    let standing = &mut life.model.rooms[id].people[who];
+    standing.subscribed = is_new.then_some(life.model.now);
+    standing.has_nickname = standing.has_nickname & May;
     Ok(())
 }
 
@@ -284,10 +287,10 @@ pub async fn register(life: &mut Life<'_>, step: Step) -> Result<()> {
     let room = &model.rooms[id];
     let rank = model.rooms[id].rank(who);
     require!(room.exists && model.is_online(who));
-    let enters = model.admits(who, id) & (room.has_inside(who) | room.password.is_none());
-    let is_heard =
+    let enters = model.admits(who, id) & (room.is_inside(who) | room.password.is_none());
+    let reaches_service =
         model.reaches_room(who, id) && !model.is_listed(who, id) && rank != Rank::Outcast;
-    let verdict = (enters | May) & is_heard & !model.filtered[who];
+    let verdict = (enters | May) & reaches_service & !model.filtered[who];
     let (nick, whose, verdict) = match (enters, stolen) {
         (Must, Some(name)) => (name, "$whom's assigned name", MustNot),
         (MustNot, _) if rank == Rank::None => {
@@ -300,16 +303,16 @@ pub async fn register(life: &mut Life<'_>, step: Step) -> Result<()> {
     let form = form(&format!("{MUC}#register"), &fields);
     let xml = format!("<query xmlns='jabber:iq:register'>{form}</query>");
     require!(life.set(&life.names.room(id), &xml, verdict).await?);
-    let one = &mut life.model.rooms[id].people[who];
-    one.has_registered = true;
-    one.has_nickname = enters | (May & (one.has_nickname | (rank != Rank::None)));
+    let standing = &mut life.model.rooms[id].people[who];
+    standing.has_registered = true;
+    standing.has_nickname = enters | (May & (standing.has_nickname | (rank != Rank::None)));
     Ok(())
 }
 
 /// Applies a change to the ban list, and waits until the rooms of host A know the list.
 pub async fn update_ban_list(life: &Life<'_>, change: Option<String>) -> Result<()> {
-    let is_asked = |room: &RoomId| ROOM_HOST[*room] == Host::A && life.model.rooms[*room].exists;
-    let rooms = Vec::from_iter((0..ROOMS).filter(is_asked).map(|id| life.names.room(id)));
+    let uses_list = |room: &RoomId| ROOM_HOST[*room] == Host::A && life.model.rooms[*room].exists;
+    let rooms = Vec::from_iter((0..ROOMS).filter(uses_list).map(|id| life.names.room(id)));
     life.site.update_ban_list(change, &rooms).await
 }
 
