@@ -139,7 +139,7 @@ async fn wait(done: impl Fn() -> bool, what: &'static str) -> Result<()> {
 async fn log_in(server: &Server, resource: &str) -> Result<Client> {
     let romeo = ("romeo", PASSWORD);
     let mut romeo = Client::log_in(Transport::Starttls, server, romeo, resource).await?;
-    romeo.manage(true, true).await?;
+    romeo.enable_sm(true, true).await?;
     Ok(romeo)
 }
 

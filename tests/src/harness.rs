@@ -106,7 +106,7 @@ pub struct Server {
     /// The directory with all of the server's files.
     pub directory: PathBuf,
     /// The command prefix that runs it in its own network namespace, if it has one.
-    within: Vec<String>,
+    nsenter: Vec<String>,
     process: Mutex<Process>,
 }
 
@@ -114,10 +114,9 @@ pub struct Server {
 #[derive(Default)]
 struct Process {
     child: Option<Child>,
-    /// Where the log of this run begins.
-    log_begins: u64,
-    /// How often it has exited to request a restart.
-    ended_itself: u32,
+    /// Where the log of the current process begins in the log file.
+    log_offset: u64,
+    restart_requests: u32,
     frozen: bool,
     /// The fault point at which it kills itself.
     kill_at: String,
@@ -158,7 +157,7 @@ impl Server {
             component_port: None,
             authority: directory.join("ca.pem"),
             directory,
-            within: Vec::new(),
+            nsenter: Vec::new(),
             process: Mutex::default(),
         };
         match kind {
@@ -198,15 +197,15 @@ impl Server {
         let extra: toml::Table = extra.parse()?;
         if extra.contains_key("file_proxy") {
             let (address, port) = (self.address, free_port()?);
-            let own =
+            let file_proxy =
                 format!("[file_proxy]\naddress = '{address}'\nname = '{address}'\nport = {port}");
-            merge(&mut config, own.parse()?);
+            merge(&mut config, file_proxy.parse()?);
         }
         let federates = extra.contains_key("federation");
         merge(&mut config, extra);
         if federates {
             let ports = [free_port()?, free_port()?];
-            let others = format!(
+            let federation = format!(
                 "federation.enabled = true\n\
                  [[listeners.s2s]]\naddress = '{address}'\nport = {}\nconnections_per_second_per_address = 0\n\
                  [[listeners.component]]\naddress = '{address}'\nport = {}",
@@ -214,14 +213,14 @@ impl Server {
                 ports[1],
                 address = self.address
             );
-            merge(&mut config, others.parse()?);
+            merge(&mut config, federation.parse()?);
             self.server_port = Some(ports[0]);
             self.component_port = Some(ports[1]);
         }
-        let first = config["hosts"]
+        let first_host = config["hosts"]
             .get(0)
             .and_then(|host| host["name"].as_str());
-        first.context("no host")?.clone_into(&mut self.domain);
+        first_host.context("no host")?.clone_into(&mut self.domain);
         std::fs::write(self.config_file(), toml::to_string(&config)?)?;
         self.authority = data.join("ca.pem");
         Ok(())
@@ -281,7 +280,7 @@ impl Server {
             .create(true)
             .append(true)
             .open(self.log_file())?;
-        process.log_begins = log.metadata()?.len();
+        process.log_offset = log.metadata()?.len();
         let mut command = match self.kind {
             Kind::Eider => {
                 let mut command = self.eider(process)?;
@@ -307,7 +306,7 @@ impl Server {
         let program = named
             .map_or_else(|| program(process.older), Ok)?
             .into_os_string();
-        let mut words = self.within.iter().map(OsString::from).chain([program]);
+        let mut words = self.nsenter.iter().map(OsString::from).chain([program]);
         let mut command = isolated(words.next().context("no program")?);
         command.args(words).arg("--config").arg(self.config_file());
         command.envs(process.environment.iter().cloned());
@@ -325,7 +324,7 @@ impl Server {
             return Ok(());
         };
         if child.try_wait()?.and_then(|status| status.code()) == Some(RESTART_EXIT_CODE) {
-            process.ended_itself += 1;
+            process.restart_requests += 1;
             self.spawn(&mut process)?;
         }
         Ok(())
@@ -333,7 +332,7 @@ impl Server {
 
     /// How often the process has exited to request a restart.
     pub fn ended_itself(&self) -> u32 {
-        self.process().ended_itself
+        self.process().restart_requests
     }
 
     /// Whether it accepts client connections.
@@ -389,9 +388,9 @@ impl Server {
 
     /// The log of the current process, or else of the last one.
     pub fn log_of_run(&self) -> String {
-        let begins = usize::try_from(self.process().log_begins).unwrap_or_default();
+        let offset = usize::try_from(self.process().log_offset).unwrap_or_default();
         let log = std::fs::read(self.log_file()).unwrap_or_default();
-        String::from_utf8_lossy(log.get(begins..).unwrap_or_default()).into_owned()
+        String::from_utf8_lossy(log.get(offset..).unwrap_or_default()).into_owned()
     }
 
     /// The process id while the server runs.

@@ -9,8 +9,7 @@
 //! All random choices derive from one seed ([`Options::seed`]). The same seed repeats the same faults, pauses and client
 //! behaviour, but not the scheduling of threads and processes.
 //!
-//! In a cluster, the faults that name "the home" hit the keeper: the member that runs the cluster-wide tasks, besides serving
-//! its share of the accounts. "Other" is any other member.
+//! The options and the result table call a cluster's keeper "the home", and any other member "other".
 
 mod administrator;
 mod backend;
@@ -58,31 +57,31 @@ pub enum Fault {
     /// The server is killed after reaching this fault point a random number of times.
     Point(&'static str),
     /// The server is killed at a random time.
-    Blind,
+    RandomKill,
     /// The server is killed once a second.
-    EachSecond,
+    KillEachSecond,
     /// A power cut at a random time, which loses unsynced writes.
     PowerCut,
     /// The server is restarted gracefully. Every session must resume.
     Drain,
     /// PostgreSQL is killed, and started again.
-    Database,
+    DatabaseKilled,
     /// The standby of PostgreSQL is promoted.
     Promotion,
     /// The keeper is killed.
-    Home,
+    KeeperKilled,
     /// A member other than the keeper is killed.
-    Other,
+    OtherKilled,
     /// The keeper and another member are killed at once.
-    HomeAndOther,
+    KeeperAndOtherKilled,
     /// All members are killed at once.
-    All,
+    AllKilled,
     /// A rolling restart: each member in turn is restarted gracefully.
-    Rolling,
+    RollingRestart,
     /// Each member in turn is stopped and replaced by the new version.
     Upgrade,
-    /// The home is suspended until others have taken over its accounts, and then resumed.
-    Frozen,
+    /// The keeper is suspended until others have taken over its accounts, and then resumed.
+    KeeperFrozen,
     /// Members join and leave until all have been replaced.
     Scaled,
     /// Some network links are cut for a time.
@@ -93,25 +92,25 @@ pub enum Fault {
         of_keeper: bool,
     },
     /// No member reaches the database for a few seconds.
-    Outage,
+    DatabaseOutage,
     /// Connections are delayed by 300 ms each way.
     Delay(delay::Delayed),
-    /// The disk of the home is full for a time.
-    FullHome,
+    /// The disk of the keeper is full for a time.
+    KeeperDiskFull,
     /// The disk of a member other than the keeper is full for a time.
-    FullOther,
+    OtherDiskFull,
     /// The remote server is killed.
-    OtherServer,
+    RemoteServerKilled,
     /// The link to the remote server is cut briefly.
     RemoteLinkCut,
     /// Random cluster faults, for a number of minutes.
     Mixed,
     /// Each member in turn is killed, for a number of minutes.
-    InTurn,
+    KilledInTurn,
     /// Members and archive databases are killed while old messages move to those databases.
     HistoryMoves,
     /// All members are deleted with their disks, and then a majority.
-    Deleted,
+    MembersDeleted,
 }
 
 impl Fault {
@@ -119,7 +118,11 @@ impl Fault {
     fn keeps_sessions(self) -> bool {
         matches!(
             self,
-            Fault::Drain | Fault::Rolling | Fault::Upgrade | Fault::Scaled | Fault::InTurn
+            Fault::Drain
+                | Fault::RollingRestart
+                | Fault::Upgrade
+                | Fault::Scaled
+                | Fault::KilledInTurn
         )
     }
 
@@ -127,32 +130,32 @@ impl Fault {
     pub fn name(self) -> &'static str {
         match self {
             Fault::Point(name) => name,
-            Fault::Blind => "blind",
-            Fault::EachSecond => "each second",
+            Fault::RandomKill => "blind",
+            Fault::KillEachSecond => "each second",
             Fault::PowerCut => "power cut",
             Fault::Drain => "drained",
-            Fault::Database => "database killed",
+            Fault::DatabaseKilled => "database killed",
             Fault::Promotion => "standby promoted",
-            Fault::Home => "home killed",
-            Fault::Other => "other killed",
-            Fault::HomeAndOther => "home, other killed",
-            Fault::All => "all killed",
-            Fault::Rolling => "all restarted in turn",
+            Fault::KeeperKilled => "home killed",
+            Fault::OtherKilled => "other killed",
+            Fault::KeeperAndOtherKilled => "home, other killed",
+            Fault::AllKilled => "all killed",
+            Fault::RollingRestart => "all restarted in turn",
             Fault::Upgrade => "rolling upgrade",
-            Fault::Frozen => "home frozen",
+            Fault::KeeperFrozen => "home frozen",
             Fault::Scaled => "grown, all replaced",
             Fault::Cut(cut) => cut.name(),
             Fault::Partition { of_keeper: true } => "partition with keeper",
             Fault::Partition { of_keeper: false } => "partition of others",
-            Fault::Outage => "database outage",
+            Fault::DatabaseOutage => "database outage",
             Fault::Delay(delayed) => delayed.name(),
-            Fault::FullHome => "home's disk full",
-            Fault::FullOther => "other's disk full",
-            Fault::OtherServer => "other server killed",
+            Fault::KeeperDiskFull => "home's disk full",
+            Fault::OtherDiskFull => "other's disk full",
+            Fault::RemoteServerKilled => "other server killed",
             Fault::RemoteLinkCut => "network cut",
             Fault::Mixed => "members, minutes",
-            Fault::InTurn => "each killed in turn",
-            Fault::Deleted => "members deleted",
+            Fault::KilledInTurn => "each killed in turn",
+            Fault::MembersDeleted => "members deleted",
             Fault::HistoryMoves => "history moves",
         }
     }

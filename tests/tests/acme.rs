@@ -22,19 +22,17 @@ use tokio_rustls::TlsConnector;
 
 /// The host of every server in these tests.
 const HOST: &str = "eider.example";
-/// The timeout for getting a certificate.
-const SEEN: Duration = Duration::from_secs(90);
-/// The polling interval.
-const LOOK: Duration = Duration::from_millis(100);
+const TIMEOUT: Duration = Duration::from_secs(90);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A TLS client that trusts both the ACME CA and the server's private CA.
 struct TrustingClient(Arc<ClientConfig>);
 
 /// The kind of certificate that the server presents for a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Shown {
+enum Presented {
     Nothing,
-    Own,
+    PrivateCa,
     Public,
 }
 
@@ -47,25 +45,25 @@ impl TrustingClient {
         ])?))
     }
 
-    async fn look(&self, server: &Server, name: &str) -> Shown {
+    async fn look(&self, server: &Server, name: &str) -> Presented {
         let own = b"Eider local authority";
         match certificate(server, name, &self.0).await {
-            Ok(leaf) if leaf.windows(own.len()).any(|part| part == own) => Shown::Own,
-            Ok(_) => Shown::Public,
-            Err(_) => Shown::Nothing,
+            Ok(leaf) if leaf.windows(own.len()).any(|part| part == own) => Presented::PrivateCa,
+            Ok(_) => Presented::Public,
+            Err(_) => Presented::Nothing,
         }
     }
 
     /// Waits until the server presents a public certificate for a name.
     async fn await_public(&self, server: &Server, name: &str) -> Result<()> {
         let began = Instant::now();
-        while self.look(server, name).await != Shown::Public {
+        while self.look(server, name).await != Presented::Public {
             ensure!(
-                began.elapsed() < SEEN,
+                began.elapsed() < TIMEOUT,
                 "none for {name}: {}",
                 server.log_of_run()
             );
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
@@ -75,14 +73,14 @@ impl TrustingClient {
 async fn certificate(
     server: &Server,
     name: &str,
-    trusts: &Arc<ClientConfig>,
+    tls_config: &Arc<ClientConfig>,
 ) -> Result<CertificateDer<'static>> {
     let socket = TcpStream::connect((server.address, server.direct_port)).await?;
-    let connector = TlsConnector::from(trusts.clone());
+    let connector = TlsConnector::from(tls_config.clone());
     let stream = connector.connect(ServerName::try_from(name.to_owned())?, socket);
     let stream = tokio::time::timeout(Duration::from_secs(10), stream).await??;
-    let shown = stream.get_ref().1.peer_certificates();
-    let leaf = shown
+    let chain = stream.get_ref().1.peer_certificates();
+    let leaf = chain
         .and_then(|chain| chain.first())
         .context("no certificate")?;
     Ok(leaf.clone().into_owned())
@@ -94,7 +92,7 @@ async fn command(server: &Server, arguments: &str) -> Result<String> {
 }
 
 /// Logs in one client each with STARTTLS, direct TLS and WebSocket.
-async fn clients(server: &Server, user: &str) -> Result<Vec<Client>> {
+async fn log_in_by_each_transport(server: &Server, user: &str) -> Result<Vec<Client>> {
     server.add_accounts(&[user.to_owned()], PASSWORD).await?;
     let mut all = Vec::new();
     for way in [Transport::Starttls, Transport::Direct, Transport::WebSocket] {
@@ -105,43 +103,43 @@ async fn clients(server: &Server, user: &str) -> Result<Vec<Client>> {
 }
 
 /// Checks that all sessions are still open.
-async fn are_held(clients: &mut [Client]) -> Result<()> {
+async fn assert_connected(clients: &mut [Client]) -> Result<()> {
     for client in clients {
-        let held = client.barrier().await;
-        held.with_context(|| client.jid.clone())?;
+        let outcome = client.barrier().await;
+        outcome.with_context(|| client.jid.clone())?;
     }
     Ok(())
 }
 
-/// Starts a server for `eider.example`, and a CA that validates it with the challenge type `proof`.
-fn pair(proof: &str, settings: Value) -> Result<(Server, Authority)> {
+/// Starts a server for `eider.example`, and a CA that validates it with the challenge type `challenge`.
+fn start_server_and_ca(challenge: &str, settings: Value) -> Result<(Server, Authority)> {
     let server = Server::start(Kind::Eider, "hosts = [{ name = 'eider.example' }]")?;
-    let looks = ChallengePorts {
+    let ports = ChallengePorts {
         tls_port: server.direct_port,
         http_port: free_port()?,
     };
-    let authority = Authority::start(looks, settings)?;
+    let authority = Authority::start(ports, settings)?;
     server.change_config(&authority.config())?;
     server.change_config(&format!(
-        "[acme]\nproof = '{proof}'\n[listeners.plain]\naddress = '127.0.0.1'\nport = {}\n",
-        looks.http_port
+        "[acme]\nproof = '{challenge}'\n[listeners.plain]\naddress = '127.0.0.1'\nport = {}\n",
+        ports.http_port
     ))?;
     Ok((server, authority))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_server_gets_a_certificate_by_itself() -> Result<()> {
-    let (server, authority) = pair("tls-alpn-01", json!({}))?;
-    let eyes = TrustingClient::new(&server, &authority).await?;
-    ensure!(eyes.look(&server, HOST).await == Shown::Own);
-    let mut clients = clients(&server, "juliet").await?;
+    let (server, authority) = start_server_and_ca("tls-alpn-01", json!({}))?;
+    let probe = TrustingClient::new(&server, &authority).await?;
+    ensure!(probe.look(&server, HOST).await == Presented::PrivateCa);
+    let mut clients = log_in_by_each_transport(&server, "juliet").await?;
     command(&server, "reload").await?;
-    eyes.await_public(&server, HOST).await?;
-    are_held(&mut clients).await?;
+    probe.await_public(&server, HOST).await?;
+    assert_connected(&mut clients).await?;
     // The certificate is stored, so the next start presents it immediately without a new order.
     server.terminate()?;
     server.run()?;
-    ensure!(eyes.look(&server, HOST).await == Shown::Public);
+    ensure!(probe.look(&server, HOST).await == Presented::Public);
     let (orders, issued) = (authority.orders(), authority.issued());
     ensure!(
         (orders, issued) == (1, 1),
@@ -149,29 +147,29 @@ async fn a_server_gets_a_certificate_by_itself() -> Result<()> {
     );
     // An early renewal tells the CA which certificate it replaces. Pebble cannot find a serial
     // number with a leading zero, which is one in 256, so renew again in that case.
-    let mut tries = 0;
+    let mut attempts = 0;
     while authority.count("is a replacement of") == 0 {
-        tries += 1;
-        ensure!(tries <= 3, "{}", authority.log());
-        let last = certificate(&server, HOST, &eyes.0).await?;
+        attempts += 1;
+        ensure!(attempts <= 3, "{}", authority.log());
+        let last = certificate(&server, HOST, &probe.0).await?;
         command(&server, "certificate renew").await?;
         let began = Instant::now();
-        while certificate(&server, HOST, &eyes.0).await? == last {
+        while certificate(&server, HOST, &probe.0).await? == last {
             ensure!(
-                began.elapsed() < SEEN,
+                began.elapsed() < TIMEOUT,
                 "no next one: {}",
                 server.log_of_run()
             );
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
     // The operator's own certificate file takes precedence.
-    let made = rcgen::generate_simple_self_signed([HOST.to_owned()])?;
-    let pem = format!("{}{}", made.cert.pem(), made.signing_key.serialize_pem());
+    let own = rcgen::generate_simple_self_signed([HOST.to_owned()])?;
+    let pem = format!("{}{}", own.cert.pem(), own.signing_key.serialize_pem());
     std::fs::write(server.directory.join("data/certificates/own.pem"), pem)?;
     command(&server, "reload").await?;
     ensure!(
-        certificate(&server, HOST, &trusting(vec![made.cert.der().clone()])?)
+        certificate(&server, HOST, &trusting(vec![own.cert.der().clone()])?)
             .await
             .is_ok()
     );
@@ -198,8 +196,8 @@ async fn a_web_listener_behind_a_proxy_answers_challenges() -> Result<()> {
         )?;
         server.change_config(&authority.config())?;
         command(&server, "reload").await?;
-        let eyes = TrustingClient::new(&server, &authority).await?;
-        eyes.await_public(&server, HOST).await?;
+        let probe = TrustingClient::new(&server, &authority).await?;
+        probe.await_public(&server, HOST).await?;
     }
     Ok(())
 }
@@ -210,7 +208,7 @@ async fn a_name_that_is_refused_holds_up_no_other() -> Result<()> {
         "default": { "description": "long", "validityPeriod": 90 * 86_400 },
         "shortlived": { "description": "short", "validityPeriod": 6 * 86_400 },
     });
-    let (server, authority) = pair("http-01", json!({ "profiles": profiles }))?;
+    let (server, authority) = start_server_and_ca("http-01", json!({ "profiles": profiles }))?;
     // The CA rejects one name, and the other resolves to an address without a listener.
     let elsewhere = json!({ "host": "elsewhere.example.", "addresses": ["127.0.0.250"] });
     authority.dns("add-a", elsewhere).await?;
@@ -219,20 +217,20 @@ async fn a_name_that_is_refused_holds_up_no_other() -> Result<()> {
          further_names = ['refused.example', 'elsewhere.example', 'www.eider.example']\n",
     )?;
     command(&server, "reload").await?;
-    let eyes = TrustingClient::new(&server, &authority).await?;
-    eyes.await_public(&server, "www.eider.example").await?;
-    ensure!(eyes.look(&server, HOST).await == Shown::Public);
-    ensure!(eyes.look(&server, "refused.example").await == Shown::Own);
-    for one in server.json_rows(&["certificate", "list"])? {
-        let name = one["name"].as_str().context("no name")?;
+    let probe = TrustingClient::new(&server, &authority).await?;
+    probe.await_public(&server, "www.eider.example").await?;
+    ensure!(probe.look(&server, HOST).await == Presented::Public);
+    ensure!(probe.look(&server, "refused.example").await == Presented::PrivateCa);
+    for row in server.json_rows(&["certificate", "list"])? {
+        let name = row["name"].as_str().context("no name")?;
         let is_left_out = ["refused.example", "elsewhere.example"].contains(&name);
-        ensure!(one["problem"].is_string() == is_left_out, "{one}");
-        ensure!(one["next_try"].is_string() == is_left_out, "{one}");
+        ensure!(row["problem"].is_string() == is_left_out, "{row}");
+        ensure!(row["next_try"].is_string() == is_left_out, "{row}");
     }
     // A six-day certificate causes no expiry warning, but the missing names are reported.
-    let found = format!("{:?}", server.json_rows(&["check", "--no-dns"])?);
-    ensure!(found.contains("public-certificate-missing"), "{found}");
-    ensure!(!found.contains("certificate-ends-soon"), "{found}");
+    let report = format!("{:?}", server.json_rows(&["check", "--no-dns"])?);
+    ensure!(report.contains("public-certificate-missing"), "{report}");
+    ensure!(!report.contains("certificate-ends-soon"), "{report}");
     plain_port_sends_to_https(&server).await
 }
 
@@ -241,15 +239,15 @@ async fn a_name_that_is_refused_holds_up_no_other() -> Result<()> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn check_says_before_the_first_order_what_stands_in_its_way_as_root() -> Result<()> {
     require_root("ports 80 and 443")?;
-    let looks = ChallengePorts {
+    let ports = ChallengePorts {
         tls_port: 443,
         http_port: 80,
     };
-    let authority = Authority::start(looks, json!({}))?;
+    let authority = Authority::start(ports, json!({}))?;
     let [elsewhere, closed, forbidden] =
         ["upload", "closed", "forbidden"].map(|name| format!("{name}.{HOST}"));
-    let address = authority.home(&[HOST, &forbidden]).await?;
-    authority.home(&[&closed]).await?;
+    let address = authority.assign_address(&[HOST, &forbidden]).await?;
+    authority.assign_address(&[&closed]).await?;
     let policies = json!([{ "tag": "issue", "value": "other.example" }]);
     let record = json!({ "host": format!("{forbidden}."), "policies": policies });
     authority.dns("add-caa", record).await?;
@@ -260,25 +258,25 @@ async fn check_says_before_the_first_order_what_stands_in_its_way_as_root() -> R
              [listeners.plain]\nenabled = true\naddress = '{address}'\n"
         ),
     )?;
-    let other = authority.home(&[&elsewhere]).await?;
+    let other = authority.assign_address(&[&elsewhere]).await?;
     let certificate = server
         .directory
         .join("data/local-authority/eider.example.pem");
     let _other = ReverseProxy::nginx(other, 443, &certificate, &format!("listen {other}:80;"))?;
     server.change_config(&authority.config())?;
-    let found = || -> Result<BTreeSet<(String, String)>> {
+    let findings = || -> Result<BTreeSet<(String, String)>> {
         let all = server.json_rows(&["check", "--dns-server", &authority.dns_server])?;
-        let text = |one: &Value, key: &str| one[key].as_str().unwrap_or_default().to_owned();
-        let of_proofs = all
+        let text = |row: &Value, key: &str| row[key].as_str().unwrap_or_default().to_owned();
+        let challenge_findings = all
             .iter()
-            .filter(|one| text(one, "id").starts_with("proof-"));
+            .filter(|row| text(row, "id").starts_with("proof-"));
         let names = [&elsewhere, &closed, &forbidden];
-        let found = of_proofs.map(|one| {
-            let what = text(one, "what");
+        let findings = challenge_findings.map(|row| {
+            let what = text(row, "what");
             let name = names.iter().find(|name| what.contains(**name));
-            (text(one, "id"), name.map_or(what, |name| (*name).clone()))
+            (text(row, "id"), name.map_or(what, |name| (*name).clone()))
         });
-        Ok(found.collect())
+        Ok(findings.collect())
     };
     let expected = [
         ("proof-caa-forbids", &forbidden),
@@ -286,17 +284,20 @@ async fn check_says_before_the_first_order_what_stands_in_its_way_as_root() -> R
         ("proof-port-closed", &closed),
     ];
     let expected = expected.map(|(id, name)| (id.to_owned(), name.clone()));
-    let before = found()?;
+    let before = findings()?;
     ensure!(before == BTreeSet::from(expected), "{before:?}");
     ensure!(authority.orders() == 0, "a check orders nothing");
     // The other names still get their certificate. Pebble does not check CAA records.
     command(&server, "reload").await?;
-    let eyes = TrustingClient::new(&server, &authority).await?;
-    eyes.await_public(&server, HOST).await?;
+    let probe = TrustingClient::new(&server, &authority).await?;
+    probe.await_public(&server, HOST).await?;
     for name in [&elsewhere, &closed] {
-        ensure!(eyes.look(&server, name).await == Shown::Own, "{name}");
+        ensure!(
+            probe.look(&server, name).await == Presented::PrivateCa,
+            "{name}"
+        );
     }
-    let after = found()?;
+    let after = findings()?;
     ensure!(after.len() == 2, "{after:?}");
     Ok(())
 }
@@ -333,25 +334,25 @@ async fn a_command_proves_names_by_the_dns() -> Result<()> {
     let binding = json!({ "externalAccountBindingRequired": true, "externalAccountMACKeys": {
         "eider": "zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W",
     }});
-    let (server, authority) = pair("dns-01", binding)?;
-    let eyes = TrustingClient::new(&server, &authority).await?;
+    let (server, authority) = start_server_and_ca("dns-01", binding)?;
+    let probe = TrustingClient::new(&server, &authority).await?;
     server
         .change_config("[acme]\ndns_command = ['sh', '-c', 'echo no zone for $2; exit 1', 'sh']")?;
     // This CA requires external account binding.
     command(&server, "reload").await?;
-    problem(&server, "externalAccountBinding").await?;
+    await_problem(&server, "externalAccountBinding").await?;
     server.change_config(
         "[acme]\nexternal_account = 'eider'\ncontact = ['mailto:me@eider.example']\n\
          external_account_key = 'zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W'\n",
     )?;
     command(&server, "reload").await?;
     command(&server, "certificate renew").await?;
-    problem(&server, "no zone for _acme-challenge.eider.example").await?;
+    await_problem(&server, "no zone for _acme-challenge.eider.example").await?;
     let command_words = json!(authority.dns_command()?);
     server.change_config(&format!("[acme]\ndns_command = {command_words}"))?;
     command(&server, "reload").await?;
     command(&server, "certificate renew eider.example").await?;
-    eyes.await_public(&server, HOST).await?;
+    probe.await_public(&server, HOST).await?;
     ensure!(
         authority.count("accounts in memory") == 1,
         "{}",
@@ -363,8 +364,8 @@ async fn a_command_proves_names_by_the_dns() -> Result<()> {
 /// A zone of the wrong domain is reported, and the next attempt succeeds with the right one.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_zone_of_the_cloud_proves_its_names() -> Result<()> {
-    let (server, authority) = pair("dns-01", json!({}))?;
-    let (eyes, cloud) = (
+    let (server, authority) = start_server_and_ca("dns-01", json!({}))?;
+    let (probe, cloud) = (
         TrustingClient::new(&server, &authority).await?,
         Cloud::start()?,
     );
@@ -373,27 +374,27 @@ async fn a_zone_of_the_cloud_proves_its_names() -> Result<()> {
     server.environment(cloud.environment());
     server.change_config("[acme]\ndns = 'route53'\ndns_zone = 'Z1'")?;
     block_in_place(|| server.run())?;
-    problem(&server, "is not permitted in zone other.example").await?;
+    await_problem(&server, "is not permitted in zone other.example").await?;
     cloud.serve_zone("example", authority.dns_command()?);
     command(&server, "certificate renew").await?;
-    eyes.await_public(&server, HOST).await
+    probe.await_public(&server, HOST).await
 }
 
 /// Waits until `certificate list` reports this problem for the host.
-async fn problem(server: &Server, wanted: &str) -> Result<()> {
+async fn await_problem(server: &Server, wanted: &str) -> Result<()> {
     let began = Instant::now();
     loop {
         let all = server.json_rows(&["certificate", "list"])?;
-        let told = |one: &Value| {
-            one["problem"]
+        let has_problem = |row: &Value| {
+            row["problem"]
                 .as_str()
-                .is_some_and(|told| told.contains(wanted))
+                .is_some_and(|problem| problem.contains(wanted))
         };
-        if all.iter().any(told) {
+        if all.iter().any(has_problem) {
             return Ok(());
         }
-        ensure!(began.elapsed() < SEEN, "not {wanted}, but {all:?}");
-        tokio::time::sleep(LOOK).await;
+        ensure!(began.elapsed() < TIMEOUT, "not {wanted}, but {all:?}");
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -419,8 +420,8 @@ async fn a_crash_at_any_step_costs_no_certificate() -> Result<()> {
         "killed at", "orders", "certificates", "accounts"
     );
     for (point, expected) in KILLS {
-        let (server, authority) = pair("tls-alpn-01", json!({}))?;
-        let eyes = TrustingClient::new(&server, &authority).await?;
+        let (server, authority) = start_server_and_ca("tls-alpn-01", json!({}))?;
+        let probe = TrustingClient::new(&server, &authority).await?;
         server.kill_at(&format!("{point}:1"));
         server.terminate()?;
         // The server may reach the kill point before it is ready.
@@ -428,11 +429,11 @@ async fn a_crash_at_any_step_costs_no_certificate() -> Result<()> {
         let began = Instant::now();
         while !server.has_ended()? {
             ensure!(
-                began.elapsed() < SEEN,
+                began.elapsed() < TIMEOUT,
                 "{point} is not reached: {}",
                 server.log_of_run()
             );
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         ensure!(
             server.ended()?.is_none(),
@@ -442,13 +443,13 @@ async fn a_crash_at_any_step_costs_no_certificate() -> Result<()> {
         server.kill_at("");
         server.run()?;
         let (began, mut shown) = (Instant::now(), BTreeSet::new());
-        while !shown.contains(&Shown::Public) {
+        while !shown.contains(&Presented::Public) {
             ensure!(
-                began.elapsed() < SEEN,
+                began.elapsed() < TIMEOUT,
                 "{point}: none: {}",
                 server.log_of_run()
             );
-            shown.insert(eyes.look(&server, HOST).await);
+            shown.insert(probe.look(&server, HOST).await);
         }
         let (orders, issued) = (authority.orders(), authority.issued());
         let accounts = authority.count("accounts in memory");
@@ -459,7 +460,7 @@ async fn a_crash_at_any_step_costs_no_certificate() -> Result<()> {
             authority.log()
         );
         ensure!(
-            !shown.contains(&Shown::Nothing),
+            !shown.contains(&Presented::Nothing),
             "{point}: a client was shown nothing"
         );
     }
@@ -467,7 +468,7 @@ async fn a_crash_at_any_step_costs_no_certificate() -> Result<()> {
 }
 
 /// Makes the names resolve to exactly these members.
-async fn lead(authority: &Authority, names: &[&str], members: &[&Arc<Server>]) -> Result<()> {
+async fn set_dns(authority: &Authority, names: &[&str], members: &[&Arc<Server>]) -> Result<()> {
     let addresses = members.iter().map(|member| member.address.to_string());
     let addresses: Vec<_> = addresses.collect();
     for name in names {
@@ -480,30 +481,30 @@ async fn lead(authority: &Authority, names: &[&str], members: &[&Arc<Server>]) -
 }
 
 /// Each name resolves to a different member, so every member must answer a challenge.
-const OF_MEMBERS: [&str; 3] = ["a.eider.example", "b.eider.example", "c.eider.example"];
+const MEMBER_NAMES: [&str; 3] = ["a.eider.example", "b.eider.example", "c.eider.example"];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn one_member_orders_for_all() -> Result<()> {
     let cluster = block_in_place(|| {
-        let names = json!(OF_MEMBERS);
+        let names = json!(MEMBER_NAMES);
         let hosts = format!("hosts = [{{ name = '{HOST}', further_names = {names} }}]");
         let cluster = Cluster::start(3, &hosts)?;
         cluster.wait_until_fault_tolerant()?;
         anyhow::Ok(cluster)
     })?;
     let members = &cluster.members;
-    let looks = ChallengePorts {
+    let ports = ChallengePorts {
         tls_port: members[0].direct_port,
         http_port: 0,
     };
-    let authority = Authority::start(looks, json!({}))?;
-    lead(&authority, &[HOST], &members.iter().collect::<Vec<_>>()).await?;
-    let mut held = Vec::new();
-    for (number, (member, name)) in members.iter().zip(OF_MEMBERS).enumerate() {
-        lead(&authority, &[name], &[member]).await?;
-        held.extend(clients(member, &format!("client-{number}")).await?);
+    let authority = Authority::start(ports, json!({}))?;
+    set_dns(&authority, &[HOST], &members.iter().collect::<Vec<_>>()).await?;
+    let mut sessions = Vec::new();
+    for (number, (member, name)) in members.iter().zip(MEMBER_NAMES).enumerate() {
+        set_dns(&authority, &[name], &[member]).await?;
+        sessions.extend(log_in_by_each_transport(member, &format!("client-{number}")).await?);
     }
-    let eyes = TrustingClient::new(&members[0], &authority).await?;
+    let probe = TrustingClient::new(&members[0], &authority).await?;
     for member in members {
         member.change_config(&authority.config())?;
         member.change_config("[acme]\nproof = 'tls-alpn-01'\n")?;
@@ -511,9 +512,9 @@ async fn one_member_orders_for_all() -> Result<()> {
     }
     let mut serials = BTreeSet::new();
     for member in members {
-        for name in [&[HOST], &OF_MEMBERS[..]].concat() {
-            eyes.await_public(member, name).await?;
-            serials.insert(certificate(member, name, &eyes.0).await?.to_vec());
+        for name in [&[HOST], &MEMBER_NAMES[..]].concat() {
+            probe.await_public(member, name).await?;
+            serials.insert(certificate(member, name, &probe.0).await?.to_vec());
         }
     }
     let (shown, orders, issued) = (serials.len(), authority.orders(), authority.issued());
@@ -522,39 +523,39 @@ async fn one_member_orders_for_all() -> Result<()> {
         "{shown} certificates shown, {orders} orders, {issued} issued: {}",
         authority.log()
     );
-    are_held(&mut held).await?;
+    assert_connected(&mut sessions).await?;
     println!(
         "three members: 1 order, 1 serial number, {} sessions held",
-        held.len()
+        sessions.len()
     );
-    the_next_one_orders(&cluster, &authority, &eyes).await
+    check_order_after_failover(&cluster, &authority, &probe).await
 }
 
 /// Kills the member that placed the order, and checks that another places the next.
-async fn the_next_one_orders(
+async fn check_order_after_failover(
     cluster: &Cluster,
     authority: &Authority,
-    eyes: &TrustingClient,
+    probe: &TrustingClient,
 ) -> Result<()> {
     let members = &cluster.members;
     let orders = |member: &&Arc<Server>| member.log_of_run().contains("ordering a certificate");
     let orderer = members.iter().find(orders).context("nobody has ordered")?;
     orderer.kill();
-    let living: Vec<_> = members.iter().filter(|member| member.runs()).collect();
-    let names = [&[HOST], &OF_MEMBERS[..]].concat();
-    lead(authority, &names, &living).await?;
-    let other = living.first().context("all are dead")?;
-    let first = certificate(other, HOST, &eyes.0).await?;
+    let survivors: Vec<_> = members.iter().filter(|member| member.runs()).collect();
+    let names = [&[HOST], &MEMBER_NAMES[..]].concat();
+    set_dns(authority, &names, &survivors).await?;
+    let other = survivors.first().context("all are dead")?;
+    let first = certificate(other, HOST, &probe.0).await?;
     let began = Instant::now();
     command(other, "certificate renew").await?;
-    for member in living {
-        while certificate(member, HOST, &eyes.0).await? == first {
+    for member in survivors {
+        while certificate(member, HOST, &probe.0).await? == first {
             ensure!(
-                began.elapsed() < SEEN,
+                began.elapsed() < TIMEOUT,
                 "no second one: {}",
                 member.log_of_run()
             );
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
     ensure!(authority.issued() == 2, "{}", authority.log());

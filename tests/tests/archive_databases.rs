@@ -51,7 +51,7 @@ impl Service {
             .map(drop)
     }
 
-    async fn settled(&self) -> Result<()> {
+    async fn until_moved(&self) -> Result<()> {
         archives::until(&self.main, "eider", &format!("{UNFINISHED} = 0")).await
     }
 
@@ -93,7 +93,7 @@ async fn ask(client: &mut Client, kind: &str, payload: &str) -> Result<String> {
 }
 
 /// Sends a message, and returns the time until it is stored.
-async fn say(client: &mut Client) -> Result<Duration> {
+async fn send_message(client: &mut Client) -> Result<Duration> {
     let began = Instant::now();
     client
         .send(b"<message to='bert@localhost' type='chat'><body>new</body></message>")
@@ -107,11 +107,11 @@ async fn say(client: &mut Client) -> Result<Duration> {
 async fn clients_notice_only_an_outage() -> Result<()> {
     let mut service = Service::start(&["fsync=off"], 0, 30).await?;
     let mut anna = service.log_in().await?;
-    say(&mut anna).await?;
+    send_message(&mut anna).await?;
     let before = ask(&mut anna, "set", HISTORY).await?;
     ensure!(before.contains(">old 20<"), "{before}");
     service.add(1).await?;
-    service.settled().await?;
+    service.until_moved().await?;
     ensure!(service.main.sql("eider", "SELECT count(*) FROM archive")? == "2");
     ensure!(service.server.json_rows(&["archive-db", "list"])?[0]["archives"] == 2);
     assert_eq!(ask(&mut anna, "set", HISTORY).await?, before);
@@ -127,7 +127,7 @@ async fn clients_notice_only_an_outage() -> Result<()> {
     service.archives.server.kill();
     service.until_up(0).await?;
     let mut anna = service.log_in().await?;
-    say(&mut anna).await?;
+    send_message(&mut anna).await?;
     let refusal = ask(&mut anna, "set", HISTORY).await?;
     ensure!(
         refusal.contains("wait") && !refusal.contains("<fin"),
@@ -142,7 +142,7 @@ async fn clients_notice_only_an_outage() -> Result<()> {
     service.archives.server.run()?;
     service.until_up(1).await?;
     service.server.json_rows(&["archive-db", "drain", "a0"])?;
-    service.settled().await?;
+    service.until_moved().await?;
     ensure!(service.server.json_rows(&["archive-db", "list"])?[0]["state"] == "drained");
     service.archives.server.kill();
     assert_eq!(ask(&mut anna, "set", HISTORY).await?, before);
@@ -159,13 +159,13 @@ async fn recent_messages_need_no_archive_database() -> Result<()> {
         .server
         .change_config("hosts = [{ name = 'localhost', erase_retracted = true }]")?;
     // An archive's newest row stays in the main database.
-    say(&mut service.log_in().await?).await?;
+    send_message(&mut service.log_in().await?).await?;
     service.add(1).await?;
-    service.settled().await?;
+    service.until_moved().await?;
     service.archives.server.kill();
     service.until_up(0).await?;
     let mut anna = service.log_in().await?;
-    say(&mut anna).await?;
+    send_message(&mut anna).await?;
     anna.send(
         b"<message to='bert@localhost' type='chat' id='oops'><body>wrong chat</body></message>\
           <message to='bert@localhost' type='chat'><retract xmlns='urn:xmpp:message-retract:1' id='oops'/>\
@@ -209,7 +209,7 @@ async fn recent_messages_need_no_archive_database() -> Result<()> {
 async fn a_removal_waits_for_the_grace_time_but_an_erasure_does_not() -> Result<()> {
     let mut service = Service::start(&["fsync=off"], 0, 30).await?;
     service.add(1).await?;
-    service.settled().await?;
+    service.until_moved().await?;
     let server = &service.server;
     server.change_config("storage.move_grace_hours = 48")?;
     for command in [
@@ -242,9 +242,9 @@ async fn chat_during(
     let (mut anna, (stop, stopped)) = (service.log_in().await?, tokio::sync::watch::channel(false));
     let chat = tokio::spawn(async move {
         let (mut times, mut heap) = (Vec::new(), 0_u64);
-        say(&mut anna).await?;
+        send_message(&mut anna).await?;
         while times.is_empty() || !*stopped.borrow() {
-            times.push(say(&mut anna).await?);
+            times.push(send_message(&mut anna).await?);
             let text = std::fs::read_to_string(&status)?;
             let kib = text
                 .split_whitespace()
@@ -283,7 +283,7 @@ async fn measure_move(rows: u32) -> Result<u64> {
         wal(&service.main)?,
         wal(&service.archives.server)?,
     );
-    let (busy, heap) = chat_during(&service, service.settled()).await?;
+    let (busy, heap) = chat_during(&service, service.until_moved()).await?;
     println!(
         "{rows} rows at {:.0} a second; WAL per row: {} bytes on the main database, {} on the others; heap {heap} KiB; \
          chat p99 {quiet:.1?} before and {busy:.1?} meanwhile",

@@ -31,7 +31,7 @@ fn finds(server: &Server, dns: &Authority, wanted: &[&str]) -> Result<Vec<Value>
 /// Starts a server with one web listener, and a DNS server. Also returns the host's address.
 async fn server(listener: &str, port: u16) -> Result<(Server, Authority, Ipv4Addr)> {
     let dns = Authority::start(ChallengePorts::default(), json!({}))?;
-    let address = dns.home(&[HOST]).await?;
+    let address = dns.assign_address(&[HOST]).await?;
     let config = format!(
         "hosts = [{{ name = '{HOST}' }}]\n[[listeners.web]]\naddress = '{address}'\nport = {port}\n{listener}"
     );

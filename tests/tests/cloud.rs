@@ -31,11 +31,11 @@ async fn the_database_gets_another_password() -> Result<()> {
     let (cloud, postgres) = (Cloud::start()?, Postgres::start(&["fsync=off"])?);
     postgres.add_role("managed", "first")?;
     let url = postgres.database("eider")?.replace("postgres@", "managed@");
-    cloud.keep(
+    cloud.set_secret(
         SECRET,
         &json!({ "password": "first", "port": 5432 }).to_string(),
     );
-    cloud.keep(&format!("{SECRET}-anna"), "pencil");
+    cloud.set_secret(&format!("{SECRET}-anna"), "pencil");
 
     let server = Server::start(Kind::Eider, "")?;
     server.terminate()?;
@@ -52,10 +52,10 @@ async fn the_database_gets_another_password() -> Result<()> {
     let mut client = log_in(&server).await?;
 
     postgres.sql("postgres", "ALTER ROLE managed PASSWORD 'second'")?;
-    cloud.keep(SECRET, &json!({ "password": "second" }).to_string());
-    let ended =
+    cloud.set_secret(SECRET, &json!({ "password": "second" }).to_string());
+    let terminate_backends =
         "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE usename = 'managed'";
-    ensure!(postgres.sql("postgres", ended)? != "0");
+    ensure!(postgres.sql("postgres", terminate_backends)? != "0");
     until_within(TIMEOUT, "the server is ready again", async || {
         Ok(server.fetch("/readyz").await?.contains(" 200 "))
     })
@@ -89,8 +89,8 @@ async fn a_rotated_dsn_changes_the_password_but_not_the_database() -> Result<()>
             .replace("/eider", "/other"),
     ))?;
     postgres.sql("postgres", "ALTER ROLE managed PASSWORD 'second'")?;
-    let ended = "SELECT count(pg_terminate_backend(pid, 20000)) FROM pg_stat_activity WHERE usename = 'managed'";
-    ensure!(postgres.sql("postgres", ended)? != "0");
+    let terminate_backends = "SELECT count(pg_terminate_backend(pid, 20000)) FROM pg_stat_activity WHERE usename = 'managed'";
+    ensure!(postgres.sql("postgres", terminate_backends)? != "0");
     until_within(TIMEOUT, "anna can log in", async || {
         Ok(log_in(&server).await.is_ok())
     })
@@ -107,14 +107,14 @@ async fn a_secret_comes_late() -> Result<()> {
     ))?;
     let refused = server.run().err().context("it starts without its secret")?;
     let refused = refused.to_string();
-    for told in [
+    for expected in [
         "exit status: 6",
         "first_account.password",
         "ResourceNotFoundException",
     ] {
-        ensure!(refused.contains(told), "no {told} in {refused}");
+        ensure!(refused.contains(expected), "no {expected} in {refused}");
     }
-    cloud.keep(SECRET, "pencil");
+    cloud.set_secret(SECRET, "pencil");
     server.run()?;
     until_within(TIMEOUT, "the first account can log in", async || {
         Ok(log_in(&server).await.is_ok())
@@ -129,7 +129,7 @@ async fn a_hook_comes_late() -> Result<()> {
     let postgres = Postgres::start(&["fsync=off", "max_connections=300"])?;
     let cluster = Cluster::plan(postgres.into(), 1, "")?;
     let (cloud, member) = (Cloud::start()?, &cluster.members[0]);
-    cloud.refuse(true);
+    cloud.reject_hook_requests(true);
     member.environment(cloud.environment());
     member.change_config("[cluster]\nmachine = 'aws'\nmachine_group = 'chat'")?;
     cluster.run(&[0])?;
@@ -137,10 +137,10 @@ async fn a_hook_comes_late() -> Result<()> {
         Ok(member.log_of_run().contains("No hook of this name"))
     })
     .await?;
-    ensure!(cloud.told("CompleteLifecycleAction", "begins") == 0);
-    cloud.refuse(false);
+    ensure!(cloud.hook_requests("CompleteLifecycleAction", "begins") == 0);
+    cloud.reject_hook_requests(false);
     until_within(TIMEOUT, "the machine counts", async || {
-        Ok(cloud.told("CompleteLifecycleAction", "begins") == 1)
+        Ok(cloud.hook_requests("CompleteLifecycleAction", "begins") == 1)
     })
     .await
 }
@@ -192,25 +192,25 @@ async fn a_member_leaves_with_its_machine() -> Result<()> {
     cluster.run(&[0, 1, 2, 3])?;
     for cloud in &clouds {
         until_within(TIMEOUT, "the machine counts", async || {
-            Ok(cloud.told("CompleteLifecycleAction", "begins") == 1)
+            Ok(cloud.hook_requests("CompleteLifecycleAction", "begins") == 1)
         })
         .await?;
     }
     cluster.wait_until_fault_tolerant()?;
 
     // Terminate the keeper, which has the most to hand over.
-    let home = cluster.agreed()?;
-    clouds[home].end();
-    let member = &cluster.members[home];
+    let keeper = cluster.agreed()?;
+    clouds[keeper].terminate_instance();
+    let member = &cluster.members[keeper];
     until_within(TIMEOUT, "its process has ended", async || {
         member.has_ended()
     })
     .await?;
     ensure!(member.ended()? == Some(0), "{}", member.log_of_run());
-    let cloud = &clouds[home];
-    ensure!(cloud.told("RecordLifecycleActionHeartbeat", "ends") > 0);
+    let cloud = &clouds[keeper];
+    ensure!(cloud.hook_requests("RecordLifecycleActionHeartbeat", "ends") > 0);
     ensure!(
-        cloud.told("CompleteLifecycleAction", "ends") == 1,
+        cloud.hook_requests("CompleteLifecycleAction", "ends") == 1,
         "the machine may end"
     );
     let other = &cluster.members[cluster.agreed()?];
@@ -273,8 +273,8 @@ fn servers_inherit_no_settings_of_the_caller() -> Result<()> {
         .env("HOME", &home)
         .output();
     std::fs::remove_dir_all(home)?;
-    let said = String::from_utf8(child?.stdout)?;
-    ensure!(said.contains(" 1 passed"), "{said}");
+    let output = String::from_utf8(child?.stdout)?;
+    ensure!(output.contains(" 1 passed"), "{output}");
     Ok(())
 }
 
@@ -288,7 +288,7 @@ fn with_ambient_settings() -> Result<()> {
     server.kill();
 
     // Keys from the environment, from `~/.aws` or from the metadata service would each unlock this secret.
-    cloud.keep(SECRET, "pencil");
+    cloud.set_secret(SECRET, "pencil");
     server.change_config(&format!(
         "[first_account]\naddress = 'anna@localhost'\npassword = 'aws-secret:{SECRET}'"
     ))?;

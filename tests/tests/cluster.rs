@@ -90,12 +90,12 @@ juliet/balcony gets
     <success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'/>
 ";
 
-const OPEN: &str = "hosts = [{ name = 'localhost', registration = true }]\n\
+const OPEN_REGISTRATION: &str = "hosts = [{ name = 'localhost', registration = true }]\n\
                     registration = { accounts_per_address_per_hour = 0 }";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_that_start_at_once_are_one_service() -> Result<()> {
-    let cluster = Cluster::start(4, OPEN)?;
+    let cluster = Cluster::start(4, OPEN_REGISTRATION)?;
     let members: Vec<&Server> = cluster.members.iter().map(|member| &**member).collect();
     // Rotate the clients, so that each connects to its home once.
     for number in 0..members.len() {
@@ -108,11 +108,11 @@ async fn members_that_start_at_once_are_one_service() -> Result<()> {
             }
         }
     }
-    for asked in 0..members.len() {
-        let user = format!("anna-{asked}");
-        accounts_are_reached(&members, asked, &user)
+    for index in 0..members.len() {
+        let user = format!("anna-{index}");
+        check_account_commands(&members, index, &user)
             .await
-            .with_context(|| format!("commands at member {asked}"))?;
+            .with_context(|| format!("commands at member {index}"))?;
     }
     homes::sessions_outlast_a_stop(&cluster).await
 }
@@ -156,8 +156,8 @@ async fn command(server: &Server, arguments: &str, input: &str) -> Result<String
 }
 
 /// Checks that account changes made on one member take effect on the next.
-async fn accounts_are_reached(members: &[&Server], asked: usize, user: &str) -> Result<()> {
-    let (here, there) = (members[asked], members[(asked + 1) % members.len()]);
+async fn check_account_commands(members: &[&Server], index: usize, user: &str) -> Result<()> {
+    let (here, there) = (members[index], members[(index + 1) % members.len()]);
     let jid = format!("{user}@localhost");
     command(here, &format!("user add {jid}"), "first-secret\n").await?;
     log_in(there, user, "first-secret").await?.close().await?;
@@ -183,24 +183,24 @@ async fn accounts_are_reached(members: &[&Server], asked: usize, user: &str) -> 
 /// accounts.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn one_survivor_makes_a_new_cluster() -> Result<()> {
-    let cluster = Cluster::start(3, OPEN)?;
+    let cluster = Cluster::start(3, OPEN_REGISTRATION)?;
     cluster.wait_until_fault_tolerant()?;
-    let [left, second, third] = &cluster.members[..] else {
+    let [first, second, third] = &cluster.members[..] else {
         anyhow::bail!("there are three");
     };
-    command(left, "user add anna@localhost", "first-secret\n").await?;
+    command(first, "user add anna@localhost", "first-secret\n").await?;
     let saved = command(third, "cluster save", "").await?;
-    refuses(left, "cluster recover", "the server is running").await?;
-    left.kill();
+    refuses(first, "cluster recover", "the server is running").await?;
+    first.kill();
     // Refused, because the account's home would not learn of the change.
-    refuses(left, "user remove anna@localhost", "other members").await?;
-    refuses(left, "cluster recover", "other members").await?;
+    refuses(first, "user remove anna@localhost", "other members").await?;
+    refuses(first, "cluster recover", "other members").await?;
     second.kill();
     third.kill();
-    let made = command(left, "cluster recover", "").await?;
-    ensure!(made.contains("its only member"), "{made}");
-    left.run()?;
-    log_in(left, "anna", "first-secret").await?.close().await?;
+    let output = command(first, "cluster recover", "").await?;
+    ensure!(output.contains("its only member"), "{output}");
+    first.run()?;
+    log_in(first, "anna", "first-secret").await?.close().await?;
     // Move the old cluster directory aside, as the command advises.
     let files = second.config_file().with_file_name("data").join("cluster");
     std::fs::rename(&files, files.with_extension("before"))?;
@@ -211,16 +211,16 @@ async fn one_survivor_makes_a_new_cluster() -> Result<()> {
         .await?;
 
     // Restore from the snapshot, which requires naming the cluster that it replaces.
-    left.kill();
+    first.kill();
     second.kill();
-    instead_of(third, &format!("cluster restore {}", saved.trim())).await?;
+    run_with_replaces(third, &format!("cluster restore {}", saved.trim())).await?;
     third.run()?;
     log_in(third, "anna", "first-secret").await?.close().await?;
 
     // With all disks lost, an empty member founds a new cluster.
     third.kill();
     std::fs::remove_dir_all(second.config_file().with_file_name("data").join("cluster"))?;
-    instead_of(second, "cluster recover").await?;
+    run_with_replaces(second, "cluster recover").await?;
     second.run()?;
     log_in(second, "anna", "first-secret").await?.close().await
 }
@@ -237,9 +237,9 @@ async fn new_machines_take_a_lost_clusters_place() -> Result<()> {
     let users = ["romeo", "juliet"].map(str::to_owned);
     one.add_accounts(&users, PASSWORD).await?;
     let mut romeo = log_in(one, "romeo", PASSWORD).await?;
-    let owed =
+    let message =
         "<message type='chat' to='juliet@localhost' id='m1'><body>wait for me</body></message>";
-    romeo.send(owed.as_bytes()).await?;
+    romeo.send(message.as_bytes()).await?;
     romeo.barrier().await?;
     command(two, "user remove first@localhost", "").await?;
 
@@ -247,19 +247,22 @@ async fn new_machines_take_a_lost_clusters_place() -> Result<()> {
     three.freeze(true)?;
     for member in [one, two] {
         member.kill();
-        std::fs::remove_dir_all(disk(member))?;
+        std::fs::remove_dir_all(cluster_directory(member))?;
         member.begin()?;
     }
-    waits(two, "a member of cluster").await?;
+    until_waiting_for(two, "a member of cluster").await?;
     refuses(two, "cluster recover", "are running: 127.0.0.1").await?;
     three.kill();
-    let kept = three.directory.join("kept");
-    std::fs::rename(disk(three), &kept)?;
+    let old_directory = three.directory.join("kept");
+    std::fs::rename(cluster_directory(three), &old_directory)?;
     three.begin()?;
 
-    waits(two, "create a new cluster with").await?;
-    let made = command(two, "cluster recover", "").await?;
-    ensure!(made.contains("other waiting machines join it"), "{made}");
+    until_waiting_for(two, "create a new cluster with").await?;
+    let output = command(two, "cluster recover", "").await?;
+    ensure!(
+        output.contains("other waiting machines join it"),
+        "{output}"
+    );
     for member in &cluster.members {
         block_in_place(|| member.await_readiness())?;
     }
@@ -268,26 +271,26 @@ async fn new_machines_take_a_lost_clusters_place() -> Result<()> {
     let members = status["members"].as_array().context("no members")?;
     ensure!(members.len() == 3, "{status}");
     refuses(one, "cluster recover", "the server is running").await?;
-    all_is_there(three, one).await?;
+    check_user_data(three, one).await?;
 
     three.kill();
-    std::fs::remove_dir_all(disk(three))?;
-    std::fs::rename(&kept, disk(three))?;
+    std::fs::remove_dir_all(cluster_directory(three))?;
+    std::fs::rename(&old_directory, cluster_directory(three))?;
     three.begin()?;
     let code = block_in_place(|| three.ended())?;
-    let said = three.log_of_run();
-    ensure!(said.contains("belongs to another cluster"), "{said}");
+    let log = three.log_of_run();
+    ensure!(log.contains("belongs to another cluster"), "{log}");
     ensure!(code == Some(1), "it ended with {code:?}");
     Ok(())
 }
 
 /// The directory of a member's cluster state.
-fn disk(member: &Server) -> PathBuf {
+fn cluster_directory(member: &Server) -> PathBuf {
     member.directory.join("data/cluster")
 }
 
 /// Waits until a starting server reports that it is waiting for `what`.
-async fn waits(server: &Server, what: &str) -> Result<()> {
+async fn until_waiting_for(server: &Server, what: &str) -> Result<()> {
     let wait = async {
         // The server reports no reason right after its start.
         while !refuses(server, "status", "").await?.contains(what) {
@@ -300,11 +303,11 @@ async fn waits(server: &Server, what: &str) -> Result<()> {
 }
 
 /// Checks that user data has survived, and that the removed first account was not created again.
-async fn all_is_there(here: &Server, there: &Server) -> Result<()> {
+async fn check_user_data(here: &Server, there: &Server) -> Result<()> {
     let mut juliet = log_in(here, "juliet", PASSWORD).await?;
     juliet.send(b"<presence/>").await?;
-    let owed = juliet.until(|node| node.name == "message").await?;
-    ensure!(owed.to_string().contains("wait for me"), "{owed}");
+    let message = juliet.until(|node| node.name == "message").await?;
+    ensure!(message.to_string().contains("wait for me"), "{message}");
     let first = authenticated(there, "first", "first-secret").await;
     ensure!(first.is_err(), "the first account is there again");
     Ok(())
@@ -312,7 +315,7 @@ async fn all_is_there(here: &Server, there: &Server) -> Result<()> {
 
 /// Runs a command that replaces a cluster, with the `--replaces` value that its first refusal
 /// suggests.
-async fn instead_of(server: &Server, arguments: &str) -> Result<()> {
+async fn run_with_replaces(server: &Server, arguments: &str) -> Result<()> {
     let refused = refuses(server, arguments, "--replaces").await?;
     let (_, replaces) = refused.split_once("--replaces ").context("no advice")?;
     let replaces = replaces.split([',', '\n']).next().unwrap_or_default();
@@ -325,9 +328,9 @@ async fn refuses(server: &Server, arguments: &str, reason: &str) -> Result<Strin
     match command(server, arguments, "").await {
         Ok(done) => anyhow::bail!("{arguments} was done: {done}"),
         Err(error) => {
-            let said = format!("{error:#}");
-            ensure!(said.contains(reason), "{arguments}: {said}");
-            Ok(said)
+            let message = format!("{error:#}");
+            ensure!(message.contains(reason), "{arguments}: {message}");
+            Ok(message)
         }
     }
 }
@@ -342,31 +345,28 @@ async fn failed_logins_count_at_all_members() -> Result<()> {
         anyhow::bail!("there are three");
     };
     for member in &cluster.members {
-        ensure!(!is_shut_out(member, "romeo").await?, "nobody has tried yet");
+        ensure!(!is_locked(member, "romeo").await?, "nobody has tried yet");
     }
     for password in ["guess", "another", "a third"] {
-        let told = authenticated(first, "romeo", password).await;
-        ensure!(told.is_err(), "{password} is taken");
+        let login = authenticated(first, "romeo", password).await;
+        ensure!(login.is_err(), "{password} is taken");
     }
     for other in others {
-        becomes_shut_out(other, "romeo").await?;
+        until_locked_out(other, "romeo").await?;
     }
     first.kill();
     for other in others {
-        ensure!(is_shut_out(other, "romeo").await?, "forgotten");
+        ensure!(is_locked(other, "romeo").await?, "forgotten");
     }
     block_in_place(|| first.run())?;
-    becomes_shut_out(first, "romeo").await?;
-    ensure!(
-        !is_shut_out(first, "juliet").await?,
-        "she has tried nothing"
-    );
+    until_locked_out(first, "romeo").await?;
+    ensure!(!is_locked(first, "juliet").await?, "she has tried nothing");
     Ok(())
 }
 
-async fn becomes_shut_out(server: &Server, user: &str) -> Result<()> {
+async fn until_locked_out(server: &Server, user: &str) -> Result<()> {
     let wait = async {
-        while !is_shut_out(server, user).await? {
+        while !is_locked(server, user).await? {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
         Ok(())
@@ -376,7 +376,7 @@ async fn becomes_shut_out(server: &Server, user: &str) -> Result<()> {
 }
 
 /// Whether the account is locked out. The check does not use up a password attempt.
-async fn is_shut_out(server: &Server, user: &str) -> Result<bool> {
+async fn is_locked(server: &Server, user: &str) -> Result<bool> {
     let mut client = Client::connect(server, user, false).await?;
     client.open().await?;
     client.start_tls().await?;

@@ -30,9 +30,9 @@ struct Archived {
     message: Node,
 }
 
-struct Story {
+struct Scenario {
     people: Vec<Client>,
-    /// Anna's second device, which only asks.
+    /// Anna's second device, which sends only IQs.
     reader: Client,
     sent: usize,
     /// The index of the archive row that Anna has published as displayed, for each chat.
@@ -96,8 +96,8 @@ fn expected(rows: &[Archived], displayed: Option<usize>) -> Option<(&Archived, u
     Some((&rows[*messages.last()?], unread.min(100)))
 }
 
-impl Story {
-    async fn begin(server: &Server) -> Result<Story> {
+impl Scenario {
+    async fn begin(server: &Server) -> Result<Scenario> {
         control::add_accounts(server, &NAMES.map(String::from), PASSWORD).await?;
         let reader = Client::log_in(Transport::Direct, server, ("anna", PASSWORD), "web").await?;
         let mut people = Vec::new();
@@ -119,7 +119,7 @@ impl Story {
             }
             people.push(client);
         }
-        Ok(Story {
+        Ok(Scenario {
             people,
             reader,
             sent: 0,
@@ -150,7 +150,8 @@ impl Story {
         self.people[sender].barrier().await
     }
 
-    async fn act(&mut self, random: &mut Random) -> Result<()> {
+    /// Half of the actions send a text. The others refer to one of the last four texts of a chat, if it exists.
+    async fn take_random_action(&mut self, random: &mut Random) -> Result<()> {
         let (chat, action) = (*random.pick(&CHATS), random.below(16));
         let rows = self.archives.get(chat.0).map_or(&[][..], Vec::as_slice);
         let texts = rows.iter().enumerate().filter(|(_, row)| row.is_text());
@@ -230,7 +231,7 @@ impl Story {
         }
     }
 
-    async fn check(&mut self) -> Result<Vec<Entry>> {
+    async fn check_list(&mut self) -> Result<Vec<Entry>> {
         let mut wanted = Vec::new();
         for (chat, _) in CHATS {
             self.read_archive(chat).await?;
@@ -261,7 +262,7 @@ impl Story {
                 (attribute(entry, "jid"), latest.stanza_id, unread),
             ));
         }
-        let is_same = listed.len() == wanted.len() && wanted.iter().all(|one| listed.contains(one));
+        let is_same = listed.len() == wanted.len() && wanted.iter().all(|row| listed.contains(row));
         ensure!(
             is_same,
             "after {} messages: {listed:?} instead of {wanted:?}",
@@ -294,34 +295,34 @@ async fn request(client: &mut Client, kind: &str, to: &str, payload: &str) -> Re
 }
 
 async fn play(server: &Server, seed: u64) -> Result<()> {
-    let (mut story, mut random) = (Story::begin(server).await?, Random::new(seed));
+    let (mut scenario, mut random) = (Scenario::begin(server).await?, Random::new(seed));
     for _ in 0..if is_long() { 600 } else { 40 } {
         for _ in 0..=random.below(8) {
-            story.act(&mut random).await?;
+            scenario.take_random_action(&mut random).await?;
         }
-        story.check().await?;
+        scenario.check_list().await?;
     }
     for _ in 0..103 {
-        story
+        scenario
             .send(CHATS[0], false, "text", "<body>more</body>")
             .await?;
     }
-    ensure!(story.check().await?[0].2 == 100);
+    ensure!(scenario.check_list().await?[0].2 == 100);
     // An older unread message takes the place of a retracted one.
     let retract = format!(
         "<retract xmlns='{}' id='text{}'/>",
         ns::RETRACTION,
-        story.sent
+        scenario.sent
     );
-    story.send(CHATS[0], false, "retract", &retract).await?;
-    let listed = story.check().await?;
+    scenario.send(CHATS[0], false, "retract", &retract).await?;
+    let listed = scenario.check_list().await?;
 
     let shown = server.json_rows(&["archive", "inbox", ANNA, "--reason", "test"])?;
     ensure!(shown.len() == listed.len(), "{shown:?}");
-    for (one, (with, id, unread)) in shown.iter().zip(listed) {
+    for (row, (with, id, unread)) in shown.iter().zip(listed) {
         ensure!(
-            one["with"] == with && one["stanza_id"] == id && one["unread"] == unread,
-            "{one}"
+            row["with"] == with && row["stanza_id"] == id && row["unread"] == unread,
+            "{row}"
         );
     }
     Ok(())

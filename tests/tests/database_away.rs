@@ -28,8 +28,8 @@ async fn a_database_that_is_away_at_the_start_is_waited_for() -> Result<()> {
         let started = scope.spawn(|| server.run());
         let began = Instant::now();
         let log = || std::fs::read_to_string(server.log_file());
-        let reasons = || anyhow::Ok(log()?.matches("waiting for the database: ").count());
-        while reasons()? == 0 {
+        let logged_errors = || anyhow::Ok(log()?.matches("waiting for the database: ").count());
+        while logged_errors()? == 0 {
             ensure!(!started.is_finished(), "it gave up");
             ensure!(began.elapsed() < TIMEOUT, "it does not say that it waits");
             std::thread::sleep(Duration::from_millis(50));
@@ -43,14 +43,14 @@ async fn a_database_that_is_away_at_the_start_is_waited_for() -> Result<()> {
         );
         // Wait for another connection attempt.
         std::thread::sleep(Duration::from_millis(1_500));
-        ensure!(reasons()? == 1);
+        ensure!(logged_errors()? == 1);
         // A different error is logged again.
-        let mute = std::net::TcpListener::bind(("127.0.0.1", database.port))?;
-        while reasons()? == 1 {
+        let silent_listener = std::net::TcpListener::bind(("127.0.0.1", database.port))?;
+        while logged_errors()? == 1 {
             ensure!(began.elapsed() < TIMEOUT, "{}", log()?);
             std::thread::sleep(Duration::from_millis(50));
         }
-        drop(mute);
+        drop(silent_listener);
         database.run()?;
         started.join().expect("it does not panic")
     })?;
@@ -88,8 +88,8 @@ async fn what_is_stored_already_and_sent_again_is_not_refused() -> Result<()> {
     database.kill();
     anna.send(message.as_bytes()).await?;
     // Longer than the timeout for a message that is known not to be stored.
-    let said = anna.read(Duration::from_secs(6)).await?;
-    ensure!(matches!(said, Received::Silence), "{said:?}");
+    let received = anna.read(Duration::from_secs(6)).await?;
+    ensure!(matches!(received, Received::Silence), "{received:?}");
     database.run()?;
     anna.barrier().await?;
     ensure!(anna.queue.is_empty(), "{:?}", anna.queue);
@@ -144,10 +144,10 @@ async fn presence_from_an_outage_arrives_when_the_database_is_back() -> Result<(
 
     let mut seen = Vec::new();
     for _ in 0..2 {
-        let is_news = |node: &Node| {
+        let is_update = |node: &Node| {
             node.attr("type") == Some("unavailable") || node.attr("id") == Some("away")
         };
-        let presence = bert.until(is_news).await?;
+        let presence = bert.until(is_update).await?;
         seen.push(presence.attr("from").unwrap_or_default().to_owned());
     }
     seen.sort();
@@ -156,7 +156,7 @@ async fn presence_from_an_outage_arrives_when_the_database_is_back() -> Result<(
 }
 
 /// Sends this text from anna to bert, and returns its stanza-id.
-async fn told(anna: &mut Client, bert: &mut Client, text: &str) -> Result<String> {
+async fn deliver(anna: &mut Client, bert: &mut Client, text: &str) -> Result<String> {
     let message = format!(
         "<message type='chat' to='bert@localhost' id='{text}'><body>{text}</body></message>"
     );
@@ -253,16 +253,16 @@ async fn a_database_that_is_set_back_gives_no_id_again() -> Result<()> {
     let (mut anna, mut bert) = (login(&server, "anna").await?, login(&server, "bert").await?);
     bert.send(b"<presence/>").await?;
     bert.barrier().await?;
-    let mut ids = vec![told(&mut anna, &mut bert, "kept").await?];
+    let mut ids = vec![deliver(&mut anna, &mut bert, "kept").await?];
     let dump = server.directory.join("dump");
     database.dump("eider", &dump)?;
     for text in ["lost", "lost-too"] {
-        ids.push(told(&mut anna, &mut bert, text).await?);
+        ids.push(deliver(&mut anna, &mut bert, text).await?);
     }
 
     restore(&database, &dump)?;
     for text in ["new", "newer"] {
-        let id = told(&mut anna, &mut bert, text).await?;
+        let id = deliver(&mut anna, &mut bert, text).await?;
         ensure!(!ids.contains(&id), "{text} has the id of another message");
         ids.push(id);
     }
@@ -292,9 +292,9 @@ fn a_database_that_cannot_be_used_has_its_exit_code() -> Result<()> {
         Kind::Eider,
         &format!("[storage]\nengine = 'postgres'\ndsn = '{url}'"),
     );
-    let said = started.err().map(|error| error.to_string());
-    let said = said.unwrap_or_default();
-    ensure!(said.contains("exit status: 7"), "{said}");
+    let error_text = started.err().map(|error| error.to_string());
+    let error_text = error_text.unwrap_or_default();
+    ensure!(error_text.contains("exit status: 7"), "{error_text}");
     Ok(())
 }
 
@@ -307,7 +307,7 @@ fn a_server_ends_whose_database_another_has_taken() -> Result<()> {
     let second = Server::start(Kind::Eider, "")?;
     second.terminate()?;
     second.change_config(&storage)?;
-    let says = |server: &Server, wanted: &str| -> Result<()> {
+    let await_log = |server: &Server, wanted: &str| -> Result<()> {
         let began = Instant::now();
         while !std::fs::read_to_string(server.log_file())?.contains(wanted) {
             ensure!(began.elapsed() < TIMEOUT, "the log does not say: {wanted}");
@@ -317,7 +317,7 @@ fn a_server_ends_whose_database_another_has_taken() -> Result<()> {
     };
     std::thread::scope(|scope| -> Result<()> {
         let started = scope.spawn(|| second.run());
-        says(&second, "waiting for another server")?;
+        await_log(&second, "waiting for another server")?;
         let end = "SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype = 'advisory' AND granted";
         // Otherwise the first could take its lock again before the second does.
         first.freeze(true)?;
@@ -325,7 +325,7 @@ fn a_server_ends_whose_database_another_has_taken() -> Result<()> {
         started.join().expect("it does not panic")
     })?;
     first.freeze(false)?;
-    says(&first, "shutting down: another server uses this database")?;
+    await_log(&first, "shutting down: another server uses this database")?;
     let began = Instant::now();
     while !first.has_ended()? {
         ensure!(began.elapsed() < TIMEOUT, "the server does not exit");
@@ -353,15 +353,16 @@ async fn another_server_is_told_what_is_not_stored_and_keeps_its_stream() -> Res
     server.run()?;
     server.add_accounts(&["anna".to_owned()], "pencil").await?;
     let mut anna = login(&server, "anna").await?;
-    let shown = elsewhere::shown(&authority, "far.example", Certificate::Server)?;
-    let door = server.server_address().context("it takes no servers")?;
-    let mut far = elsewhere::both_ways(door, shown, ("far.example", "localhost")).await?;
+    let certificate = elsewhere::shown(&authority, "far.example", Certificate::Server)?;
+    let address = server.server_address().context("it takes no servers")?;
+    let mut remote =
+        elsewhere::both_ways(address, certificate, ("far.example", "localhost")).await?;
     let message = |id: &str| {
         format!(
             "<message type='chat' from='a@far.example' to='anna@localhost/phone' id='{id}'><body>x</body></message>"
         )
     };
-    far.send(message("before").as_bytes()).await?;
+    remote.send(message("before").as_bytes()).await?;
     anna.until(|node| node.attr("id") == Some("before")).await?;
     let metrics = server.metrics().await?;
     let counted = "eider_server_streams{direction=\"incoming\",proof=\"certificate\"} 1";
@@ -374,8 +375,8 @@ async fn another_server_is_told_what_is_not_stored_and_keeps_its_stream() -> Res
     tokio::time::sleep(Duration::from_secs(1)).await;
     let request = "<presence type='subscribe' from='a@far.example' to='anna@localhost' id='away'/>";
     for stanza in [&message("away"), request] {
-        far.send(stanza.as_bytes()).await?;
-        let answer = far.until(|node| node.attr("id") == Some("away")).await?;
+        remote.send(stanza.as_bytes()).await?;
+        let answer = remote.until(|node| node.attr("id") == Some("away")).await?;
         ensure!(
             answer.to_string().contains("<resource-constraint"),
             "{answer}"
@@ -388,7 +389,7 @@ async fn another_server_is_told_what_is_not_stored_and_keeps_its_stream() -> Res
         Received::Node(node) if node.attr("id") == Some("after")
     ) {
         ensure!(began.elapsed() < TIMEOUT, "nothing comes any more");
-        far.send(message("after").as_bytes()).await?;
+        remote.send(message("after").as_bytes()).await?;
     }
     Ok(())
 }

@@ -92,7 +92,7 @@ async fn send([sender, receiver]: &mut [TcpStream; 2], bytes: &[u8]) -> Result<V
 }
 
 /// Waits for the next usage record, and checks its size and outcome.
-async fn record(hook: &mut Webhook, bytes: usize, outcome: &str) -> Result<Value> {
+async fn expect_usage_record(hook: &mut Webhook, bytes: usize, outcome: &str) -> Result<Value> {
     let event = hook.call().await?.answer(204, "");
     let data = &event["data"];
     let fits = event["type"] == "transfer" && data["bytes"] == bytes && data["outcome"] == outcome;
@@ -133,7 +133,7 @@ async fn a_transfer_is_relayed_in_both_directions_and_recorded() -> Result<()> {
     sockets.reverse();
     ensure!(send(&mut sockets, b"late").await? == b"early, late");
 
-    let event = record(&mut hook, file.len() + 11, "closed").await?;
+    let event = expect_usage_record(&mut hook, file.len() + 11, "closed").await?;
     ensure!(event["account"] == "anna@localhost" && event["peer"] == "peer@far.example");
     let month = &event["started"].as_str().context("no start")?[..7];
     let listed = server.json_rows(&["transfer", "list", "Anna@localhost", "--month", month])?;
@@ -158,12 +158,12 @@ async fn limits_timeouts_and_filters_refuse_transfers() -> Result<()> {
     reconfigure(&server, "file_proxy.transfers = 1").await?;
     fails(anna.open("three").await, "file_proxy.transfers is")?;
     drop(running);
-    record(&mut hook, 0, "closed").await?;
+    expect_usage_record(&mut hook, 0, "closed").await?;
 
     reconfigure(&server, "file_proxy.idle_seconds = 1").await?;
     let [mut idle, _other] = anna.open("four").await?;
     ensure!(read_to_end(&mut idle).await?.is_empty());
-    record(&mut hook, 0, "idle").await?;
+    expect_usage_record(&mut hook, 0, "idle").await?;
 
     let options = "filters = ['transfer']\non_failure = 'refuse'";
     reconfigure(&server, &hook.section("billing", options)).await?;
@@ -220,7 +220,7 @@ async fn quotas_and_records_survive_a_shutdown_and_a_crash() -> Result<()> {
     server.change_config(&hook.section("accounting", "events = ['transfer']"))?;
     server.run()?;
     // The crashed transfer had reserved the rest of the quota, which is now returned.
-    record(&mut hook, 0, "interrupted").await?;
+    expect_usage_record(&mut hook, 0, "interrupted").await?;
     let stopped = &server.json_rows(&["transfer", "list"])?[1];
     ensure!(
         stopped["bytes"] == 300 && stopped["outcome"] == "interrupted",
@@ -228,7 +228,7 @@ async fn quotas_and_records_survive_a_shutdown_and_a_crash() -> Result<()> {
     );
     anna = User::log_in(&server, "anna").await?;
     ensure!(send(&mut anna.open("cut").await?, &[1; 701]).await?.len() == 700);
-    record(&mut hook, 700, "quota").await?;
+    expect_usage_record(&mut hook, 700, "quota").await?;
     fails(anna.open("more").await, "monthly_bytes_per_account")
 }
 
@@ -274,15 +274,15 @@ async fn any_member_activates_and_all_share_the_quotas() -> Result<()> {
     );
     fails(anna.activate("none").await, "not-authorized")?;
     ensure!(send(&mut anna.open("home").await?, &[1; 100]).await?.len() == 100);
-    record(&mut hook, 100, "closed").await?;
+    expect_usage_record(&mut hook, 100, "closed").await?;
     // As if their accounts had moved since they asked for the address.
     std::mem::swap(&mut anna.proxy, &mut bert.proxy);
     let _alone = anna.connect("alone").await?;
     fails(anna.activate("alone").await, "not-allowed")?;
     ensure!(send(&mut anna.open("away").await?, &[1; 100]).await?.len() == 100);
-    record(&mut hook, 100, "closed").await?;
+    expect_usage_record(&mut hook, 100, "closed").await?;
     ensure!(send(&mut bert.open("cut").await?, &[1; 100]).await?.len() == 50);
-    record(&mut hook, 50, "quota").await?;
+    expect_usage_record(&mut hook, 50, "quota").await?;
     fails(anna.open("more").await, "file_proxy_monthly_bytes")?;
     ensure!(cluster.members[2].json_rows(&["transfer", "list"])?.len() == 3);
     Ok(())

@@ -39,7 +39,7 @@ async fn until_applied(server: &Server) -> Result<()> {
 }
 
 /// Creates accounts, and returns their names and the command that makes them a group with a room.
-async fn team(server: &Server, size: usize) -> Result<(Vec<String>, String)> {
+async fn prepare_team(server: &Server, size: usize) -> Result<(Vec<String>, String)> {
     let names: Vec<String> = (0..size).map(|number| format!("m{number:04}")).collect();
     control::add_accounts(server, &names, PASSWORD).await?;
     let members = names.join("@localhost ");
@@ -178,7 +178,7 @@ async fn bad_changes_are_refused_and_a_full_roster_takes_what_fits() -> Result<(
     let config =
         "hosts = [{ name = 'localhost' }, { name = 'other.test' }]\nlimits.roster_items = 2";
     let server = Server::start(Kind::Eider, config)?;
-    let (_, add) = team(&server, 4).await?;
+    let (_, add) = prepare_team(&server, 4).await?;
     run(&server, &add, "").await?;
     until_applied(&server).await?;
     ensure!(contacts(&server, "m0000")? == ["m0001", "m0002"]);
@@ -216,7 +216,7 @@ async fn bad_changes_are_refused_and_a_full_roster_takes_what_fits() -> Result<(
 
 /// Kills `victim` when the first member gets a roster push, and returns the names of the members.
 async fn interrupt(server: &Server, victim: &Server, size: usize) -> Result<Vec<String>> {
-    let (names, add) = team(server, size).await?;
+    let (names, add) = prepare_team(server, size).await?;
     let mut first =
         Client::log_in(Transport::Direct, server, (&names[0], PASSWORD), "phone").await?;
     first
@@ -234,7 +234,7 @@ async fn interrupt(server: &Server, victim: &Server, size: usize) -> Result<Vec<
     Ok(names)
 }
 
-async fn is_complete(server: &Server, names: &[String]) -> Result<()> {
+async fn check_complete(server: &Server, names: &[String]) -> Result<()> {
     until_applied(server).await?;
     for name in names.iter().step_by(names.len() / 6) {
         let others = names.iter().filter(|other| *other != name);
@@ -259,7 +259,7 @@ async fn a_change_is_completed_after_a_crash() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;
     let names = interrupt(&server, &server, size()).await?;
     server.run()?;
-    is_complete(&server, &names).await
+    check_complete(&server, &names).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -269,5 +269,5 @@ async fn a_change_is_completed_after_the_keeper_fails() -> Result<()> {
     let keeper = block_in_place(|| cluster.agreed())?;
     let other = &cluster.members[cluster.other_than(keeper)];
     let names = interrupt(other, &cluster.members[keeper], size()).await?;
-    is_complete(other, &names).await
+    check_complete(other, &names).await
 }

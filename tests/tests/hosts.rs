@@ -38,13 +38,13 @@ async fn refuses(server: &Server, words: &str, reason: &str) -> Result<()> {
 
 async fn connect(server: &Server, account: &str) -> Result<Client> {
     let (user, host) = account.split_once('@').context("not an account")?;
-    let door = Endpoint {
+    let endpoint = Endpoint {
         address: server.address,
         ports: server.ports(),
         domain: host.to_owned(),
         tls: server.tls_config()?,
     };
-    let mut client = Client::connect_to(Transport::Direct, &door, user).await?;
+    let mut client = Client::connect_to(Transport::Direct, &endpoint, user).await?;
     client.open().await?;
     Ok(client)
 }

@@ -21,9 +21,9 @@ const ANNA: &str = "anna@localhost";
 const ROOM: &str = "r@conference.localhost";
 const MAM: &str = "urn:xmpp:mam:2";
 /// 2020-09-13T12:26:40Z.
-const THEN: i64 = 1_600_000_000_000_000;
+const BASE_TIME: i64 = 1_600_000_000_000_000;
 
-async fn ask(server: &Server, operation: impl Operation) -> Result<ImportOutcome> {
+async fn run_operation(server: &Server, operation: impl Operation) -> Result<ImportOutcome> {
     let socket = eider_config::control_socket(&server.directory.join("data"));
     let client = ControlClient::start(&socket, &Request::new(operation)).await?;
     match client.context("no server")?.next().await? {
@@ -47,7 +47,7 @@ pub async fn import(
         keep: Vec::new(),
         recreate: false,
     };
-    ask(server, batch).await
+    run_operation(server, batch).await
 }
 
 fn account() -> Record {
@@ -65,7 +65,7 @@ fn contact(jid: &str, name: &str) -> Record {
 fn message(id: &str, from: &str, seconds: i64) -> Message {
     Message {
         id: Some(id.to_owned()),
-        at: THEN + seconds * 1_000_000,
+        at: BASE_TIME + seconds * 1_000_000,
         peer: None,
         xml: format!(
             "<message xmlns='jabber:client' type='chat' from='{from}'><body>text of {id}</body></message>"
@@ -235,16 +235,16 @@ async fn an_account_follows_the_old_server(server: &Server) -> Result<()> {
     Ok(())
 }
 
-/// A message in the room's archive, which names its real sender and has the element `more`.
-fn said(id: &str, sender: &str, seconds: i64, more: &str) -> Record {
-    let mut said = message(id, &format!("{ROOM}/nick"), seconds);
+/// A message in the room's archive, which names its real sender and has the element `extra`.
+fn room_message(id: &str, sender: &str, seconds: i64, extra: &str) -> Record {
+    let mut original = message(id, &format!("{ROOM}/nick"), seconds);
     let end = format!(
-        "<x xmlns='http://jabber.org/protocol/muc#user'><item jid='{sender}'/></x>{more}</message>"
+        "<x xmlns='http://jabber.org/protocol/muc#user'><item jid='{sender}'/></x>{extra}</message>"
     );
-    said.xml = said.xml.replace("'chat'", "'groupchat'");
-    said.xml = said.xml.replace("</message>", &end);
-    said.peer = Some(sender.to_owned());
-    Record::Archived(said)
+    original.xml = original.xml.replace("'chat'", "'groupchat'");
+    original.xml = original.xml.replace("</message>", &end);
+    original.peer = Some(sender.to_owned());
+    Record::Archived(original)
 }
 
 async fn a_room_keeps_its_ids(server: &Server) -> Result<()> {
@@ -257,8 +257,8 @@ async fn a_room_keeps_its_ids(server: &Server) -> Result<()> {
             subject,
             ..Room::default()
         }),
-        said("mine", ANNA, 1, ""),
-        said("spam", "eve@far.example", 2, ""),
+        room_message("mine", ANNA, 1, ""),
+        room_message("spam", "eve@far.example", 2, ""),
         Record::Archived(message("private", &format!("{ROOM}/nick"), 3)),
     ];
     let done = import(server, ROOM, 1, &records).await?;
@@ -304,16 +304,16 @@ async fn a_room_keeps_its_ids(server: &Server) -> Result<()> {
 async fn retractions_follow_the_old_server(server: &Server) -> Result<()> {
     let (eve, finn) = ("eve@far.example", "finn@far.example");
     let first = [("kept", 10), ("own", 11), ("rude", 12)];
-    let first = first.map(|(id, seconds)| said(id, eve, seconds, ""));
+    let first = first.map(|(id, seconds)| room_message(id, eve, seconds, ""));
     ensure!(import(server, ROOM, 2, &first).await?.stored.len() == 3);
     let retract = |id: &str| format!("<retract xmlns='urn:xmpp:message-retract:1' id='{id}'/>");
     let older = "<apply-to xmlns='urn:xmpp:fasten:0' id='rude'><moderated xmlns='urn:xmpp:message-moderate:0'>\
                  <retract xmlns='urn:xmpp:message-retract:0'/></moderated></apply-to>";
     let second = [
-        said("r1", finn, 13, &retract("kept")),
-        said("r2", eve, 14, &retract("own")),
-        said("r3", eve, 15, &retract("own")),
-        said("r4", ANNA, 16, older),
+        room_message("r1", finn, 13, &retract("kept")),
+        room_message("r2", eve, 14, &retract("own")),
+        room_message("r3", eve, 15, &retract("own")),
+        room_message("r4", ANNA, 16, older),
     ];
     ensure!(import(server, ROOM, 2, &second).await?.stored.len() == 4);
     let mut anna = log_in(server).await?;
@@ -359,7 +359,10 @@ async fn what_is_erased_stays_erased(server: &Server) -> Result<()> {
     run(server, &format!("user erase {DORA} --room-messages"), "").await?;
     let done = import(server, DORA, 5, &[account()]).await?;
     ensure!(done.refused.is_some_and(|reason| reason.contains("erased")));
-    let records = [said("hers", DORA, 20, ""), said("other", ANNA, 21, "")];
+    let records = [
+        room_message("hers", DORA, 20, ""),
+        room_message("other", ANNA, 21, ""),
+    ];
     let done = import(server, ROOM, 5, &records).await?;
     ensure!(done.stored == [1] && done.skipped.len() == 1, "{done:?}");
     Ok(())
@@ -396,7 +399,7 @@ async fn an_upload_is_served_at_its_old_url() -> Result<()> {
         let upload = Upload {
             url_path: "/file_share/Ab3-x/très cool.jpg".to_owned(),
             name: "très cool.jpg".to_owned(),
-            at: THEN,
+            at: BASE_TIME,
             file,
             ..Upload::default()
         };
@@ -404,8 +407,8 @@ async fn an_upload_is_served_at_its_old_url() -> Result<()> {
             owner: ANNA.to_owned(),
             upload,
         };
-        ensure!(ask(server, request.clone()).await?.stored == [0]);
-        ensure!(ask(server, request).await? == ImportOutcome::default());
+        ensure!(run_operation(server, request.clone()).await?.stored == [0]);
+        ensure!(run_operation(server, request).await? == ImportOutcome::default());
         let url = |slot| {
             format!(
                 "https://localhost:{}/upload/{slot}/tr%c3%a8s%20cool.jpg",

@@ -51,12 +51,13 @@ fn save(server: &Server, content: &str) -> Result<PathBuf> {
 
 #[derive(Debug)]
 struct Report {
+    /// The exit code.
     code: Option<i32>,
     lines: Vec<Value>,
 }
 
 impl Report {
-    /// Imported, unchanged and skipped.
+    /// How many records of this kind were `[imported, unchanged, skipped]`.
     fn counts(&self, kind: &str) -> [u64; 3] {
         let mut counts = self.lines.iter().map(|line| &line["counts"]);
         let row = counts.find(|row| row["kind"] == kind && row["host"] == "localhost");
@@ -106,8 +107,8 @@ fn archived(server: &Server) -> Result<i64> {
 #[test]
 fn dry_runs_and_bad_input_write_nothing() -> Result<()> {
     let server = Server::plan(Kind::Eider, "archive.retention_days = 30")?;
-    let whole = document(&[user("anna", &["bert"], 3), user("bert", &[], 0)]);
-    let report = import(&server, &whole, &["--dry-run"])?;
+    let export = document(&[user("anna", &["bert"], 3), user("bert", &[], 0)]);
+    let report = import(&server, &export, &["--dry-run"])?;
     ensure!(
         report.code == Some(0) && report.counts("archived") == [3, 0, 0],
         "{report:?}"
@@ -121,7 +122,7 @@ fn dry_runs_and_bad_input_write_nothing() -> Result<()> {
 
     let dump = "INSERT INTO users (username, password) VALUES ('anna', 'secret');\n";
     for (content, flags, code, reason) in [
-        (&whole[..whole.len() - 40], &[][..], 1, "old-data:3"),
+        (&export[..export.len() - 40], &[][..], 1, "old-data:3"),
         ("Dear diary", &[], 1, "not an SQL dump"),
         (
             "CREATE TABLE shop (id int);\n",
@@ -130,7 +131,7 @@ fn dry_runs_and_bad_input_write_nothing() -> Result<()> {
             "none of the tables",
         ),
         (dump, &[], 2, "--host"),
-        (&whole, &["--host", "example.com"], 3, "nothing to import"),
+        (&export, &["--host", "example.com"], 3, "nothing to import"),
     ] {
         let report = import(&server, content, flags)?;
         ensure!(
@@ -322,11 +323,11 @@ fn an_unreadable_row_removes_nothing() -> Result<()> {
 #[test]
 fn recreating_an_account_reports_the_subscriptions_that_ended_with_it() -> Result<()> {
     let server = Server::plan(Kind::Eider, "")?;
-    let whole = document(&[user("anna", &["bert"], 0), user("bert", &["anna"], 0)]);
-    import(&server, &whole, &[])?;
+    let export = document(&[user("anna", &["bert"], 0), user("bert", &["anna"], 0)]);
+    import(&server, &export, &[])?;
     server.run()?;
     server.json_rows(&["user", "remove", "anna@localhost"])?;
-    let report = import(&server, &whole, &["--recreate"])?;
+    let report = import(&server, &export, &["--recreate"])?;
     ensure!(
         report.code == Some(8) && report.counts("contact") == [1, 0, 1],
         "{report:?}"
@@ -340,9 +341,9 @@ fn a_killed_import_continues() -> Result<()> {
     // Creates the database, so that it can be watched.
     import(&server, &document(&[user("anna", &[], 0)]), &[])?;
     let users = ["anna", "bert", "carl"].map(|name| user(name, &["zoe"], 1_000));
-    let whole = document(&users);
+    let export = document(&users);
     let mut command = server.command_line()?;
-    command.arg("import").arg(save(&server, &whole)?);
+    command.arg("import").arg(save(&server, &export)?);
     let mut child = command
         .stdout(Stdio::null())
         .stderr(Stdio::null())
@@ -356,7 +357,7 @@ fn a_killed_import_continues() -> Result<()> {
     let before = u64::try_from(archived(&server)?)?;
     ensure!(before > 0);
 
-    let report = import(&server, &whole, &[])?;
+    let report = import(&server, &export, &[])?;
     ensure!(report.code == Some(0), "{report:?}");
     ensure!(
         report.counts("archived") == [3_000 - before, before, 0],
@@ -371,15 +372,15 @@ fn a_killed_import_continues() -> Result<()> {
 async fn any_member_imports_for_the_whole_cluster() -> Result<()> {
     let cluster = Cluster::start(3, "")?;
     let names = ["anna", "bert", "carl", "dora", "emil", "finn"];
-    let whole = document(&names.map(|name| user(name, &["zoe"], 4)));
-    let report = import(&cluster.members[0], &whole, &[])?;
+    let export = document(&names.map(|name| user(name, &["zoe"], 4)));
+    let report = import(&cluster.members[0], &export, &[])?;
     ensure!(
         report.code == Some(0) && report.counts("archived") == [24, 0, 0],
         "{report:?}"
     );
     cluster.wait_until_fault_tolerant()?;
     cluster.members[0].kill();
-    let report = import(&cluster.members[1], &whole, &[])?;
+    let report = import(&cluster.members[1], &export, &[])?;
     ensure!(
         report.code == Some(0) && report.counts("archived") == [0, 24, 0],
         "{report:?}"

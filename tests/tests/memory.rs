@@ -196,7 +196,7 @@ async fn a_full_cluster_alerts_and_takes_over_the_sessions_of_a_failed_member() 
         .context("no home")?;
     let survivor = &cluster.members[cluster.other_than(home)];
     let mut anna = log_in(survivor, "anna").await?.context("refused")?;
-    anna.manage(true, true).await?;
+    anna.enable_sm(true, true).await?;
 
     let has_alert = async || {
         Ok(survivor

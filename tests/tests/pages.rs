@@ -9,7 +9,7 @@ use eider_tests::scripts::client::{Client, Transport};
 use eider_tests::scripts::database;
 
 use crate::fast::one_round_trip;
-use crate::web::says;
+use crate::web::web_reply;
 
 const PASSWORD: &str = "first-password";
 const NEW_PASSWORD: &str = "second-password";
@@ -51,7 +51,7 @@ impl Page {
 async fn request(server: &Server, line: &str, headers: &str, body: &str) -> Result<Page> {
     let length = body.len();
     let request = format!("{line} HTTP/1.0\r\n{headers}Content-Length: {length}\r\n\r\n{body}");
-    Ok(Page(says(server, &[], &request, "").await?))
+    Ok(Page(web_reply(server, &[], &request, "").await?))
 }
 
 pub async fn get(server: &Server, path: &str, headers: &str) -> Result<Page> {
@@ -77,13 +77,13 @@ pub async fn act(server: &Server, ticket: &str, action: &str) -> Result<Page> {
     .await
 }
 
-fn twice(password: &str) -> String {
+fn password_fields(password: &str) -> String {
     format!("new_password={password}&repeat_password={password}")
 }
 
 /// The action that changes a password.
-fn change(current: &str, new: &str) -> String {
-    format!("password&password={current}&{}", twice(new))
+fn change_password_action(current: &str, new: &str) -> String {
+    format!("password&password={current}&{}", password_fields(new))
 }
 
 /// The server's answer to SASL PLAIN, which must fail.
@@ -93,7 +93,7 @@ async fn failed_xmpp_login(server: &Server, user: &str, password: &str) -> Resul
         "<stream:stream to='localhost' version='1.0' xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams'>\
          <auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>{message}</auth>"
     );
-    says(server, &[], &stream, "</failure>").await
+    web_reply(server, &[], &stream, "</failure>").await
 }
 
 /// Logs in as anna with a token, and then revokes that client on the page of `web`.
@@ -158,7 +158,7 @@ async fn a_link_survives_previews_and_mistakes_and_creates_one_account() -> Resu
     let page = get(&server, &path, "").await?;
     page.expect(200, &["anna@localhost invites you", "<svg"]);
 
-    let good = twice(PASSWORD);
+    let good = password_fields(PASSWORD);
     for (form, problem) in [
         (format!("name=anna&{good}"), "name is taken"),
         (
@@ -166,9 +166,12 @@ async fn a_link_survives_previews_and_mistakes_and_creates_one_account() -> Resu
             "value='&apos;&gt;&lt;i&gt;'",
         ),
         (format!("name=&{good}"), "name is not valid"),
-        (format!("name=bert&{}", twice("short")), "needs at least 8"),
         (
-            format!("name=bert&{}", twice(&"x".repeat(1025))),
+            format!("name=bert&{}", password_fields("short")),
+            "needs at least 8",
+        ),
+        (
+            format!("name=bert&{}", password_fields(&"x".repeat(1025))),
             "too long",
         ),
         (format!("name=bert&{good}x"), "not the same"),
@@ -270,9 +273,9 @@ async fn a_reset_link_sets_the_password_once() -> Result<()> {
     let page = tokio::time::timeout(eider_tests::scripts::client::TIMEOUT, recorded).await??;
     page.expect(200, &["Choose a new password", "value='anna'"]);
     log_in(&server, "anna", PASSWORD).await?.expect(200, &[]);
-    let page = post(&server, &path, &twice(NEW_PASSWORD)).await?;
+    let page = post(&server, &path, &password_fields(NEW_PASSWORD)).await?;
     page.expect(200, &["password was changed"]);
-    post(&server, &path, &twice(PASSWORD))
+    post(&server, &path, &password_fields(PASSWORD))
         .await?
         .expect(404, &[]);
     log_in(&server, "anna", NEW_PASSWORD)
@@ -317,7 +320,7 @@ async fn the_account_page_allows_only_what_the_configuration_allows() -> Result<
     page.expect(200, &["Create an invitation", "Change password"]);
     let ticket = page.ticket()?;
     reload("hosts = [{ name = 'localhost', features_off = ['registration'] }]").await?;
-    for action in ["invite", &change(PASSWORD, NEW_PASSWORD)] {
+    for action in ["invite", &change_password_action(PASSWORD, NEW_PASSWORD)] {
         act(&server, ticket, action)
             .await?
             .expect(403, &["does not allow"]);
@@ -412,7 +415,7 @@ async fn each_request_can_go_to_another_member() -> Result<()> {
         let ticket = page.ticket()?;
         let invited = act(next, ticket, "invite").await?;
         let path = format!("/invite/{}", invited.between("/invite/", '<')?);
-        let form = format!("name=guest{turn}&{}", twice(PASSWORD));
+        let form = format!("name=guest{turn}&{}", password_fields(PASSWORD));
         post(one, &path, &form)
             .await?
             .expect(200, &["account is ready"]);
@@ -420,11 +423,11 @@ async fn each_request_can_go_to_another_member() -> Result<()> {
         revoke_a_device(one, next, &current).await?;
 
         let new = format!("{NEW_PASSWORD}-{turn}");
-        let page = act(next, ticket, &change("a-typo", &new)).await?;
+        let page = act(next, ticket, &change_password_action("a-typo", &new)).await?;
         page.expect(403, &["current password is wrong"]);
-        let page = act(next, ticket, &change(&current, "short")).await?;
+        let page = act(next, ticket, &change_password_action(&current, "short")).await?;
         page.expect(422, &["needs at least 8"]);
-        let page = act(next, ticket, &change(&current, &new)).await?;
+        let page = act(next, ticket, &change_password_action(&current, &new)).await?;
         page.expect(200, &["password was changed"]);
         act(one, ticket, "invite")
             .await?

@@ -51,23 +51,23 @@ const REFUSAL: &str = "is too old to run beside this version: first upgrade ever
 /// The port in the URL of the stored hook `crm`. `free_port` never returns it.
 const HOOK_PORT: u16 = 14_911;
 /// The offset of the length field in a Raft log segment.
-const LENGTH_AT: usize = 44;
+const SEGMENT_LENGTH_OFFSET: usize = 44;
 /// The host whose certificate a cluster may have ordered.
-const ORDERED: &str = "eider.example";
+const ACME_HOST: &str = "eider.example";
 
 fn releases() -> Result<Vec<PathBuf>> {
     let entries = std::fs::read_dir(repository().join("tests/released"))?;
-    let mut folders: Vec<_> = entries
+    let mut releases: Vec<_> = entries
         .map(|entry| Ok(entry?.path()))
         .collect::<Result<Vec<_>>>()?;
-    folders.retain(|path| path.is_dir());
-    ensure!(!folders.is_empty(), "no released version");
-    folders.sort();
-    Ok(folders)
+    releases.retain(|path| path.is_dir());
+    ensure!(!releases.is_empty(), "no released version");
+    releases.sort();
+    Ok(releases)
 }
 
-/// Checks all data of the release in `folder`. The directory `secrets` has the secrets of the database that the server runs on.
-async fn check(server: &Server, folder: &Path, secrets: &Path) -> Result<()> {
+/// Checks all data of the release in `release`. The directory `secrets` has the secrets of the database that the server runs on.
+async fn check(server: &Server, release: &Path, secrets: &Path) -> Result<()> {
     let values: Values = toml::from_str(&read_optional(&secrets.join("values.toml"))?)?;
     if let Some(device) = values.get("push_device") {
         check_push(server, device).await?;
@@ -75,19 +75,19 @@ async fn check(server: &Server, folder: &Path, secrets: &Path) -> Result<()> {
     if let Some(secret) = values.get("hook_secret") {
         check_hook(server, secret).await?;
     }
-    find(server, folder, values).await?;
+    check_user_data(server, release, values).await?;
     check_token(server, secrets).await
 }
 
 /// Runs `people.script`, whose users log in with their stored passwords and check their data.
-async fn find(server: &Server, folder: &Path, mut values: Values) -> Result<()> {
+async fn check_user_data(server: &Server, release: &Path, mut values: Values) -> Result<()> {
     values.insert("host".to_owned(), server.domain.clone());
-    let text = std::fs::read_to_string(folder.join("people.script"))?;
+    let text = std::fs::read_to_string(release.join("people.script"))?;
     let mut run = Run {
         servers: &[server],
         remote: None,
-        way: Transport::default(),
-        turns: 0,
+        transport: Transport::default(),
+        server_cursor: 0,
         values,
         clients: Default::default(),
         exchange: Exchange::default(),
@@ -105,27 +105,27 @@ async fn find(server: &Server, folder: &Path, mut values: Values) -> Result<()> 
             run.clients.insert(format!("{user}/new"), client);
         }
         for step in &script.steps {
-            let what = || format!("{}, line {}", folder.display(), step.line);
+            let what = || format!("{}, line {}", release.display(), step.line);
             steps::step(&mut run, step).await.with_context(what)?;
         }
     }
-    for file in below(&folder.join("files"))? {
-        let path = file.strip_prefix(folder)?.display().to_string();
-        let found = download(server, &path).await?;
-        let is_kept = found.ends_with(&std::fs::read(&file)?);
+    for file in files_below(&release.join("files"))? {
+        let path = file.strip_prefix(release)?.display().to_string();
+        let response = download(server, &path).await?;
+        let is_served = response.ends_with(&std::fs::read(&file)?);
         ensure!(
-            is_kept,
+            is_served,
             "{}: {}",
             file.display(),
-            String::from_utf8_lossy(&found)
+            String::from_utf8_lossy(&response)
         );
     }
     Ok(())
 }
 
-/// If the release left an API token in `folder`, it can still read the accounts of its host, and no others.
-async fn check_token(server: &Server, folder: &Path) -> Result<()> {
-    let file = folder.join("token");
+/// If the release left an API token in `directory`, it can still read the accounts of its host, and no others.
+async fn check_token(server: &Server, directory: &Path) -> Result<()> {
+    let file = directory.join("token");
     if !file.exists() {
         return Ok(());
     }
@@ -174,8 +174,8 @@ async fn check_hook(server: &Server, secret: &str) -> Result<()> {
 }
 
 /// The configuration that a release's data depends on.
-fn options(folder: &Path) -> Result<String> {
-    read_optional(&folder.join("server.toml"))
+fn options(release: &Path) -> Result<String> {
+    read_optional(&release.join("server.toml"))
 }
 
 /// The text of a file, which is empty if there is no such file.
@@ -188,14 +188,14 @@ fn read_optional(file: &Path) -> Result<String> {
 }
 
 /// Lists a directory's files recursively. Empty if it does not exist.
-fn below(folder: &Path) -> Result<Vec<PathBuf>> {
+fn files_below(directory: &Path) -> Result<Vec<PathBuf>> {
     let mut files = Vec::new();
-    if !folder.exists() {
+    if !directory.exists() {
         return Ok(files);
     }
-    for entry in std::fs::read_dir(folder)? {
+    for entry in std::fs::read_dir(directory)? {
         match entry?.path() {
-            path if path.is_dir() => files.extend(below(&path)?),
+            path if path.is_dir() => files.extend(files_below(&path)?),
             path => files.push(path),
         }
     }
@@ -230,14 +230,14 @@ async fn download(server: &Server, path: &str) -> Result<Vec<u8>> {
 
 #[tokio::test]
 async fn databases_open_on_sqlite() -> Result<()> {
-    for folder in releases()? {
-        let server = Server::start(Kind::Eider, &options(&folder)?)?;
+    for release in releases()? {
+        let server = Server::start(Kind::Eider, &options(&release)?)?;
         server.terminate()?;
         let file = server.directory.join("data/eider.sqlite");
-        std::fs::copy(folder.join("eider.sqlite"), file)?;
-        bring_files(&folder, &server)?;
+        std::fs::copy(release.join("eider.sqlite"), file)?;
+        copy_uploads(&release, &server)?;
         server.run()?;
-        check(&server, &folder, &folder).await?;
+        check(&server, &release, &release).await?;
     }
     Ok(())
 }
@@ -245,16 +245,16 @@ async fn databases_open_on_sqlite() -> Result<()> {
 #[tokio::test]
 async fn backups_are_restored_into_postgres() -> Result<()> {
     let database = Postgres::start(&["fsync=off"])?;
-    for (number, folder) in releases()?.iter().enumerate() {
-        let server = Server::start(Kind::Eider, &options(folder)?)?;
+    for (number, release) in releases()?.iter().enumerate() {
+        let server = Server::start(Kind::Eider, &options(release)?)?;
         server.terminate()?;
         let url = database.database(&format!("release{number}"))?;
         server.change_config(&format!("[storage]\nengine = 'postgres'\ndsn = '{url}'"))?;
-        let backup = folder.join("backup").display().to_string();
+        let backup = release.join("backup").display().to_string();
         server.command(&["restore".to_owned(), backup], "").await?;
-        bring_files(folder, &server)?;
+        copy_uploads(release, &server)?;
         server.run()?;
-        check(&server, folder, &folder.join("cluster")).await?;
+        check(&server, release, &release.join("cluster")).await?;
     }
     Ok(())
 }
@@ -263,29 +263,34 @@ async fn backups_are_restored_into_postgres() -> Result<()> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn stopped_clusters_are_upgraded() -> Result<()> {
     let database = Postgres::start(&["fsync=off"])?;
-    let clusters = releases()?.into_iter().map(|folder| folder.join("cluster"));
-    let clusters: Vec<PathBuf> = clusters.filter(|kept| kept.exists()).collect();
+    let clusters = releases()?
+        .into_iter()
+        .map(|release| release.join("cluster"));
+    let clusters: Vec<PathBuf> = clusters.filter(|cluster| cluster.exists()).collect();
     ensure!(!clusters.is_empty(), "no released version has a cluster");
-    for (number, kept) in clusters.iter().enumerate() {
+    for (number, cluster) in clusters.iter().enumerate() {
         let name = format!("cluster{number}");
         let (url, port) = (database.database(&name)?, free_port()?);
-        database.load(&name, File::open(kept.join("database.sql"))?)?;
-        let ordered = kept.join(format!("{ORDERED}.pem"));
-        let folder = kept.parent().context("a release")?;
-        let config = format!("{}\n{}", hosts(ordered.exists()), options(folder)?);
+        database.load(&name, File::open(cluster.join("database.sql"))?)?;
+        let certificate = cluster.join(format!("{ACME_HOST}.pem"));
+        let release = cluster.parent().context("a release")?;
+        let config = format!("{}\n{}", hosts(certificate.exists()), options(release)?);
         let server = Server::start(Kind::Eider, &config)?;
         server.terminate()?;
         server.change_config(&member_options(&url, port))?;
-        bring_archive(kept, &database, &format!("archive{number}"), &server)?;
-        copy(&kept.join("files"), &server.directory.join("data/cluster"))?;
-        bring_files(folder, &server)?;
+        load_archive(cluster, &database, &format!("archive{number}"), &server)?;
+        copy(
+            &cluster.join("files"),
+            &server.directory.join("data/cluster"),
+        )?;
+        copy_uploads(release, &server)?;
         server.change_config(&format!(
             "[uploads]\ndirectory = '{}'",
             server.directory.join("data/uploads").display()
         ))?;
         server.run()?;
-        check(&server, folder, kept).await?;
-        shows(&server, &ordered).await?;
+        check(&server, release, cluster).await?;
+        check_certificate(&server, &certificate).await?;
     }
     Ok(())
 }
@@ -293,13 +298,13 @@ async fn stopped_clusters_are_upgraded() -> Result<()> {
 /// The hosts of a released cluster, if they are not the harness's.
 fn hosts(has_ordered: bool) -> String {
     match has_ordered {
-        true => format!("hosts = [{{ name = 'localhost' }}, {{ name = '{ORDERED}' }}]"),
+        true => format!("hosts = [{{ name = 'localhost' }}, {{ name = '{ACME_HOST}' }}]"),
         false => String::new(),
     }
 }
 
 /// If the cluster had an archive database, loads it into the new database `name`, and configures it.
-fn bring_archive(cluster: &Path, postgres: &Postgres, name: &str, server: &Server) -> Result<()> {
+fn load_archive(cluster: &Path, postgres: &Postgres, name: &str, server: &Server) -> Result<()> {
     let dump = cluster.join("archive.sql");
     if !dump.exists() {
         return Ok(());
@@ -312,23 +317,23 @@ fn bring_archive(cluster: &Path, postgres: &Postgres, name: &str, server: &Serve
 }
 
 /// Copies the release's uploaded files into the server's data directory.
-fn bring_files(folder: &Path, server: &Server) -> Result<()> {
-    let kept = folder.join("uploads");
-    match kept.exists() {
-        true => copy(&kept, &server.directory.join("data/uploads")),
+fn copy_uploads(release: &Path, server: &Server) -> Result<()> {
+    let uploads = release.join("uploads");
+    match uploads.exists() {
+        true => copy(&uploads, &server.directory.join("data/uploads")),
         false => Ok(()),
     }
 }
 
 /// If the cluster had ordered a certificate, checks that the server presents it.
-async fn shows(server: &Server, ordered: &Path) -> Result<()> {
+async fn check_certificate(server: &Server, ordered: &Path) -> Result<()> {
     if !ordered.exists() {
         return Ok(());
     }
     let ordered = CertificateDer::from_pem_file(ordered)?;
     // Skip verification, because the issuing CA no longer exists.
     let trust = Arc::unwrap_or_clone(certs::client_config()?);
-    let shown = tls(server, server.direct_port, ORDERED, trust).await?;
+    let shown = tls(server, server.direct_port, ACME_HOST, trust).await?;
     let shown = shown.get_ref().1.peer_certificates().unwrap_or_default();
     ensure!(shown.first() == Some(&ordered), "another certificate");
     Ok(())
@@ -377,12 +382,12 @@ async fn an_unsupported_member_that_starts_later_is_fenced() -> Result<()> {
     let database = Postgres::start(&["fsync=off"])?;
     for (number, record) in UNSUPPORTED_RECORDS.into_iter().enumerate() {
         let url = database.database(&format!("unsupported{number}"))?;
-        fences(&url, record).await.context(record)?;
+        check_fencing(&url, record).await.context(record)?;
     }
     Ok(())
 }
 
-async fn fences(url: &str, record: &'static str) -> Result<()> {
+async fn check_fencing(url: &str, record: &'static str) -> Result<()> {
     let port = free_port()?;
     let server = Server::start(Kind::Eider, &member_options(url, port))?;
     let members = Members::open(&PostgresConfig::new(url)).await?;
@@ -411,8 +416,8 @@ fn copy(from: &Path, to: &Path) -> Result<()> {
         }
         std::fs::copy(&from, &to)?;
         if from.extension().is_some_and(|kind| kind == "segment") {
-            let kept = std::fs::read(&from)?;
-            let length = (&kept[LENGTH_AT..]).get_u64_le();
+            let segment = std::fs::read(&from)?;
+            let length = (&segment[SEGMENT_LENGTH_OFFSET..]).get_u64_le();
             File::options().write(true).open(to)?.set_len(length)?;
         }
     }
@@ -421,17 +426,17 @@ fn copy(from: &Path, to: &Path) -> Result<()> {
 
 #[test]
 fn configurations_load() -> Result<()> {
-    let elsewhere = temporary_directory()?;
-    for folder in releases()? {
-        let file = folder.join("all-options.toml");
+    let directory = temporary_directory()?;
+    for release in releases()? {
+        let file = release.join("all-options.toml");
         let checked = eider_tests::harness::isolated(eider_tests::harness::eider()?)
-            .current_dir(&elsewhere)
+            .current_dir(&directory)
             .arg("--config")
             .arg(&file)
             .args(["config", "check"])
             .output()?;
-        let said = String::from_utf8_lossy(&checked.stderr);
-        ensure!(checked.status.success(), "{}: {said}", file.display());
+        let errors = String::from_utf8_lossy(&checked.stderr);
+        ensure!(checked.status.success(), "{}: {errors}", file.display());
     }
-    Ok(std::fs::remove_dir(elsewhere)?)
+    Ok(std::fs::remove_dir(directory)?)
 }

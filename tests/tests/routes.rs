@@ -18,24 +18,22 @@ const PASSWORD: &str = "a-long-password";
 /// Marks all of juliet's private data.
 const SECRET: &str = "SECRET";
 
-/// The expected response.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum ExpectedAnswer {
     /// This error.
     Refused(&'static str),
-    /// A result without juliet's data.
-    Nothing,
+    NoUserData,
     /// Her public data, which is her vCard.
     Public,
     /// Any result.
     Result,
     /// The request is skipped, because it would remove the account.
-    Unasked,
+    Skipped,
 }
-use ExpectedAnswer::{Nothing, Public, Refused};
+use ExpectedAnswer::{NoUserData, Public, Refused};
 
 /// One request to one route.
-struct Cell {
+struct Case {
     target: Target,
     kind: &'static str,
     ns: &'static str,
@@ -43,6 +41,7 @@ struct Cell {
     /// Attributes and content of the payload.
     attributes: &'static str,
     content: &'static str,
+    /// The answers to a stranger, to a blocked contact, and to another resource of juliet.
     stranger: ExpectedAnswer,
     blocked: ExpectedAnswer,
     own: ExpectedAnswer,
@@ -51,8 +50,8 @@ struct Cell {
 const UNAVAILABLE: ExpectedAnswer = Refused("service-unavailable");
 
 /// A request to juliet's account.
-fn account(kind: &'static str, ns: &'static str, name: &'static str) -> Cell {
-    Cell {
+fn account(kind: &'static str, ns: &'static str, name: &'static str) -> Case {
+    Case {
         target: Target::Account,
         kind,
         ns,
@@ -66,75 +65,75 @@ fn account(kind: &'static str, ns: &'static str, name: &'static str) -> Cell {
 }
 
 /// A request to the host.
-fn server(kind: &'static str, ns: &'static str, name: &'static str) -> Cell {
-    Cell {
+fn server(kind: &'static str, ns: &'static str, name: &'static str) -> Case {
+    Case {
         target: Target::Server,
-        stranger: Nothing,
-        blocked: Nothing,
+        stranger: NoUserData,
+        blocked: NoUserData,
         ..account(kind, ns, name)
     }
 }
 
 /// A request to the upload service.
-fn upload(kind: &'static str, ns: &'static str, name: &'static str) -> Cell {
-    Cell {
+fn upload(kind: &'static str, ns: &'static str, name: &'static str) -> Case {
+    Case {
         target: Target::Component(Component::Upload),
         ..server(kind, ns, name)
     }
 }
 
 /// A request to the SOCKS5 proxy.
-fn proxy(kind: &'static str, ns: &'static str, name: &'static str) -> Cell {
-    Cell {
+fn proxy(kind: &'static str, ns: &'static str, name: &'static str) -> Case {
+    Case {
         target: Target::Component(Component::Proxy),
         ..server(kind, ns, name)
     }
 }
 
 /// A request to the room service.
-fn rooms(kind: &'static str, ns: &'static str, name: &'static str) -> Cell {
-    Cell {
+fn rooms(kind: &'static str, ns: &'static str, name: &'static str) -> Case {
+    Case {
         target: Target::Component(Component::Rooms),
         ..server(kind, ns, name)
     }
 }
 
 /// A request to the publish-subscribe service.
-fn pubsub(kind: &'static str, ns: &'static str, name: &'static str) -> Cell {
-    Cell {
+fn pubsub(kind: &'static str, ns: &'static str, name: &'static str) -> Case {
+    Case {
         target: Target::Component(Component::Pubsub),
         ..server(kind, ns, name)
     }
 }
 
-impl Cell {
+impl Case {
     fn content(self, content: &'static str) -> Self {
-        Cell { content, ..self }
+        Case { content, ..self }
     }
 
     fn attributes(self, attributes: &'static str) -> Self {
-        Cell { attributes, ..self }
+        Case { attributes, ..self }
     }
 
     fn stranger(self, stranger: ExpectedAnswer) -> Self {
-        Cell { stranger, ..self }
+        Case { stranger, ..self }
     }
 
     fn own(self, own: ExpectedAnswer) -> Self {
-        Cell { own, ..self }
+        Case { own, ..self }
     }
 
-    fn everyone(self, gets: ExpectedAnswer) -> Self {
-        Cell {
-            stranger: gets,
-            blocked: gets,
-            own: gets,
+    fn everyone(self, expected: ExpectedAnswer) -> Self {
+        Case {
+            stranger: expected,
+            blocked: expected,
+            own: expected,
             ..self
         }
     }
 
     fn payload(&self) -> String {
-        let Cell {
+        let Case {
             ns,
             name,
             attributes,
@@ -164,7 +163,7 @@ const ROSTER: &str = "jabber:iq:roster";
 const PRIVATE: &str = "jabber:iq:private";
 const VCARD: &str = "vcard-temp";
 
-fn server_cells() -> Vec<Cell> {
+fn server_cases() -> Vec<Case> {
     let other = "<username>juliet</username><password>stolen-password</password>";
     vec![
         server("get", INFO, "query"),
@@ -197,7 +196,7 @@ fn server_cells() -> Vec<Cell> {
     ]
 }
 
-fn upload_cells() -> Vec<Cell> {
+fn upload_cases() -> Vec<Case> {
     vec![
         upload("get", INFO, "query"),
         upload("get", ITEMS, "query"),
@@ -208,7 +207,7 @@ fn upload_cells() -> Vec<Cell> {
     ]
 }
 
-fn account_cells() -> Vec<Cell> {
+fn account_cases() -> Vec<Case> {
     let item = "<item jid='eve@elsewhere.example' subscription='both'/>";
     let block = "<item jid='nurse@localhost'/>";
     let prefs = "<always/><never/>";
@@ -229,7 +228,7 @@ fn account_cells() -> Vec<Cell> {
         account("get", REGISTER, "query"),
         account("set", REGISTER, "query")
             .content("<remove/>")
-            .own(ExpectedAnswer::Unasked),
+            .own(ExpectedAnswer::Skipped),
         account("get", LAST, "query").stranger(Refused("forbidden")),
         account("get", ROSTER, "query"),
         account("set", ROSTER, "query")
@@ -267,21 +266,21 @@ fn account_cells() -> Vec<Cell> {
         account("set", BLOCKING, "unblock").content("<item jid='paris@localhost'/>"),
         account("get", INFO, "query"),
         account("get", INFO, "query").attributes("node='urn:SECRET'"),
-        account("get", ITEMS, "query").stranger(Nothing),
+        account("get", ITEMS, "query").stranger(NoUserData),
         account("get", ITEMS, "query")
             .attributes("node='urn:SECRET'")
-            .stranger(Nothing),
+            .stranger(NoUserData),
     ]
 }
 
 /// Reads and writes of a PEP node that contacts see, and changes of it.
-fn pubsub_cells() -> Vec<Cell> {
+fn pep_cases() -> Vec<Case> {
     let forged =
         "<publish node='urn:SECRET'><item id='i'><x xmlns='urn:p'>forged</x></item></publish>";
     let options = "<configure node='urn:SECRET'/>";
     let affiliation = "<affiliations node='urn:SECRET'>\
         <affiliation jid='eve@localhost' affiliation='outcast'/></affiliations>";
-    let refused = |condition, cell: Cell| cell.stranger(Refused(condition));
+    let refused = |condition, case: Case| case.stranger(Refused(condition));
     vec![
         refused(
             "not-authorized",
@@ -335,8 +334,8 @@ fn pubsub_cells() -> Vec<Cell> {
 }
 
 /// Requests for the same node at the pubsub service, where it does not exist.
-fn service_cells() -> Vec<Cell> {
-    let missing = |cell: Cell| cell.everyone(Refused("item-not-found"));
+fn pubsub_service_cases() -> Vec<Case> {
+    let missing = |case: Case| case.everyone(Refused("item-not-found"));
     vec![
         pubsub("get", INFO, "query"),
         pubsub("get", ITEMS, "query"),
@@ -348,19 +347,19 @@ fn service_cells() -> Vec<Cell> {
     ]
 }
 
-fn cells() -> Vec<Cell> {
-    let mut cells = server_cells();
-    cells.extend(upload_cells());
-    cells.extend([
+fn cases() -> Vec<Case> {
+    let mut cases = server_cases();
+    cases.extend(upload_cases());
+    cases.extend([
         rooms("get", INFO, "query"),
         rooms("get", ITEMS, "query"),
         rooms("get", "urn:xmpp:mucsub:0", "subscriptions"),
         rooms("get", "urn:xmpp:channel-search:0:search", "search"),
     ]);
-    cells.extend(account_cells());
-    cells.extend(pubsub_cells());
-    cells.extend(service_cells());
-    cells
+    cases.extend(account_cases());
+    cases.extend(pep_cases());
+    cases.extend(pubsub_service_cases());
+    cases
 }
 
 fn key(target: Target, ns: &str, name: &str) -> String {
@@ -388,9 +387,9 @@ async fn routes() -> Result<BTreeSet<String>> {
 
 #[tokio::test]
 async fn every_route_is_in_the_table() {
-    let listed: BTreeSet<String> = cells()
+    let listed: BTreeSet<String> = cases()
         .iter()
-        .map(|cell| key(cell.target, cell.ns, cell.name))
+        .map(|case| key(case.target, case.ns, case.name))
         .collect();
     let routes = routes().await.expect("a core is built");
     let missing: Vec<&String> = routes.difference(&listed).collect();
@@ -415,28 +414,28 @@ async fn ask(client: &mut Client, kind: &str, to: &str, payload: &str) -> Result
     client.queue.clear();
     let iq = format!("<iq type='{kind}' id='cell' to='{to}'>{payload}</iq>");
     client.send(iq.as_bytes()).await?;
-    let mut all = String::new();
+    let mut xml = String::new();
     loop {
         match client.read(TIMEOUT).await? {
             Received::Node(node) if node.attr("id") == Some("cell") => {
-                all.push_str(&node.to_string());
-                return Ok((node.summary(), all));
+                xml.push_str(&node.to_string());
+                return Ok((node.summary(), xml));
             }
-            Received::Node(node) => all.push_str(&node.to_string()),
+            Received::Node(node) => xml.push_str(&node.to_string()),
             other => anyhow::bail!("got {other:?}"),
         }
     }
 }
 
-async fn tell(client: &mut Client, kind: &str, payload: &str) -> Result<()> {
+async fn ask_own_account(client: &mut Client, kind: &str, payload: &str) -> Result<()> {
     let own = client.jid.split('/').next().unwrap_or_default().to_owned();
-    let (summary, all) = ask(client, kind, &own, payload).await?;
-    ensure!(summary == "iq result", "{payload}: {all}");
+    let (summary, xml) = ask(client, kind, &own, payload).await?;
+    ensure!(summary == "iq result", "{payload}: {xml}");
     Ok(())
 }
 
 /// Stores data of every kind for juliet. Only the vCard is public.
-async fn furnish(juliet: &mut Client, host: &str) -> Result<()> {
+async fn store_user_data(juliet: &mut Client, host: &str) -> Result<()> {
     for payload in [
         "<query xmlns='jabber:iq:private'><x xmlns='urn:p'>SECRET</x></query>",
         "<vCard xmlns='vcard-temp'><FN>Juliet</FN></vCard>",
@@ -445,7 +444,7 @@ async fn furnish(juliet: &mut Client, host: &str) -> Result<()> {
         "<pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='urn:SECRET'><item id='i'>\
          <x xmlns='urn:p'>SECRET</x></item></publish></pubsub>",
     ] {
-        tell(juliet, "set", payload).await?;
+        ask_own_account(juliet, "set", payload).await?;
     }
     let message = format!("<message to='{}'><body>SECRET</body></message>", juliet.jid);
     juliet.send(message.as_bytes()).await?;
@@ -455,11 +454,11 @@ async fn furnish(juliet: &mut Client, host: &str) -> Result<()> {
     juliet.send(paris.as_bytes()).await?;
     juliet.barrier().await?;
     let block = format!("<block xmlns='urn:xmpp:blocking'><item jid='paris@{host}'/></block>");
-    tell(juliet, "set", &block).await
+    ask_own_account(juliet, "set", &block).await
 }
 
 /// Reads, as juliet, all data that the requests could have changed.
-async fn everything(juliet: &mut Client) -> Result<Vec<String>> {
+async fn read_user_data(juliet: &mut Client) -> Result<Vec<String>> {
     let own = juliet.jid.split('/').next().unwrap_or_default().to_owned();
     let mut all = Vec::new();
     for payload in [
@@ -480,27 +479,27 @@ async fn everything(juliet: &mut Client) -> Result<Vec<String>> {
 }
 
 /// Describes how a response differs from the expected one, if it does.
-fn wrong(gets: ExpectedAnswer, summary: &str, all: &str) -> Option<String> {
-    let fits = match gets {
+fn mismatch(expected: ExpectedAnswer, summary: &str, xml: &str) -> Option<String> {
+    let fits = match expected {
         Refused(condition) => {
-            summary.starts_with("iq error") && summary.ends_with(condition) && !all.contains(SECRET)
+            summary.starts_with("iq error") && summary.ends_with(condition) && !xml.contains(SECRET)
         }
-        Nothing => summary == "iq result" && !all.contains(SECRET),
-        Public => summary == "iq result" && all.contains("Juliet") && !all.contains(SECRET),
-        ExpectedAnswer::Result | ExpectedAnswer::Unasked => summary == "iq result",
+        NoUserData => summary == "iq result" && !xml.contains(SECRET),
+        Public => summary == "iq result" && xml.contains("Juliet") && !xml.contains(SECRET),
+        ExpectedAnswer::Result | ExpectedAnswer::Skipped => summary == "iq result",
     };
-    (!fits).then(|| format!("expected {gets:?}, got {all}"))
+    (!fits).then(|| format!("expected {expected:?}, got {xml}"))
 }
 
-async fn ask_every_cell(
+async fn run_all_cases(
     client: &mut Client,
     who: &str,
     host: &str,
-    gets: impl Fn(&Cell) -> ExpectedAnswer,
+    expected: impl Fn(&Case) -> ExpectedAnswer,
 ) -> Result<Vec<String>> {
     let mut failures = Vec::new();
-    for cell in cells() {
-        let to = match cell.target {
+    for case in cases() {
+        let to = match case.target {
             Target::Server => host.to_owned(),
             Target::Account => format!("juliet@{host}"),
             Target::Component(Component::Upload) => format!("upload.{host}"),
@@ -508,26 +507,26 @@ async fn ask_every_cell(
             Target::Component(Component::Pubsub) => format!("pubsub.{host}"),
             Target::Component(Component::Proxy) => format!("proxy.{host}"),
         };
-        if gets(&cell) == ExpectedAnswer::Unasked {
+        if expected(&case) == ExpectedAnswer::Skipped {
             continue;
         }
-        let payload = cell.payload();
-        let (summary, all) = ask(client, cell.kind, &to, &payload)
+        let payload = case.payload();
+        let (summary, xml) = ask(client, case.kind, &to, &payload)
             .await
             .with_context(|| format!("{who}: {payload}"))?;
-        if let Some(why) = wrong(gets(&cell), &summary, &without_echo(&all, &payload)) {
-            failures.push(format!("{who}, {} {payload}: {why}", cell.kind));
+        if let Some(why) = mismatch(expected(&case), &summary, &without_echo(&xml, &payload)) {
+            failures.push(format!("{who}, {} {payload}: {why}", case.kind));
         }
     }
     Ok(failures)
 }
 
 /// Masks the requested node name. Responses echo it, which is not a leak.
-fn without_echo(all: &str, payload: &str) -> String {
+fn without_echo(xml: &str, payload: &str) -> String {
     if payload.contains("urn:SECRET") {
-        all.replace("node='urn:SECRET'", "node='asked'")
+        xml.replace("node='urn:SECRET'", "node='asked'")
     } else {
-        all.to_owned()
+        xml.to_owned()
     }
 }
 
@@ -542,19 +541,19 @@ async fn nobody_gets_at_another_account() -> Result<()> {
     paris.send(ask_juliet.as_bytes()).await?;
     paris.barrier().await?;
     let mut juliet = log_in(&server, "juliet", "balcony").await?;
-    furnish(&mut juliet, &host).await?;
+    store_user_data(&mut juliet, &host).await?;
     let mut eve = log_in(&server, "eve", "x").await?;
-    let before = everything(&mut juliet).await?;
+    let before = read_user_data(&mut juliet).await?;
 
-    let mut failures = ask_every_cell(&mut eve, "stranger", &host, |cell| cell.stranger).await?;
-    failures.extend(ask_every_cell(&mut paris, "blocked", &host, |cell| cell.blocked).await?);
+    let mut failures = run_all_cases(&mut eve, "stranger", &host, |case| case.stranger).await?;
+    failures.extend(run_all_cases(&mut paris, "blocked", &host, |case| case.blocked).await?);
     assert_eq!(
         before,
-        everything(&mut juliet).await?,
+        read_user_data(&mut juliet).await?,
         "something has changed"
     );
     let mut other = log_in(&server, "juliet", "orchard").await?;
-    failures.extend(ask_every_cell(&mut other, "own resource", &host, |cell| cell.own).await?);
+    failures.extend(run_all_cases(&mut other, "own resource", &host, |case| case.own).await?);
     assert!(
         failures.is_empty(),
         "{}\n{} cells",

@@ -177,7 +177,7 @@ fn select(pass: Pass, scripts: &[Script], options: &Options) -> Vec<Case> {
         if options.samples() && !is_in_sample(pass, script) {
             continue;
         }
-        let (way, applies) = match pass {
+        let (transport, applies) = match pass {
             Pass::Tcp => (Transport::Starttls, true),
             Pass::Cluster => (Transport::Starttls, !restarts(script)),
             Pass::WebSocket => (Transport::WebSocket, !script.only_tcp),
@@ -189,7 +189,7 @@ fn select(pass: Pass, scripts: &[Script], options: &Options) -> Vec<Case> {
         let is_short = pass == Pass::Tcp || (script.config.is_empty() && !needs_own_server(script));
         if applies && (is_short || options.long) && options.selects(&script.name) {
             let mut script = script.clone();
-            script.way = way;
+            script.transport = transport;
             if options.against_prosody {
                 script.config.clear();
             }

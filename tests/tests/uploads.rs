@@ -17,7 +17,7 @@ use bench::{
 };
 
 /// Larger than the socket buffers, so that the server has to read it.
-const LONG: usize = 20 << 20;
+const LARGE_BODY: usize = 20 << 20;
 
 #[tokio::test]
 async fn a_file_goes_up_and_down() -> Result<()> {
@@ -79,7 +79,7 @@ async fn parts_of_a_file_are_answered() -> Result<()> {
         let picture = picture();
         let slot = slot(&mut anna, "a.jpg", picture.len(), "image/jpeg").await?;
         browser.exchange(&slot, &picture).await?;
-        for (range, status, part, shown) in [
+        for (range, status, part, content_range) in [
             ("bytes=100-199", 206, 100..200, "bytes 100-199/300000"),
             (
                 "bytes=299990-",
@@ -107,7 +107,7 @@ async fn parts_of_a_file_are_answered() -> Result<()> {
             ensure!(answer.status == status, "{range}: {}", answer.head);
             ensure!(answer.body == picture[part], "{range}: {}", answer.head);
             ensure!(
-                answer.header("content-range").unwrap_or_default() == shown,
+                answer.header("content-range").unwrap_or_default() == content_range,
                 "{range}"
             );
         }
@@ -127,7 +127,7 @@ async fn parts_of_a_file_are_answered() -> Result<()> {
 async fn documents_are_not_shown_in_place() -> Result<()> {
     for place in BOTH {
         let (_bench, browser, mut anna) = Bench::start(place, "").await?;
-        for (name, kind, shown) in [
+        for (name, kind, prefix) in [
             ("a.html", "text/html", "attachment"),
             ("a.svg", "image/svg+xml", "attachment"),
             ("a.pdf", "application/pdf", "attachment"),
@@ -140,7 +140,7 @@ async fn documents_are_not_shown_in_place() -> Result<()> {
             browser.exchange(&slot, b"abc").await?;
             let answer = browser.get(&slot.get, "").await?;
             let disposition = answer.header("content-disposition").context("one")?;
-            ensure!(disposition.starts_with(shown), "{name}: {disposition}");
+            ensure!(disposition.starts_with(prefix), "{name}: {disposition}");
             let expected = match (name, kind) {
                 ("a.png", "") => "image/png",
                 (_, "") => "application/octet-stream",
@@ -157,8 +157,8 @@ async fn what_was_not_announced_is_refused() -> Result<()> {
     let (bench, browser, mut anna) = Bench::start(FileLocation::Folder, "").await?;
     let url = slot(&mut anna, "a.txt", 3, "text/plain").await?.put;
     // A browser reads the response only after it has sent the whole body.
-    let long = vec![b'x'; LONG];
-    let length = format!("Origin: https://chat.example.org\r\nContent-Length: {LONG}\r\n");
+    let long = vec![b'x'; LARGE_BODY];
+    let length = format!("Origin: https://chat.example.org\r\nContent-Length: {LARGE_BODY}\r\n");
     let answer = browser.ask("PUT", &url, &length, &long).await?;
     ensure!(answer.status == 413, "{}", answer.head);
     ensure!(answer.header("access-control-allow-origin").is_some());
@@ -198,12 +198,12 @@ async fn a_client_may_ask_before_it_sends() -> Result<()> {
              Connection: close\r\n\r\n"
         );
         socket.write_all(head.as_bytes()).await?;
-        let mut said = vec![0; first.len()];
-        tokio::time::timeout(TIMEOUT, socket.read_exact(&mut said)).await??;
+        let mut response = vec![0; first.len()];
+        tokio::time::timeout(TIMEOUT, socket.read_exact(&mut response)).await??;
         ensure!(
-            said == first.as_bytes(),
+            response == first.as_bytes(),
             "{}",
-            String::from_utf8_lossy(&said)
+            String::from_utf8_lossy(&response)
         );
         if length == 3 {
             socket.write_all(b"abc").await?;

@@ -18,7 +18,7 @@ const BODY: &str = "<body xmlns='http://jabber.org/protocol/httpbind'";
 
 /// Sends text to the web listener, and reads the reply until it contains `until` or the connection
 /// closes.
-pub async fn says(server: &Server, alpn: &[&str], sent: &str, until: &str) -> Result<String> {
+pub async fn web_reply(server: &Server, alpn: &[&str], sent: &str, until: &str) -> Result<String> {
     let tcp = TcpStream::connect((server.address, server.web_port)).await?;
     let mut config = server.tls_config()?;
     config.alpn_protocols = alpn.iter().map(|name| name.as_bytes().to_vec()).collect();
@@ -38,25 +38,25 @@ pub async fn says(server: &Server, alpn: &[&str], sent: &str, until: &str) -> Re
 }
 
 /// Sends a BOSH request, and returns the response body.
-async fn asks(server: &Server, rest: &str) -> Result<String> {
+async fn bosh_request(server: &Server, rest: &str) -> Result<String> {
     let body = format!("{BODY}{rest}");
     let request = format!(
         "POST /bosh HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}",
         body.len()
     );
-    let answer = says(server, &[], &request, "").await?;
+    let answer = web_reply(server, &[], &request, "").await?;
     let (_, body) = answer.split_once("\r\n\r\n").context("no answer")?;
     Ok(body.to_owned())
 }
 
 /// Creates a BOSH session, and returns its ID.
-async fn begins(server: &Server) -> Result<String> {
-    let wish =
+async fn open_session(server: &Server) -> Result<String> {
+    let attributes =
         " rid='10' to='localhost' wait='5' hold='1' xmlns:x='urn:xmpp:xbosh' x:version='1.0'/>";
-    let answer = asks(server, wish).await?;
+    let answer = bosh_request(server, attributes).await?;
     ensure!(answer.contains("<mechanism>"), "{answer}");
-    let (_, name) = answer.split_once(" sid='").context("no name")?;
-    Ok(name.split('\'').next().unwrap_or_default().to_owned())
+    let (_, sid) = answer.split_once(" sid='").context("no name")?;
+    Ok(sid.split('\'').next().unwrap_or_default().to_owned())
 }
 
 #[tokio::test]
@@ -65,24 +65,24 @@ async fn one_port_sorts_what_connects() -> Result<()> {
     let header = "<stream:stream to='localhost' version='1.0' xmlns='jabber:client' \
         xmlns:stream='http://etherx.jabber.org/streams'>";
     for alpn in [&[][..], &["xmpp-client"]] {
-        let said = says(&server, alpn, header, "</stream:features>").await?;
+        let reply = web_reply(&server, alpn, header, "</stream:features>").await?;
         assert!(
-            said.contains("<mechanism>") && !said.contains("starttls"),
-            "{said}"
+            reply.contains("<mechanism>") && !reply.contains("starttls"),
+            "{reply}"
         );
     }
     let request =
         "GET /.well-known/host-meta HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
     for alpn in [&[][..], &["h2", "http/1.1"]] {
-        let said = says(&server, alpn, request, "").await?;
+        let reply = web_reply(&server, alpn, request, "").await?;
         let link = format!("href='wss://localhost:{}/ws'", server.web_port);
-        assert!(said.contains(&link), "{said}");
+        assert!(reply.contains(&link), "{reply}");
         assert!(
-            said.contains("access-control-allow-origin: *") && said.contains("x-test: set"),
-            "{said}"
+            reply.contains("access-control-allow-origin: *") && reply.contains("x-test: set"),
+            "{reply}"
         );
     }
-    assert!(says(&server, &["h2"], request, "").await.is_err());
+    assert!(web_reply(&server, &["h2"], request, "").await.is_err());
     Ok(())
 }
 
@@ -92,12 +92,12 @@ async fn the_paths_of_other_servers_work_too() -> Result<()> {
     let body = format!("{BODY} sid='nobody' rid='1'/>");
     let length = body.len();
     let bosh = format!("POST /http-bind HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{body}");
-    let said = says(&server, &[], &bosh, "").await?;
-    assert!(said.contains("condition='item-not-found'"), "{said}");
+    let reply = web_reply(&server, &[], &bosh, "").await?;
+    assert!(reply.contains("condition='item-not-found'"), "{reply}");
     let upgrade = "GET /xmpp-websocket HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
         Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Protocol: xmpp\r\n\r\n";
-    let said = says(&server, &[], upgrade, "\r\n\r\n").await?;
-    assert!(said.starts_with("HTTP/1.1 101"), "{said}");
+    let reply = web_reply(&server, &[], upgrade, "\r\n\r\n").await?;
+    assert!(reply.starts_with("HTTP/1.1 101"), "{reply}");
     Ok(())
 }
 
@@ -108,8 +108,8 @@ async fn the_public_name_is_in_urls_and_has_a_certificate() -> Result<()> {
     let link = format!("wss://xmpp.eider.example:{}/ws", server.web_port);
     for name in ["localhost", "xmpp.eider.example"] {
         let request = format!("GET /.well-known/host-meta HTTP/1.0\r\nHost: {name}\r\n\r\n");
-        let said = says(&server, &[], &request, "").await?;
-        assert!(said.contains(&link), "{said}");
+        let reply = web_reply(&server, &[], &request, "").await?;
+        assert!(reply.contains(&link), "{reply}");
     }
     Ok(())
 }
@@ -170,12 +170,12 @@ async fn a_proxy_tells_whose_request_it_is() -> Result<()> {
 #[tokio::test]
 async fn requests_come_twice_and_out_of_order() -> Result<()> {
     let server = Server::start(Kind::Eider, "")?;
-    let name = begins(&server).await?;
+    let sid = open_session(&server).await?;
     let auth = "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='NONE'/></body>";
-    let early = format!(" sid='{name}' rid='12'>{auth}");
-    let (early, first) = tokio::join!(asks(&server, &early), async {
+    let early = format!(" sid='{sid}' rid='12'>{auth}");
+    let (early, first) = tokio::join!(bosh_request(&server, &early), async {
         // The other request is in flight. The responses must be in order, whichever arrives first.
-        asks(&server, &format!(" sid='{name}' rid='11'/>")).await
+        bosh_request(&server, &format!(" sid='{sid}' rid='11'/>")).await
     });
     let (early, first) = (early?, first?);
     assert!(
@@ -185,24 +185,24 @@ async fn requests_come_twice_and_out_of_order() -> Result<()> {
         "{first}{early}"
     );
     for (number, answer) in [(11, &first), (12, &early)] {
-        let again = asks(&server, &format!(" sid='{name}' rid='{number}'/>")).await?;
+        let again = bosh_request(&server, &format!(" sid='{sid}' rid='{number}'/>")).await?;
         assert_eq!(&again, answer);
     }
-    let far = asks(&server, &format!(" sid='{name}' rid='99'/>")).await?;
-    assert!(far.contains("condition='item-not-found'"), "{far}");
-    let nobody = asks(&server, " sid='nobody' rid='1'/>").await?;
-    assert!(nobody.contains("condition='item-not-found'"), "{nobody}");
+    let too_far = bosh_request(&server, &format!(" sid='{sid}' rid='99'/>")).await?;
+    assert!(too_far.contains("condition='item-not-found'"), "{too_far}");
+    let unknown = bosh_request(&server, " sid='nobody' rid='1'/>").await?;
+    assert!(unknown.contains("condition='item-not-found'"), "{unknown}");
     Ok(())
 }
 
 #[tokio::test]
 async fn a_request_finds_its_session_at_another_member() -> Result<()> {
     let cluster = Cluster::start(2, "")?;
-    let name = begins(&cluster.members[0]).await?;
+    let sid = open_session(&cluster.members[0]).await?;
     let auth = "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='NONE'/></body>";
-    let answer = asks(
+    let answer = bosh_request(
         &cluster.members[1],
-        &format!(" sid='{name}' rid='11'>{auth}"),
+        &format!(" sid='{sid}' rid='11'>{auth}"),
     )
     .await?;
     assert!(answer.contains("<invalid-mechanism/>"), "{answer}");
@@ -221,12 +221,12 @@ async fn a_session_counts_where_its_client_comes_in() -> Result<()> {
     let mut server = Server::start(Kind::Eider, &config)?;
     server.web_port = wide;
     for _ in 0..3 {
-        begins(&server).await?;
+        open_session(&server).await?;
     }
     server.web_port = narrow;
-    begins(&server).await?;
-    begins(&server).await?;
-    let refused = begins(&server).await.err().context("a third one")?;
+    open_session(&server).await?;
+    open_session(&server).await?;
+    let refused = open_session(&server).await.err().context("a third one")?;
     ensure!(
         refused.to_string().contains("policy-violation"),
         "{refused}"

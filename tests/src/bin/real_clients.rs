@@ -79,7 +79,7 @@ struct Outcome {
     name: &'static str,
     passed: bool,
     /// The client's summary line, `N passed, N failed`.
-    last: String,
+    summary: String,
     took: Duration,
 }
 
@@ -152,21 +152,21 @@ async fn run(name: &'static str, seconds: u64, server: &Server, ports: Ports) ->
         .with_context(|| format!("{}", directory.display()))?;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     print!("{text}");
-    let last = text
+    let summary = text
         .lines()
         .rfind(|line| line.contains(" passed, "))
         .unwrap_or("no result");
-    let passed = output.status.success() && last.ends_with(" 0 failed");
+    let passed = output.status.success() && summary.ends_with(" 0 failed");
     if !passed {
         // Libraries log every connection that a scenario cuts, so show their errors only on
         // failure.
         eprint!("{}", String::from_utf8_lossy(&output.stderr));
     }
-    let (last, took) = (last.to_owned(), began.elapsed());
+    let (summary, took) = (summary.to_owned(), began.elapsed());
     Ok(Outcome {
         name,
         passed,
-        last,
+        summary,
         took,
     })
 }
@@ -352,8 +352,8 @@ async fn main() -> Result<ExitCode> {
         lines.push(format!("\nreal clients{description}:"));
         for outcome in run_all(&clients, kind, route).await? {
             let verdict = if outcome.passed { "ok    " } else { "FAILED" };
-            let (name, last, seconds) = (outcome.name, outcome.last, outcome.took.as_secs());
-            lines.push(format!("{verdict} {name:12} {last} ({seconds} s)"));
+            let (name, summary, seconds) = (outcome.name, outcome.summary, outcome.took.as_secs());
+            lines.push(format!("{verdict} {name:12} {summary} ({seconds} s)"));
             all_passed &= outcome.passed;
         }
     }

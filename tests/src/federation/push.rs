@@ -189,7 +189,7 @@ impl Tests {
         eider::add_account(&self.directory, &account)?;
         let mut client = authenticate(ServerKind::Eider, &self.domain, &user).await?;
         client.bind("phone").await?;
-        client.manage(true, true).await?;
+        client.enable_sm(true, true).await?;
         client.send(b"<presence/>").await?;
         let enable = self.app_server.register(&node);
         let answer = client.ask("set", "push", &enable).await?;

@@ -101,14 +101,14 @@ pub(super) fn stanza(input: &[u8]) {
     let bytes = Bytes::copy_from_slice(input);
     let received = match Received::parse(bytes, &context, &Limits::AFTER_LOGIN) {
         Ok(Received::Stanza(stanza)) => stanza,
-        Ok(Received::Other(element)) => return writes_and_reads(&element),
+        Ok(Received::Other(element)) => return assert_round_trip(&element),
         Err(_) => return,
     };
     assert_eq!(
         received.from(),
         context.sender.as_ref().map(Jid::from).as_ref()
     );
-    consistent(&received);
+    assert_consistent(&received);
     let appended = Element::new("x", "urn:x").into();
     let strip = |child: &Child<'_>| child.name.len().is_multiple_of(2);
     let to = Jid::parse("juliet@example.com").expect("a JID");
@@ -118,13 +118,13 @@ pub(super) fn stanza(input: &[u8]) {
         .strip(&strip)
         .append(&appended)
         .build();
-    consistent(&rewritten);
+    assert_consistent(&rewritten);
     let _ = hints::archivable(&received);
     let _ = stanza_id::origin_id(&received);
     let _ = caps::Caps::of(&received);
 }
 
-fn consistent(stanza: &Stanza) {
+fn assert_consistent(stanza: &Stanza) {
     let again = Stanza::parse_stored(stanza.as_bytes().clone()).expect("reads again");
     assert_eq!(again.as_bytes(), stanza.as_bytes());
     assert_eq!(again.id(), stanza.id());
@@ -132,7 +132,7 @@ fn consistent(stanza: &Stanza) {
     assert_eq!(again.to(), stanza.to());
     assert_eq!(again.from(), stanza.from());
     let tree = stanza.element();
-    writes_and_reads(&tree);
+    assert_round_trip(&tree);
     let trees = tree.children().zip(again.children());
     assert_eq!(tree.children().count(), stanza.children().len());
     for (child, (tree, other)) in stanza.children().zip(trees) {
@@ -142,7 +142,7 @@ fn consistent(stanza: &Stanza) {
     }
 }
 
-fn writes_and_reads(element: &Element) {
+fn assert_round_trip(element: &Element) {
     let context = StreamContext::default();
     let written = element.to_xml();
     let read = Element::parse_in(written.as_bytes(), &context, &Limits::TRUSTED);
@@ -192,11 +192,11 @@ pub(super) fn payload(input: &[u8]) {
     let Ok(element) = Element::parse(input) else {
         return;
     };
-    writes_and_reads(&element);
-    every_reader(&element);
+    assert_round_trip(&element);
+    run_all_parsers(&element);
     for child in element.children() {
-        every_reader(child);
-        child.children().for_each(every_reader);
+        run_all_parsers(child);
+        child.children().for_each(run_all_parsers);
     }
 }
 
@@ -207,8 +207,7 @@ const ROSTER: roster::Limits = roster::Limits {
     max_groups: 1024,
 };
 
-/// Passes an element to every payload parser.
-fn every_reader(element: &Element) {
+fn run_all_parsers(element: &Element) {
     if let Ok(form) = data_forms::Form::parse(element) {
         assert_eq!(data_forms::Form::parse(&form.to_element()), Ok(form));
     }
@@ -262,27 +261,27 @@ fn stream(input: &[u8], piece: usize) -> (Vec<u8>, Option<String>) {
         let read = frames.read(&mut piece.to_vec(), |event| match event {
             Event::Text { piece, last } => incoming
                 .take(piece, last, &mut stream)
-                .map_err(|_| Wrong::Message),
+                .map_err(|_| Invalid::Message),
             _ => Ok(()),
         });
         match read {
             Ok(()) => {}
-            Err(Wrong::Frame(fault)) => return (stream, Some(fault.to_string())),
+            Err(Invalid::Frame(fault)) => return (stream, Some(fault.to_string())),
             // It does not matter how much of an invalid message was consumed.
-            Err(Wrong::Message) => return (Vec::new(), Some("no element".to_owned())),
+            Err(Invalid::Message) => return (Vec::new(), Some("no element".to_owned())),
         }
     }
     (stream, None)
 }
 
-enum Wrong {
+enum Invalid {
     Frame(Fault),
     Message,
 }
 
-impl From<Fault> for Wrong {
+impl From<Fault> for Invalid {
     fn from(fault: Fault) -> Self {
-        Wrong::Frame(fault)
+        Invalid::Frame(fault)
     }
 }
 

@@ -40,8 +40,8 @@ pub struct Authority {
     pub trusted: PathBuf,
     /// The address of the DNS.
     pub dns_server: String,
-    management: u16,
-    dns_management: u16,
+    management_port: u16,
+    dns_api_port: u16,
     directory: PathBuf,
     pebble: Option<Child>,
     dns: Child,
@@ -63,12 +63,12 @@ impl Authority {
     /// [`Authority::dns`] changes that.
     pub fn start(challenge_ports: ChallengePorts, extra: Value) -> Result<Self> {
         let directory = temporary_directory()?;
-        let (port, management) = (free_port()?, free_port()?);
-        let (dns_port, dns_management) = (free_port()?, free_port()?);
+        let (port, management_port) = (free_port()?, free_port()?);
+        let (dns_port, dns_api_port) = (free_port()?, free_port()?);
         let trusted = certificate(&directory)?;
         let mut settings = json!({
             "listenAddress": format!("127.0.0.1:{port}"),
-            "managementListenAddress": format!("127.0.0.1:{management}"),
+            "managementListenAddress": format!("127.0.0.1:{management_port}"),
             "certificate": trusted,
             "privateKey": directory.join("key.pem"),
             "httpPort": challenge_ports.http_port,
@@ -89,18 +89,18 @@ impl Authority {
         dns.args(["-http01", "", "-https01", "", "-doh", "", "-tlsalpn01", ""]);
         dns.args(["-defaultIPv4", "127.0.0.1", "-defaultIPv6", ""]);
         dns.args(["-dnsserver", &format!("127.0.0.1:{dns_port}")]);
-        dns.args(["-management", &format!("127.0.0.1:{dns_management}")]);
+        dns.args(["-management", &format!("127.0.0.1:{dns_api_port}")]);
         let mut authority = Authority {
             url: format!("https://127.0.0.1:{port}/dir"),
             trusted,
             dns_server: format!("127.0.0.1:{dns_port}"),
-            management,
-            dns_management,
+            management_port,
+            dns_api_port,
             dns: spawn(dns, &directory.join("dns.log"))?,
             directory,
             pebble: None,
         };
-        await_port(&mut authority.dns, dns_management)?;
+        await_port(&mut authority.dns, dns_api_port)?;
         let mut pebble = tool("pebble")?;
         pebble
             .arg("-config")
@@ -151,7 +151,7 @@ impl Authority {
     /// Sends a command to the DNS server, for example `add-a` with `host` and `addresses`.
     pub async fn dns(&self, what: &str, record: Value) -> Result<()> {
         let body = record.to_string();
-        let mut socket = TcpStream::connect((Ipv4Addr::LOCALHOST, self.dns_management)).await?;
+        let mut socket = TcpStream::connect((Ipv4Addr::LOCALHOST, self.dns_api_port)).await?;
         let length = body.len();
         let request = format!("POST /{what} HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{body}");
         socket.write_all(request.as_bytes()).await?;
@@ -162,7 +162,7 @@ impl Authority {
     }
 
     /// Points the names at an unused loopback address, on which all ports are free.
-    pub async fn home(&self, names: &[&str]) -> Result<Ipv4Addr> {
+    pub async fn assign_address(&self, names: &[&str]) -> Result<Ipv4Addr> {
         let [_, a, b, c] = RandomState::new().hash_one(()).to_be_bytes()[..4] else {
             bail!("an address has four bytes");
         };
@@ -182,7 +182,7 @@ impl Authority {
              exec 3<>/dev/tcp/127.0.0.1/{}\n\
              printf 'POST /%s HTTP/1.0\\r\\nContent-Length: %d\\r\\n\\r\\n%s' $what ${{#body}} \"$body\" >&3\n\
              read -r answer <&3; echo \"$answer\"; [[ $answer == *' 200 '* ]]\n",
-            self.dns_management
+            self.dns_api_port
         );
         let path = self.directory.join("dns.sh");
         std::fs::write(&path, script)?;
@@ -193,7 +193,7 @@ impl Authority {
     pub async fn root(&self) -> Result<CertificateDer<'static>> {
         let trusted = CertificateDer::from_pem_file(&self.trusted)?;
         let config = trusting(vec![trusted])?;
-        let socket = TcpStream::connect((Ipv4Addr::LOCALHOST, self.management)).await?;
+        let socket = TcpStream::connect((Ipv4Addr::LOCALHOST, self.management_port)).await?;
         let name = ServerName::from(IpAddr::from(Ipv4Addr::LOCALHOST));
         let mut socket = TlsConnector::from(config).connect(name, socket).await?;
         socket.write_all(b"GET /roots/0 HTTP/1.0\r\n\r\n").await?;

@@ -23,8 +23,7 @@ const TOKEN: &str = "a-token-of-the-machine";
 struct CloudState {
     /// Whether the group is terminating the instance.
     is_terminating: bool,
-    /// Whether the group rejects lifecycle hook requests.
-    refuses: bool,
+    rejects_hook_requests: bool,
     /// Whether hooks open only after the first attempt to complete them.
     opens_late: bool,
     /// The attempts that were too early.
@@ -80,8 +79,7 @@ impl Cloud {
         ]
     }
 
-    /// Stores a secret.
-    pub fn keep(&self, name: &str, secret: &str) {
+    pub fn set_secret(&self, name: &str, secret: &str) {
         let mut cloud = self.cloud.lock().expect("the lock is not poisoned");
         cloud.secrets.insert(name.to_owned(), secret.to_owned());
     }
@@ -92,10 +90,9 @@ impl Cloud {
         cloud.zone = Some((domain.to_owned(), command));
     }
 
-    /// Sets whether the group rejects requests.
-    pub fn refuse(&self, refuses: bool) {
+    pub fn reject_hook_requests(&self, rejects_hook_requests: bool) {
         let mut cloud = self.cloud.lock().expect("the lock is not poisoned");
-        cloud.refuses = refuses;
+        cloud.rejects_hook_requests = rejects_hook_requests;
     }
 
     /// Has each hook open only after the first attempt to complete it.
@@ -105,7 +102,7 @@ impl Cloud {
     }
 
     /// Marks the instance for termination.
-    pub fn end(&self) {
+    pub fn terminate_instance(&self) {
         self.cloud
             .lock()
             .expect("the lock is not poisoned")
@@ -113,14 +110,14 @@ impl Cloud {
     }
 
     /// Counts the requests for a lifecycle hook, for example `CompleteLifecycleAction` for `begins`.
-    pub fn told(&self, action: &str, hook: &str) -> usize {
+    pub fn hook_requests(&self, action: &str, hook: &str) -> usize {
         let cloud = self.cloud.lock().expect("the lock is not poisoned");
         let words = [
             format!("Action={action}&"),
             format!("LifecycleHookName={hook}&"),
         ];
-        let is_it = |form: &&String| words.iter().all(|word| form.contains(word));
-        cloud.requests.iter().filter(is_it).count()
+        let is_match = |form: &&String| words.iter().all(|word| form.contains(word));
+        cloud.requests.iter().filter(is_match).count()
     }
 }
 
@@ -153,7 +150,7 @@ async fn answer(
         return (StatusCode::FORBIDDEN, "not signed by this machine").into_response();
     }
     if path.starts_with("/2013-04-01/") {
-        return records(cloud.zone.as_ref(), path, &body);
+        return change_records(cloud.zone.as_ref(), path, &body);
     }
     match header("x-amz-target") {
         Some("secretsmanager.GetSecretValue") => {
@@ -168,7 +165,7 @@ async fn answer(
                 None => (StatusCode::BAD_REQUEST, "ResourceNotFoundException").into_response(),
             }
         }
-        _ if cloud.refuses => {
+        _ if cloud.rejects_hook_requests => {
             let why = "<Error><Code>ValidationError</Code><Message>No hook of this name</Message></Error>";
             (StatusCode::BAD_REQUEST, why).into_response()
         }
@@ -188,7 +185,7 @@ async fn answer(
 }
 
 /// A record change is first reported as pending, and later as propagated.
-fn records(zone: Option<&(String, Vec<String>)>, path: &str, body: &str) -> Response {
+fn change_records(zone: Option<&(String, Vec<String>)>, path: &str, body: &str) -> Response {
     let change_info = |state: &str| {
         let xml = format!("<ChangeInfo><Id>/change/C1</Id><Status>{state}</Status></ChangeInfo>");
         xml.into_response()
@@ -197,10 +194,8 @@ fn records(zone: Option<&(String, Vec<String>)>, path: &str, body: &str) -> Resp
         return change_info("INSYNC");
     }
     let part = |name: &str| {
-        let behind = body
-            .split_once(&format!("<{name}>"))
-            .map(|(_, behind)| behind);
-        behind.and_then(|behind| behind.split('<').next())
+        let rest = body.split_once(&format!("<{name}>")).map(|(_, rest)| rest);
+        rest.and_then(|rest| rest.split('<').next())
     };
     let (Some((domain, command)), Some(name), Some(text)) = (zone, part("Name"), part("Value"))
     else {

@@ -1,7 +1,4 @@
 //! A test cluster: members on loopback addresses that share one PostgreSQL.
-//!
-//! The *keeper* is the member that runs the cluster-wide tasks. Accounts, rooms and remote domains are hashed into *slots*,
-//! which are spread over the members. *Voters* are the members that vote in Raft.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -19,16 +16,13 @@ use super::{Bucket, Kind, Server, free_port};
 const AGREEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the members may take to balance their slots.
 const BALANCE_TIMEOUT: Duration = Duration::from_secs(120);
-/// The polling interval.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Clusters can share a secret, because each has its own ports and database.
 const JOIN_SECRET: &str = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff";
 
-/// Settings of the database.
-const DATABASE: [&str; 2] = ["fsync=off", "max_connections=300"];
+const DATABASE_SETTINGS: [&str; 2] = ["fsync=off", "max_connections=300"];
 /// The number of voters that tolerates one failure.
 const VOTERS: usize = 3;
-/// Slots of a cluster.
 const SLOTS: u64 = eider_base::slots::SLOTS as u64;
 const DOMAIN_SLOTS: u64 = eider_base::slots::DOMAIN_SLOTS as u64;
 /// Digits in a member's name.
@@ -59,14 +53,14 @@ impl Cluster {
     /// Starts the members simultaneously on a new PostgreSQL, and waits until one is the keeper. `extra` overrides the
     /// configuration of each.
     pub fn start(members: u8, extra: &str) -> Result<Self> {
-        let database = Postgres::start(&DATABASE)?;
+        let database = Postgres::start(&DATABASE_SETTINGS)?;
         Self::start_on(Arc::new(database), members, extra)
     }
 
     /// Like [`Self::start`], with each member on its own host. The thread must have
     /// [entered](network::enter) a network namespace.
-    pub fn start_apart(members: u8, extra: &str) -> Result<Self> {
-        let settings = [&DATABASE[..], &["listen_addresses=*"]].concat();
+    pub fn start_on_own_hosts(members: u8, extra: &str) -> Result<Self> {
+        let settings = [&DATABASE_SETTINGS[..], &["listen_addresses=*"]].concat();
         let database = Arc::new(Postgres::start(&settings)?);
         Self::prepare(database, Some(Network::default()), members, extra)?.begin()
     }
@@ -78,7 +72,7 @@ impl Cluster {
 
     /// Like [`Self::start`], with uploads stored in a bucket.
     pub fn start_with(bucket: &Bucket, members: u8) -> Result<Self> {
-        let database = Arc::new(Postgres::start(&DATABASE)?);
+        let database = Arc::new(Postgres::start(&DATABASE_SETTINGS)?);
         let cluster = Self::plan(database, members, &bucket.config())?;
         for member in &cluster.members {
             member.trust(&bucket.trusted);
@@ -110,7 +104,7 @@ impl Cluster {
         if network.is_some() {
             dsn = dsn.replace("127.0.0.1", &network::DATABASE.to_string());
         }
-        let mut files = None;
+        let mut uploads = None;
         let prepare = |number: u8| {
             let address = match &network {
                 Some(_) => Network::address(number),
@@ -118,18 +112,18 @@ impl Cluster {
             };
             let mut member = Server::prepare(Kind::Eider, address, ports, extra)?;
             if let Some(network) = &mut network {
-                member.within = network.add(&member.directory.join("data"))?;
+                member.nsenter = network.add(&member.directory.join("data"))?;
                 member.authority = network.inside(number.into(), &member.authority)?;
             }
-            let files = files.get_or_insert_with(|| member.directory.join("uploads"));
+            let uploads = uploads.get_or_insert_with(|| member.directory.join("uploads"));
             member.change_config(&format!(
                 "[cluster]\njoin_secret = '{JOIN_SECRET}'\naddress = '{address}'\nport = {port}\n\
                  [storage]\nengine = 'postgres'\ndsn = '{dsn}'\n"
             ))?;
             // A cluster with a bucket needs no directory.
             if !extra.contains("[uploads.bucket]") {
-                let files = files.display();
-                member.change_config(&format!("[uploads]\ndirectory = '{files}'\n"))?;
+                let uploads = uploads.display();
+                member.change_config(&format!("[uploads]\ndirectory = '{uploads}'\n"))?;
             }
             // Members take their share at once, and get their vote after one second instead of ten.
             if !extra.contains("settle_seconds") {
@@ -175,7 +169,7 @@ impl Cluster {
         let exits = || {
             self.members
                 .iter()
-                .map(|one| one.ended_itself())
+                .map(|member| member.ended_itself())
                 .sum::<u32>()
         };
         let exits_before = exits();
@@ -193,9 +187,9 @@ impl Cluster {
     }
 
     /// The members that say that they are the keeper.
-    pub fn homes(&self) -> Vec<usize> {
+    pub fn keepers(&self) -> Vec<usize> {
         let all = 0..self.members.len();
-        all.filter(|member| view(&self.members[*member]) == Some(IS_KEEPER))
+        all.filter(|member| keeper_view(&self.members[*member]) == Some(IS_KEEPER))
             .collect()
     }
 
@@ -203,11 +197,15 @@ impl Cluster {
     pub fn agreed(&self) -> Result<usize> {
         let began = Instant::now();
         loop {
-            let views: Vec<_> = self.members.iter().map(|member| view(member)).collect();
-            let mut homes = (0..views.len()).filter(|member| views[*member] == Some(IS_KEEPER));
+            let views: Vec<_> = self
+                .members
+                .iter()
+                .map(|member| keeper_view(member))
+                .collect();
+            let mut keepers = (0..views.len()).filter(|member| views[*member] == Some(IS_KEEPER));
             let settled = views.iter().flatten().all(|view| *view != NO_KEEPER);
-            if let (Some(home), None, true) = (homes.next(), homes.next(), settled) {
-                return Ok(home);
+            if let (Some(keeper), None, true) = (keepers.next(), keepers.next(), settled) {
+                return Ok(keeper);
             }
             ensure!(
                 began.elapsed() < AGREEMENT_TIMEOUT,
@@ -222,7 +220,7 @@ impl Cluster {
         let waiting = async {
             let (began, mut last) = (Instant::now(), None);
             loop {
-                let shares = self.shares().await.ok().flatten();
+                let shares = self.balanced_slot_counts().await.ok().flatten();
                 // Two equal readings mean that no slot is still moving.
                 if let Some(shares) = shares.clone().filter(|_| shares == last) {
                     return Ok(shares);
@@ -252,20 +250,22 @@ impl Cluster {
     }
 
     /// The slot counts of the running members, or `None` while they are still being balanced.
-    async fn shares(&self) -> Result<Option<Vec<u64>>> {
+    async fn balanced_slot_counts(&self) -> Result<Option<Vec<u64>>> {
         let running = self.running();
         let status = self
             .status(*running.first().context("no member is running")?)
             .await?;
         let members = status["members"].as_array().context("no members")?.iter();
         let up: Vec<_> = members.filter(|member| member["up"] == true).collect();
-        let shares = up.iter().map(|one| one["slots"].as_u64().unwrap_or(0));
+        let shares = up
+            .iter()
+            .map(|member| member["slots"].as_u64().unwrap_or(0));
         let shares: Vec<u64> = shares.collect();
-        let does_not_spread = |one: &&serde_json::Value| {
-            one["configuration"].is_object() && one["part"]["spreads"] != true
+        let does_not_spread = |member: &&serde_json::Value| {
+            member["configuration"].is_object() && member["part"]["spreads"] != true
         };
         // The slots of remote domains move last, and are too few to be spread as evenly.
-        let domains = up.iter().map(|one| one["domain_slots"].as_u64());
+        let domains = up.iter().map(|member| member["domain_slots"].as_u64());
         let has_domains = domains.clone().all(|share| share > Some(0))
             && domains.flatten().sum::<u64>() == DOMAIN_SLOTS;
         // A member's share may differ from an even one by 15 %.
@@ -338,17 +338,17 @@ impl Cluster {
         Ok(status["member"].as_str().context("no id")?.to_owned())
     }
 
-    /// A running member other than `home`.
-    pub fn other_than(&self, home: usize) -> usize {
+    /// A running member other than `index`.
+    pub fn other_than(&self, index: usize) -> usize {
         let all = self.members.len();
-        let mut others = (home + 1..home + all).map(|member| member % all);
+        let mut others = (index + 1..index + all).map(|member| member % all);
         let running = others.find(|member| self.members[*member].runs());
         running.expect("another one runs")
     }
 }
 
 /// The member's view of the keeper, from its log; `None` if it is not running.
-fn view(member: &Server) -> Option<&'static str> {
+fn keeper_view(member: &Server) -> Option<&'static str> {
     if !member.runs() {
         return None;
     }

@@ -56,7 +56,7 @@ impl Cluster {
     }
 
     /// Waits until the cluster consists of exactly the running members and tolerates a failure. Returns its status.
-    pub async fn await_whole(&self) -> Result<Value> {
+    pub async fn await_all_members(&self) -> Result<Value> {
         let (began, running) = (Instant::now(), self.running());
         // `deaths_borne` is the number of failures that the cluster tolerates.
         let is_whole = |status: &Value| {

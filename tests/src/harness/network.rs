@@ -16,7 +16,7 @@ use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 /// Where members reach the database.
 pub const DATABASE: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 1);
 /// The size of a host's disk.
-const DISK: &str = "512m";
+const DISK_SIZE: &str = "512m";
 /// Waits for the end of its input. It ignores signals, so that an interrupted test can still clean up.
 const GUARD: &str = r#"trap "" INT TERM HUP; echo kept; read -r never; own=$(readlink /proc/$$/ns/net)
 for process in /proc/[0-9]*; do
@@ -24,7 +24,7 @@ if [ "$(readlink "$process/ns/net")" = "$own" ] && [ "$process" != /proc/$$ ]; t
 done"#;
 
 /// Set in the environment once this program runs in its own namespaces.
-const APART: &str = "EIDER_TESTS_APART";
+const IN_NAMESPACES: &str = "EIDER_TESTS_APART";
 
 /// Runs a command, which has to succeed.
 pub fn run(line: &str, input: &str) -> Result<()> {
@@ -64,7 +64,7 @@ impl NamespaceHolder {
     }
 
     /// The prefix that runs a command in these namespaces.
-    fn within(&self) -> String {
+    fn command_prefix(&self) -> String {
         let id = self.0.id();
         format!("nsenter --net=/proc/{id}/ns/net --mount=/proc/{id}/ns/mnt --")
     }
@@ -81,16 +81,18 @@ impl Drop for NamespaceHolder {
 /// Runs this program again in new network and mount namespaces, and returns its exit status. Returns `None` in that inner run. No
 /// process outlives the namespaces, even if this program is killed.
 pub fn apart() -> Result<Option<ExitStatus>> {
-    if std::env::var_os(APART).is_some() {
+    if std::env::var_os(IN_NAMESPACES).is_some() {
         run("ip link set lo up", "")?;
         return Ok(None);
     }
     let mut holder = NamespaceHolder::new()?;
-    let within = holder.within();
-    let mut words = within.split(' ');
+    let prefix = holder.command_prefix();
+    let mut words = prefix.split(' ');
     let mut command = Command::new(words.next().context("no command")?);
     command.args(words).arg(std::env::current_exe()?);
-    command.args(std::env::args_os().skip(1)).env(APART, "1");
+    command
+        .args(std::env::args_os().skip(1))
+        .env(IN_NAMESPACES, "1");
     let status = command.status()?;
     // Waiting closes the guard's input, which makes it kill all remaining processes.
     holder.0.wait()?;
@@ -130,21 +132,21 @@ impl Network {
         std::fs::create_dir_all(disk)?;
         let host = u8::try_from(self.hosts.len())?;
         let (holder, address) = (NamespaceHolder::new()?, Self::address(host));
-        let (id, within, gateway) = (
+        let (id, prefix, gateway) = (
             holder.0.id(),
-            holder.within(),
+            holder.command_prefix(),
             Ipv4Addr::new(10, 77, host + 1, 254),
         );
         for line in [
             format!("ip link add host{host} type veth peer name eth0 netns {id}"),
             format!("ip addr add {gateway}/24 dev host{host}"),
             format!("ip link set host{host} up"),
-            format!("{within} ip link set lo up"),
-            format!("{within} ip addr add {address}/24 dev eth0"),
-            format!("{within} ip link set eth0 up"),
-            format!("{within} ip route add default via {gateway}"),
+            format!("{prefix} ip link set lo up"),
+            format!("{prefix} ip addr add {address}/24 dev eth0"),
+            format!("{prefix} ip link set eth0 up"),
+            format!("{prefix} ip route add default via {gateway}"),
             format!(
-                "{within} mount -t tmpfs -o size={DISK} disk {}",
+                "{prefix} mount -t tmpfs -o size={DISK_SIZE} disk {}",
                 disk.display()
             ),
         ] {
@@ -152,7 +154,7 @@ impl Network {
         }
         let disk = disk.to_owned();
         self.hosts.push(Host { holder, disk });
-        Ok(within.split(' ').map(str::to_owned).collect())
+        Ok(prefix.split(' ').map(str::to_owned).collect())
     }
 
     /// Drops all packets from the first to the second address of each pair, and restores all other links.

@@ -45,7 +45,7 @@ pub struct Postgres {
     /// The shell that runs [`GUARD`], and the postmaster that it has started.
     guard: Option<(Child, Pid)>,
     /// Whether `template1` is still there to become the first database.
-    has_spare: AtomicBool,
+    has_unused_template1: AtomicBool,
 }
 
 /// PostgreSQL's binaries and who runs them.
@@ -89,10 +89,10 @@ impl Installation {
     /// A new directory in `parent` that belongs to the server's user.
     fn directory(&self, parent: &Path) -> io::Result<PathBuf> {
         let path = new_directory(parent, "eider-postgres")?;
-        self.hand_over(&path).map(|()| path)
+        self.set_owner(&path).map(|()| path)
     }
 
-    fn hand_over(&self, directory: &Path) -> io::Result<()> {
+    fn set_owner(&self, directory: &Path) -> io::Result<()> {
         std::fs::set_permissions(directory, Permissions::from_mode(0o700))?;
         let (user, group) = self.user.unzip();
         chown(directory, user, group)
@@ -145,7 +145,7 @@ impl Postgres {
         let mut postgres = Self::empty(Installation::find()?, parent, free_port()?, settings)?;
         let data = postgres.data();
         template::initialize(&postgres.installation, &std::env::temp_dir(), &data)?;
-        postgres.has_spare = AtomicBool::new(true);
+        postgres.has_unused_template1 = AtomicBool::new(true);
         // Trust is safe here: the server listens only on loopback or in a test's network namespace.
         let mut access = File::options()
             .append(true)
@@ -168,10 +168,10 @@ impl Postgres {
             port,
             settings,
             guard: None,
-            has_spare: AtomicBool::new(false),
+            has_unused_template1: AtomicBool::new(false),
         };
         std::fs::create_dir(postgres.data())?;
-        postgres.installation.hand_over(&postgres.data())?;
+        postgres.installation.set_owner(&postgres.data())?;
         Ok(postgres)
     }
 
@@ -230,7 +230,7 @@ impl Postgres {
         self.end_guard();
         self.installation.programs = programs.unwrap_or_else(|| old.programs.clone());
         std::fs::create_dir(&new)?;
-        self.installation.hand_over(&new)?;
+        self.installation.set_owner(&new)?;
         // A copy of the shared template would have the system identifier of the old server.
         template::initialize(&self.installation, &self.directory, &new)?;
         let mut upgrade = self.installation.program("pg_upgrade");
@@ -402,7 +402,7 @@ impl Postgres {
     ///
     /// Most tests need only one, and `CREATE DATABASE` copies 300 files, so the first is `template1` under a new name.
     pub fn database(&self, name: &str) -> io::Result<String> {
-        let sql = match self.has_spare.swap(false, Ordering::Relaxed) {
+        let sql = match self.has_unused_template1.swap(false, Ordering::Relaxed) {
             true => format!(
                 "ALTER DATABASE template1 RENAME TO {name}; ALTER DATABASE {name} IS_TEMPLATE false;
                  GRANT TEMPORARY ON DATABASE {name} TO PUBLIC"

@@ -188,15 +188,15 @@ async fn crowd(server: &Server) -> Result<String> {
     let (first_kib, refused) = open_crowd(server).await?;
     sleep(PAUSE).await;
     let (second_kib, _) = open_crowd(server).await?;
-    let each = first_kib.saturating_sub(before_kib) as f64 / CROWD as f64;
-    let more = second_kib.saturating_sub(first_kib);
-    ensure!(each <= KIB_PER_CONNECTION, "{each:.1} KiB each");
+    let kib_each = first_kib.saturating_sub(before_kib) as f64 / CROWD as f64;
+    let extra_kib = second_kib.saturating_sub(first_kib);
+    ensure!(kib_each <= KIB_PER_CONNECTION, "{kib_each:.1} KiB each");
     ensure!(
-        more <= SECOND_KIB_MAX,
-        "a second crowd cost {more} KiB more"
+        extra_kib <= SECOND_KIB_MAX,
+        "a second crowd cost {extra_kib} KiB more"
     );
     Ok(format!(
-        "{CROWD} held, {each:.1} KiB each, +{more} KiB the second time; {refused}; logins from another address went on"
+        "{CROWD} held, {kib_each:.1} KiB each, +{extra_kib} KiB the second time; {refused}; logins from another address went on"
     ))
 }
 

@@ -34,7 +34,7 @@ const MESSAGES_PER_SAMPLE: usize = 25;
 async fn online(server: &Server, user: &str, management: bool) -> Result<Client> {
     let mut client = log_in(server, user).await?;
     if management {
-        client.manage(true, false).await?;
+        client.enable_sm(true, false).await?;
     }
     client.send(b"<presence/>").await?;
     let own = client.jid.clone();
@@ -96,22 +96,21 @@ async fn read(
     Ok(numbers)
 }
 
-/// Reads without a pause.
 fn no_pause() -> Duration {
     Duration::ZERO
 }
 
 /// Checks that all messages arrived, in order on each connection. Returns the number that arrived
 /// on both.
-fn check(first: &[ReceivedMessage], then: &[ReceivedMessage]) -> Result<usize> {
-    ensure!(first.is_sorted() && then.is_sorted(), "out of order");
-    let distinct: BTreeSet<&ReceivedMessage> = first.iter().chain(then).collect();
+fn check(first: &[ReceivedMessage], second: &[ReceivedMessage]) -> Result<usize> {
+    ensure!(first.is_sorted() && second.is_sorted(), "out of order");
+    let distinct: BTreeSet<&ReceivedMessage> = first.iter().chain(second).collect();
     ensure!(
         distinct.len() == MESSAGES,
         "{} of {MESSAGES} messages arrived",
         distinct.len()
     );
-    let duplicates = first.len() + then.len() - distinct.len();
+    let duplicates = first.len() + second.len() - distinct.len();
     ensure!(
         duplicates <= DUPLICATES_MAX,
         "{duplicates} messages arrived twice"
@@ -144,8 +143,8 @@ async fn write_to_stalled(
             .await?;
         let before_kib = resident_kib(server)?;
         let client = online(server, &user, management).await?;
-        let most_kib = write_all(server, writer, &user).await?;
-        let cost_kib = most_kib.saturating_sub(before_kib);
+        let peak_kib = write_all(server, writer, &user).await?;
+        let cost_kib = peak_kib.saturating_sub(before_kib);
         if cost_kib <= KIB_MAX {
             return Ok(StalledClient {
                 user,
@@ -188,7 +187,7 @@ async fn run_case(server: &Server, number: usize, management: bool) -> Result<Fi
         read(&mut old, &mut slowly).await?
     };
     let mut new_session = online(server, &stalled.user, false).await?;
-    let then = if first.len() < MESSAGES {
+    let second = if first.len() < MESSAGES {
         read(&mut new_session, &mut slowly).await?
     } else {
         Vec::new()
@@ -204,12 +203,12 @@ async fn run_case(server: &Server, number: usize, management: bool) -> Result<Fi
         .iter()
         .filter(|node| node.name == "message");
     ensure!(more.count() == 0, "more messages arrived than were sent");
-    let duplicates = check(&first, &then)?;
+    let duplicates = check(&first, &second)?;
     Ok(Finding {
         got: format!(
             "+{cost} KiB meanwhile; {} in the socket, {} at the next login ({duplicates} again), read slowly +{slow_cost} KiB",
             first.len(),
-            then.len()
+            second.len()
         ),
         before_kib: Some(before_kib),
         ..Finding::default()

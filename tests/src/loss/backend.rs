@@ -196,16 +196,16 @@ impl Backend {
             members: cluster.members.clone(),
             token: cluster.members[0].token("backend --scope all").await?,
         };
-        let mut all = Vec::new();
+        let mut chats = Vec::new();
         for number in 0..PARTIES {
             let shop = api.add_user(&format!("shop{number}")).await?;
             let buyer = api.add_user(&format!("buyer{number}")).await?;
             let room = api
                 .add_room(&format!("orders{number}"), &shop, &buyer)
                 .await?;
-            all.push(Conversation::new(Some(&shop), &buyer));
-            all.push(Conversation::new(None, &buyer));
-            all.push(Conversation::new(Some(&shop), &room));
+            chats.push(Conversation::new(Some(&shop), &buyer));
+            chats.push(Conversation::new(None, &buyer));
+            chats.push(Conversation::new(Some(&shop), &room));
 
             let name = format!("sleeper{number}");
             let sleeper = api.add_user(&name).await?;
@@ -213,18 +213,18 @@ impl Backend {
                 .add_room(&format!("news{number}"), &shop, &sleeper)
                 .await?;
             sleepers::register(&cluster.members[0], &name).await?;
-            all.push(Conversation::with_phone(&shop, &sleeper));
-            all.push(Conversation::with_phone(&buyer, &sleeper));
-            all.push(Conversation::with_phone(&shop, &room));
+            chats.push(Conversation::with_phone(&shop, &sleeper));
+            chats.push(Conversation::with_phone(&buyer, &sleeper));
+            chats.push(Conversation::with_phone(&shop, &room));
         }
         let shared = Arc::new(Shared {
             api,
             push,
-            pause_ms: all.len() as u64 * 1_000 / u64::from(options.rate.max(1)),
+            pause_ms: chats.len() as u64 * 1_000 / u64::from(options.rate.max(1)),
             stop: AtomicBool::new(false),
         });
         let mut running = JoinSet::new();
-        for conversation in all {
+        for conversation in chats {
             let random = options.random(&conversation.prefix());
             running.spawn(conversation.run(shared.clone(), random));
         }
@@ -247,18 +247,18 @@ impl Backend {
 
     /// Compares the archives with what was sent, and adds the differences to the verdict.
     pub async fn judge(&self, verdict: &mut Verdict, storage: &dyn Storage) -> Result<()> {
-        let sent: u32 = self.ended.iter().map(|one| one.sent).sum();
-        let repeats: u32 = self.ended.iter().map(|one| one.repeats).sum();
+        let sent: u32 = self.ended.iter().map(|chat| chat.sent).sum();
+        let repeats: u32 = self.ended.iter().map(|chat| chat.repeats).sum();
         println!("    the backend sent {sent} messages, and repeated a request {repeats} times");
-        for one in &self.ended {
-            ensure!(one.sent > 0, "nothing was sent to {}", one.to);
-            one.judge(&one.to, storage, verdict).await?;
-            if let Some(from) = one
+        for chat in &self.ended {
+            ensure!(chat.sent > 0, "nothing was sent to {}", chat.to);
+            chat.judge(&chat.to, storage, verdict).await?;
+            if let Some(from) = chat
                 .from
                 .as_ref()
-                .filter(|_| one.to.ends_with(&format!("@{HOST}")))
+                .filter(|_| chat.to.ends_with(&format!("@{HOST}")))
             {
-                one.judge(from, storage, verdict).await?;
+                chat.judge(from, storage, verdict).await?;
             }
         }
         Ok(())

@@ -83,7 +83,7 @@ impl Contacts {
             }
         }
         let room = occupant::address(endpoints, first);
-        rooms::make(endpoints, first, &room).await?;
+        rooms::create(endpoints, first, &room).await?;
         let shared = Arc::new(Shared {
             endpoints: endpoints.clone(),
             room,
@@ -210,11 +210,11 @@ impl Session {
         time <= Instant::now() && !self.shared.is_frozen.load(Ordering::Relaxed)
     }
 
-    fn leaves(&self) -> bool {
+    fn must_leave(&self) -> bool {
         self.leaves_at.is_some_and(|time| self.is_time_for(time))
     }
 
-    fn view<T>(&self, with: impl FnOnce(&mut View) -> T) -> T {
+    fn with_view<T>(&self, with: impl FnOnce(&mut View) -> T) -> T {
         with(self.shared.online.lock().entry(self.resource).or_default())
     }
 
@@ -226,14 +226,14 @@ impl Session {
             carbons: false,
             priority: None,
         };
-        self.view(|view| view.status = "first");
-        let (mut old, mut last): (Option<Management>, _) = (None, None);
-        while last.is_none() && !self.leaves() {
+        self.with_view(|view| view.status = "first");
+        let (mut old_sm, mut leaving_connection): (Option<Management>, _) = (None, None);
+        while leaving_connection.is_none() && !self.must_leave() {
             let opened = channel::open(
                 &self.shared.endpoints,
                 self.account,
                 &login_options,
-                old.as_ref(),
+                old_sm.as_ref(),
             );
             let Ok(mut channel) = opened.await else {
                 sleep(POLL_INTERVAL).await;
@@ -241,12 +241,12 @@ impl Session {
             };
             self.begin(&mut channel);
             match self.stay(&mut channel).await {
-                true => last = Some(channel.connection),
-                false => old = channel.connection.management.take(),
+                true => leaving_connection = Some(channel.connection),
+                false => old_sm = channel.connection.management.take(),
             }
         }
         self.shared.online.lock().remove(self.resource);
-        if let Some(connection) = last {
+        if let Some(connection) = leaving_connection {
             let _ = timeout(CLOSE_TIMEOUT, connection.close()).await;
         }
     }
@@ -261,13 +261,13 @@ impl Session {
                 return;
             }
         } else {
-            self.view(|view| (view.contacts, view.occupants) = Default::default());
+            self.with_view(|view| (view.contacts, view.occupants) = Default::default());
         }
         self.publish(channel);
     }
 
     fn publish(&self, channel: &mut Channel) {
-        let status = self.view(|view| view.status);
+        let status = self.with_view(|view| view.status);
         let presence = format!("<presence><status>{status}</status></presence>");
         channel.connection.push_stanza(&presence);
     }
@@ -284,22 +284,22 @@ impl Session {
     /// Returns true when it is time to leave, and false when the connection breaks.
     async fn stay(&self, channel: &mut Channel) -> bool {
         let mut joins_at = Instant::now();
-        while !self.leaves() {
-            let is_inside = self.view(|view| view.occupants.contains_key(self.resource));
+        while !self.must_leave() {
+            let is_inside = self.with_view(|view| view.occupants.contains_key(self.resource));
             if !is_inside && joins_at <= Instant::now() {
                 joins_at = Instant::now() + JOIN_TIMEOUT;
-                self.view(|view| view.occupants.clear());
+                self.with_view(|view| view.occupants.clear());
                 channel.connection.push_stanza(&format!(
                     "<presence to='{}/{}'><x xmlns='http://jabber.org/protocol/muc'/></presence>",
                     self.shared.room, self.resource
                 ));
             }
             let change = |view: &mut View| std::mem::replace(&mut view.status, "second");
-            if self.is_time_for(self.changes_at) && self.view(change) == "first" {
+            if self.is_time_for(self.changes_at) && self.with_view(change) == "first" {
                 self.publish(channel);
                 self.change_roster(channel);
             }
-            let note = |stanza: &[u8]| self.view(|view| view.note(&self.shared.room, stanza));
+            let note = |stanza: &[u8]| self.with_view(|view| view.note(&self.shared.room, stanza));
             if channel.connection.flush().await.is_err()
                 || !channel.listen(POLL_INTERVAL, note).await
             {

@@ -173,28 +173,28 @@ impl Crowd {
     pub async fn wait_for_answers(&self) -> Result<()> {
         let began = Instant::now();
         let senders = (0..SENDERS).filter(|sender| *sender != UNMANAGED);
-        let mut silent: Vec<_> = senders
+        let mut unanswered: Vec<_> = senders
             .map(|sender| ("sender", sender, &self.record))
             .collect();
         if let Some(rooms) = &self.rooms {
             let occupants = rooms.accounts.clone();
-            silent.extend(occupants.map(|account| ("occupant", account, &rooms.record)));
+            unanswered.extend(occupants.map(|account| ("occupant", account, &rooms.record)));
         }
-        while !silent.is_empty() {
-            for (kind, account, record) in &silent {
+        while !unanswered.is_empty() {
+            for (kind, account, record) in &unanswered {
                 let since = record
                     .answered_at(*account)
                     .map_or(began, |at| at.max(began));
                 ensure!(
                     since.elapsed() < RECOVERY_TIMEOUT,
                     "{kind} {account} has had no answer for {RECOVERY_TIMEOUT:?} (clients that have not recovered: {}): {}",
-                    silent.len(),
+                    unanswered.len(),
                     record.describe(*account)
                 );
             }
             self.set_throttled(began.elapsed() > THROTTLE_AFTER);
             tokio::time::sleep(POLL_INTERVAL).await;
-            silent.retain(|(_, account, record)| !record.has_answer_since(*account, began));
+            unanswered.retain(|(_, account, record)| !record.has_answer_since(*account, began));
         }
         self.set_throttled(false);
         Ok(())
@@ -211,7 +211,11 @@ impl Crowd {
     /// All of them fetch the messages of the first sender.
     async fn fill_archives(&self) -> Result<()> {
         let began = Instant::now();
-        for receiver in self.receivers.iter().filter(|one| one.behaviour.fetches()) {
+        for receiver in self
+            .receivers
+            .iter()
+            .filter(|receiver| receiver.behaviour.fetches())
+        {
             let account = receiver.account;
             let has_message = || {
                 let acknowledged = self.record.acknowledged().remove(&account);

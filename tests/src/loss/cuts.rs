@@ -1,7 +1,6 @@
 //! Temporary faults: cut links between members or to their database, and full disks.
 //!
-//! "The home" here is the keeper, the member that runs the cluster-wide tasks. It need not be the Raft leader. Slots are the
-//! groups of accounts and rooms that move between members.
+//! The keeper, which the result table calls "home", need not be the Raft leader.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -21,50 +20,50 @@ use crate::harness::{Cluster, Server};
 /// The traffic that is dropped. Clients can always reach all members.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Cut {
-    /// All traffic between the home and the other members.
+    /// All traffic between the keeper and the other members.
     Members,
-    /// Traffic from other members to the home.
-    ToHome,
-    /// Traffic from the home to other members.
-    FromHome,
-    /// All traffic between the home, which is the leader, and one member. Both reach the third.
+    /// Traffic from other members to the keeper.
+    ToKeeper,
+    /// Traffic from the keeper to other members.
+    FromKeeper,
+    /// All traffic between the keeper, which is the leader, and one member. Both reach the third.
     LeaderAndFollower,
-    /// All traffic between the home and one member. Both reach the third, which is the leader.
+    /// All traffic between the keeper and one member. Both reach the third, which is the leader.
     TwoFollowers,
-    /// All traffic between the home and the database.
+    /// All traffic between the keeper and the database.
     Database,
-    /// All traffic of the home, except with its clients.
+    /// All traffic of the keeper, except with its clients.
     All,
 }
 
 /// The network and disk faults.
 pub const FAULTS: [Fault; 12] = [
     Fault::Cut(Cut::Members),
-    Fault::Cut(Cut::ToHome),
-    Fault::Cut(Cut::FromHome),
+    Fault::Cut(Cut::ToKeeper),
+    Fault::Cut(Cut::FromKeeper),
     Fault::Cut(Cut::LeaderAndFollower),
     Fault::Cut(Cut::TwoFollowers),
     Fault::Cut(Cut::Database),
     Fault::Cut(Cut::All),
     Fault::Partition { of_keeper: true },
     Fault::Partition { of_keeper: false },
-    Fault::Outage,
-    Fault::FullHome,
-    Fault::FullOther,
+    Fault::DatabaseOutage,
+    Fault::KeeperDiskFull,
+    Fault::OtherDiskFull,
 ];
 /// How long an isolated member may take to stop serving.
 const ISOLATION_TIMEOUT: Duration = Duration::from_secs(60);
 /// Under a partial partition, all senders must be answered again within this time.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 /// How much longer a partial partition lasts once service has returned.
-const PARTITION_LASTS: Duration = Duration::from_secs(10);
+const PARTITION_EXTENSION: Duration = Duration::from_secs(10);
 /// The shortest outage of the database.
-const OUTAGE: Duration = Duration::from_secs(3);
+const OUTAGE_MIN: Duration = Duration::from_secs(3);
 /// How long a disk stays full.
 const FULL_DISK_TIME: Duration = Duration::from_secs(20);
 /// The longest random extension of a cut.
 const EXTENSION_MAX_MS: u64 = 3_000;
-/// The timeout for getting the home into or out of the Raft leader's role.
+/// The timeout for getting the keeper into or out of the Raft leader's role.
 const ROLE_TIMEOUT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -73,8 +72,8 @@ impl Cut {
     pub fn name(self) -> &'static str {
         match self {
             Cut::Members => "home alone",
-            Cut::ToHome => "home hears nobody",
-            Cut::FromHome => "nobody hears home",
+            Cut::ToKeeper => "home hears nobody",
+            Cut::FromKeeper => "nobody hears home",
             Cut::LeaderAndFollower => "home leads, one apart",
             Cut::TwoFollowers => "home, one apart",
             Cut::Database => "home, no database",
@@ -83,14 +82,14 @@ impl Cut {
     }
 
     /// The source and destination of each cut link.
-    fn links(self, home: Ipv4Addr, others: &[Ipv4Addr]) -> Vec<(Ipv4Addr, Ipv4Addr)> {
-        let to: Vec<_> = others.iter().map(|other| (*other, home)).collect();
-        let from: Vec<_> = others.iter().map(|other| (home, *other)).collect();
-        let database = vec![(DATABASE, home), (home, DATABASE)];
+    fn links(self, keeper: Ipv4Addr, others: &[Ipv4Addr]) -> Vec<(Ipv4Addr, Ipv4Addr)> {
+        let to: Vec<_> = others.iter().map(|other| (*other, keeper)).collect();
+        let from: Vec<_> = others.iter().map(|other| (keeper, *other)).collect();
+        let database = vec![(DATABASE, keeper), (keeper, DATABASE)];
         match self {
             Cut::Members => [to, from].concat(),
-            Cut::ToHome => to,
-            Cut::FromHome => from,
+            Cut::ToKeeper => to,
+            Cut::FromKeeper => from,
             Cut::LeaderAndFollower | Cut::TwoFollowers => vec![to[0], from[0]],
             Cut::Database => database,
             Cut::All => [to, from, database].concat(),
@@ -113,13 +112,13 @@ fn leader(cluster: &Cluster) -> Result<Option<usize>> {
     Ok(None)
 }
 
-/// Returns the home once it is the Raft leader, or is not, as `leads` requires. Killing members moves both roles.
+/// Returns the keeper once it is the Raft leader, or is not, as `leads` requires. Killing members moves both roles.
 fn keeper_with_role(cluster: &Cluster, leads: bool) -> Result<usize> {
     let began = Instant::now();
     loop {
-        let home = cluster.agreed()?;
+        let keeper = cluster.agreed()?;
         match leader(cluster)? {
-            Some(leader) if (leader == home) == leads => return Ok(home),
+            Some(leader) if (leader == keeper) == leads => return Ok(keeper),
             Some(leader) => kill(cluster, &[leader])?,
             None => std::thread::sleep(POLL_INTERVAL),
         }
@@ -133,26 +132,26 @@ fn keeper_with_role(cluster: &Cluster, leads: bool) -> Result<usize> {
 
 /// Cuts the links, waits until the isolated member has stopped serving, and restores them.
 pub fn cut(cluster: &Cluster, cut: Cut, random: &Seeded) -> Result<()> {
-    let home = match cut {
+    let keeper = match cut {
         Cut::LeaderAndFollower => keeper_with_role(cluster, true)?,
         Cut::TwoFollowers => keeper_with_role(cluster, false)?,
         _ => cluster.agreed()?,
     };
     let leader = leader(cluster)?;
     let all = 0..cluster.members.len();
-    let mut others: Vec<_> = all.filter(|member| *member != home).collect();
+    let mut others: Vec<_> = all.filter(|member| *member != keeper).collect();
     others.sort_by_key(|member| Some(*member) == leader);
     let isolated = match cut {
         Cut::LeaderAndFollower | Cut::TwoFollowers => others[0],
-        _ => home,
+        _ => keeper,
     };
     let addresses = others.iter().map(|other| cluster.members[*other].address);
     let links = cut.links(
-        cluster.members[home].address,
+        cluster.members[keeper].address,
         &addresses.collect::<Vec<_>>(),
     );
     network(cluster)?.cut(&links)?;
-    wait_until_out_of_service(cluster, isolated, home)?;
+    wait_until_out_of_service(cluster, isolated, keeper)?;
     std::thread::sleep(Duration::from_millis(random.below(EXTENSION_MAX_MS)));
     network(cluster)?.cut(&[])
 }
@@ -168,7 +167,7 @@ pub fn partition(cluster: &Cluster, crowd: &Crowd, of_keeper: bool) -> Result<()
     ensure!(followers.len() >= 2, "a partition needs three members");
     let [one, other] = [0, 1].map(|index| &cluster.members[followers[index]]);
     let exits = || one.ended_itself() + other.ended_itself();
-    let (before, began) = (exits(), Instant::now());
+    let (exits_before, began) = (exits(), Instant::now());
     crowd.note_event("the partition begins");
     network(cluster)?.cut(&[(one.address, other.address), (other.address, one.address)])?;
     let has_slots = |member: &serde_json::Value| {
@@ -192,8 +191,11 @@ pub fn partition(cluster: &Cluster, crowd: &Crowd, of_keeper: bool) -> Result<()
     let took = began.elapsed();
     println!("    service has returned after {} ms", took.as_millis());
     ensure!(took < RECOVERY_TIMEOUT, "service returned too late");
-    std::thread::sleep(PARTITION_LASTS);
-    ensure!(exits() == before, "a member exited during the partition");
+    std::thread::sleep(PARTITION_EXTENSION);
+    ensure!(
+        exits() == exits_before,
+        "a member exited during the partition"
+    );
     network(cluster)?.cut(&[])?;
     cluster.spread().map(drop)
 }
@@ -201,10 +203,10 @@ pub fn partition(cluster: &Cluster, crowd: &Crowd, of_keeper: bool) -> Result<()
 /// Resets the members' connections to the database, and refuses new ones for a few seconds.
 pub fn outage(cluster: &Cluster, random: &Seeded) -> Result<()> {
     network(cluster)?.refuse(cluster.database.port)?;
-    std::thread::sleep(OUTAGE + Duration::from_millis(random.below(EXTENSION_MAX_MS)));
+    std::thread::sleep(OUTAGE_MIN + Duration::from_millis(random.below(EXTENSION_MAX_MS)));
     network(cluster)?.cut(&[])?;
     // Otherwise consecutive outages would be a single one.
-    std::thread::sleep(OUTAGE);
+    std::thread::sleep(OUTAGE_MIN);
     Ok(())
 }
 
@@ -216,11 +218,11 @@ pub fn fill(cluster: &Cluster, member: usize) -> Result<()> {
     network(cluster)?.fill(member, false)
 }
 
-/// Waits until another member has taken over if `member` is the home, and otherwise until it stops accepting clients.
-fn wait_until_out_of_service(cluster: &Cluster, member: usize, home: usize) -> Result<()> {
+/// Waits until another member has taken over if `member` is the keeper, and otherwise until it stops accepting clients.
+fn wait_until_out_of_service(cluster: &Cluster, member: usize, keeper: usize) -> Result<()> {
     let began = Instant::now();
-    let has_left = || match member == home {
-        true => cluster.homes().iter().any(|other| *other != member),
+    let has_left = || match member == keeper {
+        true => cluster.keepers().iter().any(|other| *other != member),
         false => !cluster.members[member].listens(),
     };
     while !has_left() {

@@ -40,7 +40,7 @@ pub async fn delete_members(cluster: &Cluster, crowd: &Crowd) -> Result<u32> {
             "    {what}: all clients talk again after {} s",
             began.elapsed().as_secs()
         );
-        let after = cluster.await_whole().await?;
+        let after = cluster.await_all_members().await?;
         ensure!(
             after["cluster"] != before["cluster"],
             "the cluster's ID is unchanged, so no recovery took place"

@@ -91,14 +91,14 @@ impl Hooks {
     }
 
     /// Waits while the running server sends the events of acknowledged messages.
-    pub async fn wait(&self, seen: &Observations) {
-        let expected = acknowledged(seen);
-        let (mut lacking, mut since) = (usize::MAX, Instant::now());
-        while lacking > 0 && since.elapsed() < NEXT_EVENT_TIMEOUT {
+    pub async fn wait(&self, observations: &Observations) {
+        let expected = acknowledged(observations);
+        let (mut missing, mut last_progress) = (usize::MAX, Instant::now());
+        while missing > 0 && last_progress.elapsed() < NEXT_EVENT_TIMEOUT {
             tokio::time::sleep(Duration::from_millis(200)).await;
-            let now = self.accepted.lock().count_missing(&expected);
-            if now < lacking {
-                (lacking, since) = (now, Instant::now());
+            let still_missing = self.accepted.lock().count_missing(&expected);
+            if still_missing < missing {
+                (missing, last_progress) = (still_missing, Instant::now());
             }
         }
     }
@@ -107,7 +107,7 @@ impl Hooks {
     pub async fn judge(
         &self,
         verdict: &mut Verdict,
-        seen: &Observations,
+        observations: &Observations,
         storage: &dyn Storage,
     ) -> Result<()> {
         let mut accepted = self.accepted.lock().clone();
@@ -115,12 +115,12 @@ impl Hooks {
         println!(
             "    the hook accepted {events} events, and {repetitions} repetitions with the same id"
         );
-        let lacking = accepted.count_missing(&acknowledged(seen));
-        if lacking > 0 {
+        let missing = accepted.count_missing(&acknowledged(observations));
+        if missing > 0 {
             verdict.report(format!(
-                "the hook got no event for {lacking} acknowledged messages"
+                "the hook got no event for {missing} acknowledged messages"
             ));
-            verdict.undelivered += lacking;
+            verdict.undelivered += missing;
         }
         // Nobody waited for the events of messages that were stored but never acknowledged.
         let mut start = eider_storage::HookCursor::default();
@@ -137,7 +137,7 @@ impl Hooks {
                     verdict.report(format!("{location}: one message has two ids"));
             }
         }
-        for (recipient, id) in archives(seen, storage).await? {
+        for (recipient, id) in archives(observations, storage).await? {
             let mut archive = archived(storage, id).await?;
             archive.retain(|message| message.recipient == recipient);
             let events = accepted.messages.remove(&recipient).unwrap_or_default();
@@ -154,30 +154,33 @@ impl Hooks {
     }
 }
 
-fn acknowledged(seen: &Observations) -> Vec<Message> {
-    let in_rooms = seen.rooms.iter().map(|rooms| &rooms.record);
-    let records = in_rooms.chain([&seen.record]);
+fn acknowledged(observations: &Observations) -> Vec<Message> {
+    let in_rooms = observations.rooms.iter().map(|rooms| &rooms.record);
+    let records = in_rooms.chain([&observations.record]);
     records
         .flat_map(|record| record.acknowledged().into_values().flatten())
         .collect()
 }
 
 /// The number and the key of each account and room that has an archive.
-async fn archives(seen: &Observations, storage: &dyn Storage) -> Result<Vec<(u32, AccountId)>> {
-    let mut found = Vec::new();
-    for (number, jid) in &seen.accounts.archiving {
+async fn archives(
+    observations: &Observations,
+    storage: &dyn Storage,
+) -> Result<Vec<(u32, AccountId)>> {
+    let mut archives = Vec::new();
+    for (number, jid) in &observations.accounts.archiving {
         let (localpart, host) = jid.split_once('@').context("no account")?;
         let id = storage.account_id(host, localpart).await?;
-        found.push((*number, id.with_context(|| format!("{jid} is gone"))?));
+        archives.push((*number, id.with_context(|| format!("{jid} is gone"))?));
     }
-    for (number, jid) in seen.rooms.iter().flat_map(|rooms| &rooms.addresses) {
+    for (number, jid) in observations.rooms.iter().flat_map(|rooms| &rooms.addresses) {
         let (name, service) = jid.split_once('@').context("no room")?;
         let Some(RoomFound::Room(room, ..)) =
             storage.room_find(service, name, Timestamp(0)).await?
         else {
             bail!("{jid} is gone");
         };
-        found.push((*number, room.id));
+        archives.push((*number, room.id));
     }
-    Ok(found)
+    Ok(archives)
 }

@@ -1,7 +1,7 @@
 //! The loss test for a cluster: members are killed, frozen and restarted while clients are connected to all of them.
 //!
-//! "The home" here is the keeper, the member that runs the cluster-wide tasks. `Cluster::agreed` waits until all members name
-//! the same keeper, and returns its index. `Cluster::spread` waits until the accounts are evenly distributed.
+//! `Cluster::agreed` waits until all members name the same keeper, and returns its index. `Cluster::spread` waits until the
+//! slots are balanced.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -36,19 +36,20 @@ use crate::load::transport::Way;
 
 /// The faults that kill, restart or freeze members.
 pub const FAULTS: [Fault; 6] = [
-    Fault::Home,
-    Fault::Other,
-    Fault::HomeAndOther,
-    Fault::All,
-    Fault::Rolling,
-    Fault::Frozen,
+    Fault::KeeperKilled,
+    Fault::OtherKilled,
+    Fault::KeeperAndOtherKilled,
+    Fault::AllKilled,
+    Fault::RollingRestart,
+    Fault::KeeperFrozen,
 ];
 /// Long enough for the others to declare a frozen member dead.
-const FROZEN: Duration = Duration::from_secs(15);
+const FREEZE_TIME: Duration = Duration::from_secs(15);
 /// High enough that no message is refused for an account that is offline for the whole run.
 const OFFLINE_MAX: u32 = 10_000_000;
 /// A frozen member must exit within this time after it is resumed.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(20);
+const MINUTE: Duration = Duration::from_secs(60);
 
 /// Injects the faults one after another while clients talk, and then checks the result. Also returns the number of faults.
 pub async fn run_row(options: &Options, faults: &[(Fault, u32)]) -> Result<(u32, Verdict)> {
@@ -94,7 +95,7 @@ fn start(options: &Options, sections: &str) -> Result<Cluster> {
         let cluster = match options.scale {
             Some(_) => scale::begin(options.members, &extra),
             None if options.upgrade => upgrade::begin(options.members, &extra),
-            None if options.needs_network() => Cluster::start_apart(options.members, &extra),
+            None if options.needs_network() => Cluster::start_on_own_hosts(options.members, &extra),
             None => Cluster::start(options.members, &extra),
         }?;
         cluster.wait_until_fault_tolerant()?;
@@ -125,7 +126,7 @@ async fn inject(options: &Options, faults: &[(Fault, u32)]) -> Result<(u32, Verd
     };
     let accounts: Vec<String> = (0..crowd::accounts(options)).map(localpart).collect();
     cluster.members[0].add_accounts(&accounts, PASSWORD).await?;
-    let mut old = History::start(&cluster, options.archives).await?;
+    let mut old_history = History::start(&cluster, options.archives).await?;
     let mut endpoints = endpoints(&cluster)?;
     if let Some(remote) = &mut remote {
         let local_addresses = cluster
@@ -141,21 +142,21 @@ async fn inject(options: &Options, faults: &[(Fault, u32)]) -> Result<(u32, Verd
     for (fault, times) in faults.iter().copied() {
         let random = &options.random(fault.name());
         injected += match fault {
-            Fault::Mixed => mixed(&cluster, &crowd, Duration::from_secs(60) * times, random)?,
+            Fault::Mixed => mix_faults(&cluster, &crowd, MINUTE * times, random)?,
             Fault::Point(point) => points::hit_members(&cluster, &crowd, point, times, random)?,
-            Fault::InTurn => in_turn(&cluster, &crowd, Duration::from_secs(60) * times, random)?,
+            Fault::KilledInTurn => kill_in_turn(&cluster, &crowd, MINUTE * times, random)?,
             Fault::Upgrade => upgrade::replace_all(&cluster, &crowd, options).await?,
             Fault::HistoryMoves => {
-                let old = old.as_mut().context("no history")?;
-                old.move_under_kills(&cluster, &crowd).await?
+                let old_history = old_history.as_mut().context("no history")?;
+                old_history.move_under_kills(&cluster, &crowd).await?
             }
-            Fault::Deleted => deletion::delete_members(&cluster, &crowd).await?,
+            Fault::MembersDeleted => deletion::delete_members(&cluster, &crowd).await?,
             Fault::Scaled => scale::repeat(&cluster, times, options.stop_together).await?,
             Fault::Delay(delayed) => {
                 let proxies = proxies.as_ref().context("no proxies")?;
                 proxies.delay(&cluster, &crowd, delayed, times).await?
             }
-            Fault::OtherServer | Fault::RemoteLinkCut => {
+            Fault::RemoteServerKilled | Fault::RemoteLinkCut => {
                 let remote = remote.as_ref().context("no other server")?;
                 remote.inject(fault, times, random).await?
             }
@@ -168,14 +169,14 @@ async fn inject(options: &Options, faults: &[(Fault, u32)]) -> Result<(u32, Verd
         backend.end().await?;
     }
     let phones = Phones::end(phones).await?;
-    let mut seen = crowd.end().await?;
-    seen.phones = phones;
+    let mut observations = crowd.end().await?;
+    observations.phones = phones;
     if let Some(hooks) = &hooks {
-        hooks.wait(&seen).await;
+        hooks.wait(&observations).await;
     }
     cluster.members.iter().for_each(|member| member.kill());
-    let storage = history::open(&cluster, old.as_ref()).await?;
-    let verdict = remote::judge(&seen, storage, remote, hooks, backend).await?;
+    let storage = history::open(&cluster, old_history.as_ref()).await?;
+    let verdict = remote::judge(&observations, storage, remote, hooks, backend).await?;
     ensure!(
         options.stop_together.is_none() || verdict.not_resumed.is_empty(),
         "{} sessions were not resumed",
@@ -187,7 +188,7 @@ async fn inject(options: &Options, faults: &[(Fault, u32)]) -> Result<(u32, Verd
 fn component_ports(cluster: &Cluster) -> Vec<(Ipv4Addr, u16)> {
     let members = cluster.members.iter();
     members
-        .filter_map(|one| Some((one.address, one.component_port?)))
+        .filter_map(|member| Some((member.address, member.component_port?)))
         .collect()
 }
 
@@ -227,7 +228,7 @@ fn repeat(
 }
 
 /// Injects random faults for `time`, and returns their number.
-fn mixed(cluster: &Cluster, crowd: &Crowd, time: Duration, random: &Seeded) -> Result<u32> {
+fn mix_faults(cluster: &Cluster, crowd: &Crowd, time: Duration, random: &Seeded) -> Result<u32> {
     let (began, mut injected) = (Instant::now(), 0);
     while began.elapsed() < time {
         let chosen = usize::try_from(random.below(FAULTS.len() as u64))?;
@@ -239,7 +240,7 @@ fn mixed(cluster: &Cluster, crowd: &Crowd, time: Duration, random: &Seeded) -> R
 }
 
 /// Kills the members in turn for `time`, each once the previous one has its slots back. Returns the number of kills.
-fn in_turn(cluster: &Cluster, crowd: &Crowd, time: Duration, random: &Seeded) -> Result<u32> {
+fn kill_in_turn(cluster: &Cluster, crowd: &Crowd, time: Duration, random: &Seeded) -> Result<u32> {
     let (began, mut injected) = (Instant::now(), 0);
     while began.elapsed() < time {
         let member = injected as usize % cluster.members.len();
@@ -256,7 +257,7 @@ fn in_turn(cluster: &Cluster, crowd: &Crowd, time: Duration, random: &Seeded) ->
     Ok(injected)
 }
 
-/// Injects one fault. Afterwards all members are running and agree on a home.
+/// Injects one fault. Afterwards all members are running and agree on a keeper.
 fn inject_once(
     cluster: &Cluster,
     crowd: &Crowd,
@@ -266,25 +267,25 @@ fn inject_once(
 ) -> Result<()> {
     block_in_place(|| {
         std::thread::sleep(pause);
-        let home = cluster.agreed()?;
+        let keeper = cluster.agreed()?;
         let all: Vec<usize> = (0..cluster.members.len()).collect();
-        let other = cluster.other_than(home);
-        crowd.note_event(&format!("{}; the home was member {home}", fault.name()));
+        let other = cluster.other_than(keeper);
+        crowd.note_event(&format!("{}; the home was member {keeper}", fault.name()));
         match fault {
-            Fault::Home => kill(cluster, &[home]),
-            Fault::Other => kill(cluster, &[other]),
-            Fault::HomeAndOther => kill(cluster, &[home, other]),
-            Fault::All => kill(cluster, &all),
-            Fault::Rolling => all.iter().try_for_each(|member| restart(cluster, *member)),
-            Fault::Frozen => freeze(cluster, home),
+            Fault::KeeperKilled => kill(cluster, &[keeper]),
+            Fault::OtherKilled => kill(cluster, &[other]),
+            Fault::KeeperAndOtherKilled => kill(cluster, &[keeper, other]),
+            Fault::AllKilled => kill(cluster, &all),
+            Fault::RollingRestart => all.iter().try_for_each(|member| restart(cluster, *member)),
+            Fault::KeeperFrozen => freeze(cluster, keeper),
             Fault::Cut(cut) => cuts::cut(cluster, cut, random),
             Fault::Partition { of_keeper } => cuts::partition(cluster, crowd, of_keeper),
-            Fault::Outage => cuts::outage(cluster, random),
-            Fault::FullHome => cuts::fill(cluster, home),
-            Fault::FullOther => cuts::fill(cluster, other),
+            Fault::DatabaseOutage => cuts::outage(cluster, random),
+            Fault::KeeperDiskFull => cuts::fill(cluster, keeper),
+            Fault::OtherDiskFull => cuts::fill(cluster, other),
             _ => anyhow::bail!("{} is not a cluster fault", fault.name()),
         }
-        .with_context(|| format!("{} (the home was member {home})", fault.name()))?;
+        .with_context(|| format!("{} (the home was member {keeper})", fault.name()))?;
         crowd.note_event("all members run");
         Ok(())
     })
@@ -313,19 +314,19 @@ pub fn restart(cluster: &Cluster, member: usize) -> Result<()> {
     cluster.agreed().map(drop)
 }
 
-/// Freezes the home until others have taken over its accounts. It must exit when it is resumed.
-fn freeze(cluster: &Cluster, home: usize) -> Result<()> {
-    let member = &cluster.members[home];
-    let ended = member.ended_itself();
+/// Freezes the keeper until others have taken over its accounts. It must exit when it is resumed.
+fn freeze(cluster: &Cluster, keeper: usize) -> Result<()> {
+    let member = &cluster.members[keeper];
+    let exits_before = member.ended_itself();
     member.freeze(true)?;
-    std::thread::sleep(FROZEN);
-    let next = cluster.agreed()?;
+    std::thread::sleep(FREEZE_TIME);
+    let new_keeper = cluster.agreed()?;
     member.freeze(false)?;
-    let woke = Instant::now();
-    while member.ended_itself() == ended {
+    let resumed_at = Instant::now();
+    while member.ended_itself() == exits_before {
         ensure!(
-            woke.elapsed() < EXIT_TIMEOUT,
-            "member {home} is still running after member {next} took over"
+            resumed_at.elapsed() < EXIT_TIMEOUT,
+            "member {keeper} is still running after member {new_keeper} took over"
         );
         std::thread::sleep(Duration::from_millis(20));
     }

@@ -19,13 +19,13 @@ use crate::load::connection::{Connection, Management};
 use crate::load::wire::{attribute, contains};
 
 /// The pause between connection attempts.
-const PAUSE: Duration = Duration::from_millis(50);
+const RECONNECT_PAUSE: Duration = Duration::from_millis(50);
 /// If the replay is limited, a subscriber stays away until it has missed this many messages in one room.
-const MISSED: usize = 10;
+const MESSAGES_TO_MISS: usize = 10;
 /// At the end, an occupant leaves after this much silence.
-const QUIET: Duration = Duration::from_secs(4);
-/// The longest time that it stays after sending has ended.
-const STAYS_MAX: Duration = Duration::from_secs(90);
+const QUIET_TIME: Duration = Duration::from_secs(4);
+/// The longest time that an occupant stays after sending has ended.
+const LINGER_MAX: Duration = Duration::from_secs(90);
 
 /// One client that is in rooms.
 pub struct Occupant {
@@ -57,9 +57,9 @@ pub struct Occupant {
 enum Stage {
     #[default]
     Outside,
-    Entering,
+    Joining,
     /// The client is fetching the messages that it missed from the archive.
-    Reading,
+    CatchingUp,
     Inside,
 }
 
@@ -71,26 +71,26 @@ pub struct RoomClient {
     /// The number that stands for the room in messages.
     pub room: u32,
     /// The room's messages that this client has received, live or from the archive.
-    pub heard: Vec<Message>,
+    pub received: Vec<Message>,
     /// Messages that one session received live more than once.
     pub duplicates_in_session: Vec<Message>,
     /// How it learned of each removal from the room while its session was alive.
-    pub removed: Vec<String>,
+    pub removal_stanzas: Vec<String>,
     /// Its events, each with the number of messages received by then.
     pub events: Vec<(usize, String)>,
     record: Record,
     address: String,
     stage: Stage,
     part: Part,
-    /// The stanza-id of the last message in `heard`.
-    last: Option<String>,
+    /// The stanza-id of the last message in `received`.
+    last_stanza_id: Option<String>,
     known_ids: HashSet<String>,
     /// The ids of the messages that the current session received live.
-    live: HashSet<String>,
+    live_ids: HashSet<String>,
     /// Live messages that are held back until the archive query is complete.
     held_back: Vec<(String, Message)>,
-    /// The id of the last request to the archive: a resumed stream may bring the answers to earlier ones.
-    request_id: u32,
+    /// Tells the current archive query from earlier ones, whose answers a resumed stream may still bring.
+    last_request_id: u32,
 }
 
 impl RoomClient {
@@ -124,17 +124,17 @@ impl RoomClient {
             ms % 1_000
         );
         self.events
-            .push((self.heard.len(), format!("{time} {what}")));
+            .push((self.received.len(), format!("{time} {what}")));
     }
 
-    fn enter(&mut self) -> String {
+    fn join_request(&mut self) -> String {
         self.log_event("enters");
-        self.stage = Stage::Entering;
+        self.stage = Stage::Joining;
         self.held_back.clear();
-        self.request_id += 1;
+        self.last_request_id += 1;
         if self.part == Part::ReadingSubscriber {
             // The answer comes after the start of the replay has been decided.
-            return subscribe(&self.address, self.account, self.request_id);
+            return subscribe(&self.address, self.account, self.last_request_id);
         }
         format!(
             "<presence to='{}/n{}'><x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x></presence>",
@@ -143,37 +143,37 @@ impl RoomClient {
     }
 
     /// The query for the archive page after the last known message.
-    fn read(&mut self) -> String {
+    fn next_page_query(&mut self) -> String {
         self.log_event("reads");
-        self.stage = Stage::Reading;
-        self.request_id += 1;
-        let after = self.last.as_ref();
+        self.stage = Stage::CatchingUp;
+        self.last_request_id += 1;
+        let after = self.last_stanza_id.as_ref();
         let after = after.map(|id| format!("<after>{id}</after>"));
         format!(
             "<iq type='set' id='{}' to='{}'><query xmlns='urn:xmpp:mam:2'>\
              <set xmlns='http://jabber.org/protocol/rsm'><max>100</max>{}</set></query></iq>",
-            self.request_id,
+            self.last_request_id,
             self.address,
             after.unwrap_or_default()
         )
     }
 
     /// The join or the archive query has failed, so the client must join again.
-    fn fail(&mut self, reply: &[u8]) {
-        let error = element(reply, "<error").unwrap_or(reply);
+    fn note_failure(&mut self, reply: &[u8]) {
+        let error = from_tag(reply, "<error").unwrap_or(reply);
         self.log_event(&format!("gets {}", String::from_utf8_lossy(error)));
         self.stage = Stage::Outside;
     }
 
-    fn note(&mut self, id: String, message: Message) {
+    fn accept_once(&mut self, id: String, message: Message) {
         if self.known_ids.insert(id.clone()) {
-            self.heard.push(message);
-            self.last = Some(id);
+            self.received.push(message);
+            self.last_stanza_id = Some(id);
         }
     }
 
     /// Handles a stanza from the room, and returns the stanza to send next, if any.
-    fn take(&mut self, stanza: &[u8]) -> Option<String> {
+    fn handle(&mut self, stanza: &[u8]) -> Option<String> {
         let kind = attribute(stanza, "type");
         let is_failure = kind == Some("error");
         let message = channel::body(stanza).and_then(Message::parse);
@@ -183,61 +183,62 @@ impl RoomClient {
                 return self.rejoin_after_removal(stanza);
             }
             if is_failure {
-                self.fail(stanza);
+                self.note_failure(stanza);
             }
         } else if stanza.starts_with(b"<iq") {
-            if attribute(stanza, "id") != Some(&self.request_id.to_string()) {
+            if attribute(stanza, "id") != Some(&self.last_request_id.to_string()) {
                 return None;
             }
             if is_failure {
-                self.fail(stanza);
+                self.note_failure(stanza);
             } else if contains(stanza, "complete='true'") {
                 self.log_event("has read");
                 self.stage = Stage::Inside;
                 for (id, message) in std::mem::take(&mut self.held_back) {
-                    self.note(id, message);
+                    self.accept_once(id, message);
                 }
             } else if contains(stanza, "<fin") || contains(stanza, "<subscribe") {
-                return Some(self.read());
+                return Some(self.next_page_query());
             }
         } else if is_failure {
             if self.stage == Stage::Inside && contains(stanza, "<not-acceptable") {
                 return self.rejoin_after_removal(stanza);
             }
-        } else if let Some(result) = element(stanza, "<result ") {
+        } else if let Some(result) = from_tag(stanza, "<result ") {
             let id = attribute(result, "id").unwrap_or_default();
             if let Some(message) = message {
-                self.note(id.to_owned(), message);
+                self.accept_once(id.to_owned(), message);
             }
         } else if let Some(message) = message {
-            let id = element(stanza, "<stanza-id ").and_then(|id| attribute(id, "id"));
-            self.hear(id.unwrap_or_default().to_owned(), message);
-        } else if self.stage == Stage::Entering && contains(stanza, "<subject") {
-            return Some(self.read());
+            let id = from_tag(stanza, "<stanza-id ").and_then(|id| attribute(id, "id"));
+            self.receive_live(id.unwrap_or_default().to_owned(), message);
+        } else if self.stage == Stage::Joining && contains(stanza, "<subject") {
+            return Some(self.next_page_query());
         }
         None
     }
 
     /// Records a live message. A client that resends a message gets the original reflection again.
-    fn hear(&mut self, id: String, message: Message) {
-        let is_new = self.live.insert(id.clone());
+    fn receive_live(&mut self, id: String, message: Message) {
+        let is_new = self.live_ids.insert(id.clone());
         if !is_new && message.sender != self.account {
             self.duplicates_in_session.push(message);
         }
         match self.stage {
-            Stage::Inside => self.note(id, message),
+            Stage::Inside => self.accept_once(id, message),
             _ => self.held_back.push((id, message)),
         }
     }
 
-    fn rejoin_after_removal(&mut self, by: &[u8]) -> Option<String> {
-        self.removed.push(String::from_utf8_lossy(by).into_owned());
-        Some(self.enter())
+    fn rejoin_after_removal(&mut self, removal: &[u8]) -> Option<String> {
+        self.removal_stanzas
+            .push(String::from_utf8_lossy(removal).into_owned());
+        Some(self.join_request())
     }
 }
 
 /// The rest of the stanza, from the first occurrence of `tag`.
-fn element<'a>(stanza: &'a [u8], tag: &str) -> Option<&'a [u8]> {
+fn from_tag<'a>(stanza: &'a [u8], tag: &str) -> Option<&'a [u8]> {
     let at = memchr::memmem::find(stanza, tag.as_bytes())?;
     Some(&stanza[at..])
 }
@@ -253,19 +254,19 @@ struct State {
     /// Messages to resend once the client has joined.
     to_send: VecDeque<Message>,
     /// The last sequence number used for each room.
-    numbers: HashMap<u32, u32>,
-    /// Counts new messages, to select the next room.
-    turn: usize,
+    last_numbers: HashMap<u32, u32>,
+    /// Selects the next room, round-robin.
+    messages_created: usize,
     /// When the last stanza from a room arrived, or the current stream was opened.
-    heard_at: Instant,
+    last_stanza_at: Instant,
     /// The deadline for leaving, which is set once all occupants have finished sending.
     leaves_at: Option<Instant>,
     /// Whether it last dropped its stream before any message sent on it was answered.
-    has_cut_early: bool,
+    has_dropped_unanswered: bool,
 }
 
 impl State {
-    fn is_inside(&self) -> bool {
+    fn is_in_all_rooms(&self) -> bool {
         let mut room_clients = self.room_clients.iter();
         room_clients.all(|room_client| room_client.stage == Stage::Inside)
     }
@@ -284,34 +285,39 @@ impl Occupant {
             room_clients,
             outbox: Outbox::new(self.record.clone()),
             to_send: VecDeque::new(),
-            numbers: HashMap::new(),
-            turn: 0,
-            heard_at: Instant::now(),
+            last_numbers: HashMap::new(),
+            messages_created: 0,
+            last_stanza_at: Instant::now(),
             leaves_at: None,
-            has_cut_early: false,
+            has_dropped_unanswered: false,
         };
-        let (mut old, mut disconnected_at): (Option<Management>, Option<Instant>) = (None, None);
+        let (mut old_sm, mut disconnected_at): (Option<Management>, Option<Instant>) = (None, None);
         while !self.is_past_deadline(&mut state) {
-            let opened =
-                channel::open(&self.endpoints, self.account, &login_options, old.as_ref()).await;
+            let opened = channel::open(
+                &self.endpoints,
+                self.account,
+                &login_options,
+                old_sm.as_ref(),
+            )
+            .await;
             let opened =
                 opened.inspect_err(|error| self.record.note_login_failure(self.account, error));
             let Ok(mut channel) = opened else {
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(RECONNECT_PAUSE).await;
                 continue;
             };
             let away = disconnected_at.map_or(Duration::ZERO, |at| at.elapsed());
             self.record.note_time_away(away);
-            if old.is_some() && self.part == Part::ReadingSubscriber {
+            if old_sm.is_some() && self.part == Part::ReadingSubscriber {
                 println!(
                     "    subscriber {}: resumed = {}",
                     self.account, channel.resumed
                 );
-            } else if old.is_some() {
+            } else if old_sm.is_some() {
                 let client = (self.account, login_options.resource);
                 self.record.note_resumption(client, channel.resumed, away);
             }
-            self.begin(&mut state, &mut channel);
+            self.restore_stream(&mut state, &mut channel);
             if self.talk(&mut state, &mut channel).await {
                 break;
             }
@@ -321,18 +327,18 @@ impl Occupant {
                 self.stay_away().await;
             }
             disconnected_at = Some(Instant::now());
-            old = channel.connection.management.take();
+            old_sm = channel.connection.management.take();
             if self.flaps
                 && !self.always_resumes.load(Ordering::Relaxed)
                 && self.random.below(2) == 0
             {
-                old = None;
+                old_sm = None;
             }
         }
         state.room_clients
     }
 
-    /// Waits until a room has had [`MISSED`] more messages, or sending has stopped.
+    /// Waits until a room has had [`MESSAGES_TO_MISS`] more messages, or sending has stopped.
     async fn stay_away(&self) {
         let busiest_room_messages = || {
             self.record
@@ -342,18 +348,18 @@ impl Occupant {
                 .max()
                 .unwrap_or(0)
         };
-        let enough = busiest_room_messages() + MISSED;
+        let enough = busiest_room_messages() + MESSAGES_TO_MISS;
         while busiest_room_messages() < enough && !self.stop.load(Ordering::Relaxed) {
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(RECONNECT_PAUSE).await;
         }
     }
 
-    /// Whether sending finished more than [`STAYS_MAX`] ago.
+    /// Whether sending finished more than [`LINGER_MAX`] ago.
     fn is_past_deadline(&self, state: &mut State) -> bool {
         if !self.leave.load(Ordering::Relaxed) {
             return false;
         }
-        let latest = || Instant::now() + STAYS_MAX;
+        let latest = || Instant::now() + LINGER_MAX;
         Instant::now() > *state.leaves_at.get_or_insert_with(latest)
     }
 
@@ -362,25 +368,25 @@ impl Occupant {
     fn is_done(&self, state: &State) -> bool {
         let has_sending_ended = self.leave.load(Ordering::Relaxed);
         let has_all = |room_client: &RoomClient| {
-            let heard: HashSet<&Message> = room_client.heard.iter().collect();
+            let received: HashSet<&Message> = room_client.received.iter().collect();
             let expected = self
                 .record
                 .acknowledged()
                 .remove(&room_client.room)
                 .unwrap_or_default();
-            expected.iter().all(|message| heard.contains(message))
+            expected.iter().all(|message| received.contains(message))
         };
         has_sending_ended
-            && state.is_inside()
-            && state.heard_at.elapsed() > QUIET
+            && state.is_in_all_rooms()
+            && state.last_stanza_at.elapsed() > QUIET_TIME
             && state.room_clients.iter().all(has_all)
     }
 
     /// Continues the work that the previous stream left unfinished.
-    fn begin(&self, state: &mut State, channel: &mut Channel) {
+    fn restore_stream(&self, state: &mut State, channel: &mut Channel) {
         let connection = &mut channel.connection;
         // Restart the silence timer: messages sent while it was disconnected have yet to arrive.
-        state.heard_at = Instant::now();
+        state.last_stanza_at = Instant::now();
         if channel.resumed {
             state.outbox.note_acknowledgements(connection);
         }
@@ -388,7 +394,7 @@ impl Occupant {
         to_send.append(&mut state.to_send);
         state.to_send = to_send;
         if self.part != Part::Occupant {
-            // It must follow `take`, which resets the count of sent stanzas. A resumed session may not have had it yet.
+            // The presence must follow `Outbox::take`, which resets the count of sent stanzas. A resumed session may lack it.
             connection.push_stanza("<presence/>");
         }
         for room_client in &mut state.room_clients {
@@ -399,12 +405,12 @@ impl Occupant {
             };
             room_client.log_event(&format!("{how} at {}", channel.address));
             if !channel.resumed {
-                room_client.live.clear();
+                room_client.live_ids.clear();
             }
             if self.part == Part::Subscriber {
                 room_client.stage = Stage::Inside;
             } else if !channel.resumed || room_client.stage != Stage::Inside {
-                connection.push_stanza(&room_client.enter());
+                connection.push_stanza(&room_client.join_request());
             }
         }
     }
@@ -420,7 +426,7 @@ impl Occupant {
     /// Talks until the stream ends. Returns true if the client is done.
     async fn talk(&self, state: &mut State, channel: &mut Channel) -> bool {
         // Joining many rooms takes longer.
-        let stays = Duration::from_millis(500 + self.random.below(3_000))
+        let stay_time = Duration::from_millis(500 + self.random.below(3_000))
             * state.room_clients.len().div_ceil(4) as u32;
         let began = Instant::now();
         while !self.is_past_deadline(state) {
@@ -428,26 +434,26 @@ impl Occupant {
                 return true;
             }
             let has_sending_ended = self.leave.load(Ordering::Relaxed);
-            let is_leaving = self.flaps && !has_sending_ended && began.elapsed() > stays;
+            let is_leaving = self.flaps && !has_sending_ended && began.elapsed() > stay_time;
             let awaits_answers = is_leaving && self.would_miss_errors(state);
             if is_leaving && !awaits_answers {
-                let has_talked = self.record.has_answer_since(self.account, began.into_std());
+                let has_answer = self.record.has_answer_since(self.account, began.into_std());
                 // Otherwise it might never finish joining on a busy machine.
-                if has_talked || !state.has_cut_early {
-                    state.has_cut_early = !has_talked;
+                if has_answer || !state.has_dropped_unanswered {
+                    state.has_dropped_unanswered = !has_answer;
                     return false;
                 }
             }
             if !awaits_answers {
-                self.say(state, &mut channel.connection);
+                self.send_messages(state, &mut channel.connection);
             }
             if channel.connection.flush().await.is_err() {
                 return false;
             }
-            let mut answers = Vec::new();
+            let mut replies = Vec::new();
             let State {
                 room_clients,
-                heard_at,
+                last_stanza_at,
                 ..
             } = state;
             let listening = channel.listen(self.interval, |stanza| {
@@ -457,8 +463,8 @@ impl Occupant {
                     .iter_mut()
                     .find(|room_client| Some(&*room_client.address) == room);
                 if let Some(room_client) = room_client {
-                    *heard_at = Instant::now();
-                    answers.extend(room_client.take(stanza));
+                    *last_stanza_at = Instant::now();
+                    replies.extend(room_client.handle(stanza));
                 }
                 self.record.note_error(stanza);
             });
@@ -467,35 +473,35 @@ impl Occupant {
             if !is_open {
                 return false;
             }
-            for answer in answers {
-                channel.connection.push_stanza(&answer);
+            for reply in replies {
+                channel.connection.push_stanza(&reply);
             }
         }
         false
     }
 
     /// Once all rooms are joined, resends pending messages and sends a new one.
-    fn say(&self, state: &mut State, connection: &mut Connection) {
+    fn send_messages(&self, state: &mut State, connection: &mut Connection) {
         for room_client in &mut state.room_clients {
             if room_client.stage == Stage::Outside {
-                connection.push_stanza(&room_client.enter());
+                connection.push_stanza(&room_client.join_request());
             }
         }
-        if !state.is_inside() {
+        if !state.is_in_all_rooms() {
             return;
         }
         let may_send = state.to_send.is_empty() && state.outbox.has_capacity(self.window);
         if !self.stop.load(Ordering::Relaxed) && may_send {
-            let room = state.room_clients[state.turn % state.room_clients.len()].room;
-            state.turn += 1;
-            let number = state.numbers.entry(room).or_insert(0);
+            let room = state.room_clients[state.messages_created % state.room_clients.len()].room;
+            state.messages_created += 1;
+            let number = state.last_numbers.entry(room).or_insert(0);
             *number += 1;
             let message = Message {
                 sender: self.account,
                 recipient: room,
                 number: *number,
             };
-            self.record.sent(message);
+            self.record.note_sent(message);
             state.to_send.push_back(message);
         }
         while let Some(message) = state.to_send.pop_front() {

@@ -78,8 +78,8 @@ pub async fn run(options: &Options, service: &Service) -> Result<()> {
     println!("sending");
     let wait_for_eof = || io::copy(&mut io::stdin().lock(), &mut io::sink());
     tokio::task::spawn_blocking(wait_for_eof).await??;
-    let seen = crowd.end().await?;
-    let verdict = service.judge(&seen).await?;
+    let observations = crowd.end().await?;
+    let verdict = service.judge(&observations).await?;
 
     println!("{}", table::HEAD);
     table::print_row(options, "outside", 0, &verdict);
@@ -107,7 +107,7 @@ impl Service {
     }
 
     /// Reads the archives directly while the servers keep running.
-    async fn judge(&self, seen: &Observations) -> Result<Verdict> {
+    async fn judge(&self, observations: &Observations) -> Result<Verdict> {
         // Connect read-only, because opening the storage would otherwise migrate the deployment's database.
         let separator = if self.database.contains('?') {
             '&'
@@ -119,7 +119,7 @@ impl Service {
         config.deadline = PAGE_TIMEOUT;
         let storage = eider_storage::open(&Config::Postgres(config)).await;
         let storage = storage.context("reading the service's database")?;
-        let verdict = verdict(seen, storage.as_ref(), None).await;
+        let verdict = verdict(observations, storage.as_ref(), None).await;
         storage.close().await;
         verdict
     }

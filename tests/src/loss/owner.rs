@@ -62,11 +62,11 @@ pub fn affiliation_with_reason(affiliation: &str, reason: Option<&str>) -> Strin
 impl Lists {
     /// Checks a room's lists against the allowed values, and expects the listed ones from now on.
     pub fn check_room(&mut self, room: u32, listed: &Listed) {
-        let here = self
+        let in_room = self
             .allowed
             .iter_mut()
             .filter(|((number, _), _)| *number == room);
-        for (key @ (_, person), allowed) in here {
+        for (key @ (_, person), allowed) in in_room {
             let actual = listed.get(person).cloned();
             let actual = actual.unwrap_or_else(|| affiliation_with_reason("none", None));
             if !allowed.contains(&actual) {

@@ -23,11 +23,11 @@ use crate::load::wire::{attribute, contains};
 
 const PHONES: u32 = 3;
 /// The first phone connects whenever it is woken.
-const PROMPT: u32 = 0;
+const PROMPT_PHONE: u32 = 0;
 /// The second has no reception until its queue has overflowed.
-const UNREACHABLE: u32 = 1;
+const UNREACHABLE_PHONE: u32 = 1;
 /// The third is not in the noisy room, and sleeps through most faults.
-const QUIET: u32 = 2;
+const QUIET_PHONE: u32 = 2;
 /// More than a session's queue holds by default.
 const OVERFLOW_BYTES: usize = 640 * 1024;
 const QUIET_SLEEP: Duration = Duration::from_secs(10);
@@ -65,11 +65,11 @@ pub struct Phone {
     pub jid: String,
     /// Its current session.
     pub session: Mutex<Session>,
-    /// Whether it has come back from the kind of sleep that it stands for.
-    is_tested: AtomicBool,
+    /// Whether it has slept in the way that its index stands for, so that its case was exercised.
+    has_completed_sleep: AtomicBool,
 }
 
-/// What the phones have seen.
+/// One phone's resumptions, refused resumptions and checked messages.
 #[derive(Default)]
 struct Report {
     resumed: usize,
@@ -90,10 +90,10 @@ impl Phone {
 
     /// Whether the noisy room sends to it.
     pub fn is_in_noisy_room(&self) -> bool {
-        self.index != QUIET && self.session.lock().ready_at.is_some()
+        self.index != QUIET_PHONE && self.session.lock().ready_at.is_some()
     }
 
-    fn note(&self, stanza: &[u8]) {
+    fn note_received(&self, stanza: &[u8]) {
         let body = channel::body(stanza).map(str::to_owned);
         self.session.lock().received.extend(body);
     }
@@ -104,12 +104,13 @@ impl Phone {
         room: String,
         stop: Arc<AtomicBool>,
     ) -> Report {
-        let (mut report, mut old) = (Report::default(), None::<Management>);
+        let mut report = Report::default();
+        let mut old_sm: Option<Management> = None;
         let login_options = login_options("phone", true);
         loop {
             let is_last = stop.load(Ordering::Relaxed);
             let Ok(mut channel) =
-                channel::open(&endpoints, self.account, &login_options, old.as_ref()).await
+                channel::open(&endpoints, self.account, &login_options, old_sm.as_ref()).await
             else {
                 sleep(POLL_INTERVAL).await;
                 continue;
@@ -118,11 +119,11 @@ impl Phone {
                 report.resumed += 1;
                 self.catch_up(&mut channel, &mut report).await
             } else {
-                report.refused += usize::from(old.is_some());
+                report.refused += usize::from(old_sm.is_some());
                 self.set_up(&mut channel, &room).await
             };
             // A session that is not fully set up is not used again.
-            old = channel
+            old_sm = channel
                 .connection
                 .management
                 .take()
@@ -148,7 +149,7 @@ impl Phone {
             channel.connection.push_stanza(&stanza);
         }
         let mut missing = BTreeSet::from(["push", "carbons", "joined"]);
-        if self.index != QUIET {
+        if self.index != QUIET_PHONE {
             channel.connection.push_stanza(&join(ROOM, self.account));
             missing.insert("public");
         }
@@ -172,7 +173,7 @@ impl Phone {
         channel.connection.push_stanza(PING);
         let mut is_answered = false;
         let outcome = listen_until(channel, |stanza| {
-            self.note(stanza);
+            self.note_received(stanza);
             is_answered |= attribute(stanza, "id") == Some("done");
             is_answered && expected.is_subset(&self.session.lock().received)
         });
@@ -190,8 +191,8 @@ impl Phone {
         report.checked += expected.len();
         session.expected.retain(|body| !expected.contains(body));
         // Only the noise can have woken the first phone.
-        if (self.index == PROMPT && session.is_woken) || self.index == QUIET {
-            self.is_tested.store(true, Ordering::Relaxed);
+        if (self.index == PROMPT_PHONE && session.is_woken) || self.index == QUIET_PHONE {
+            self.has_completed_sleep.store(true, Ordering::Relaxed);
         }
         true
     }
@@ -204,16 +205,16 @@ impl Phone {
             sleep(POLL_INTERVAL).await;
             let session = self.session.lock();
             let has_overflowed = session.noise_bytes > OVERFLOW_BYTES;
-            self.is_tested.fetch_or(
-                self.index == UNREACHABLE && has_overflowed,
+            self.has_completed_sleep.fetch_or(
+                self.index == UNREACHABLE_PHONE && has_overflowed,
                 Ordering::Relaxed,
             );
-            let returns = match self.index {
-                PROMPT => session.is_woken || has_overflowed,
-                UNREACHABLE => has_overflowed,
+            let reconnects = match self.index {
+                PROMPT_PHONE => session.is_woken || has_overflowed,
+                UNREACHABLE_PHONE => has_overflowed,
                 _ => began.elapsed() > QUIET_SLEEP,
             };
-            if returns {
+            if reconnects {
                 return;
             }
         }
@@ -319,7 +320,7 @@ impl Talker {
 
 /// The running phones, and everything that sends to them.
 pub struct Phones {
-    all: Vec<Arc<Phone>>,
+    phones: Vec<Arc<Phone>>,
     running: JoinSet<Report>,
     _senders: JoinSet<()>,
     stop: Arc<AtomicBool>,
@@ -337,8 +338,8 @@ impl Phones {
         }
         let contact = super::crowd::accounts(options) - 1;
         let room = format!("phones-{}", occupant::address(endpoints, contact));
-        rooms::make(endpoints, contact, &room).await?;
-        let (mut all, mut running, mut senders) = (Vec::new(), JoinSet::new(), JoinSet::new());
+        rooms::create(endpoints, contact, &room).await?;
+        let (mut phones, mut running, mut senders) = (Vec::new(), JoinSet::new(), JoinSet::new());
         let stop = Arc::<AtomicBool>::default();
         let talker = |account, targets| Talker {
             endpoints: endpoints.clone(),
@@ -352,7 +353,7 @@ impl Phones {
                 index,
                 jid: format!("{}/phone", endpoints.jid(account)),
                 session: Mutex::default(),
-                is_tested: AtomicBool::new(false),
+                has_completed_sleep: AtomicBool::new(false),
             });
             let targets = vec![
                 (endpoints.jid(contact), phone.clone()),
@@ -364,18 +365,18 @@ impl Phones {
                     .clone()
                     .run(endpoints.clone(), room.clone(), stop.clone()),
             );
-            all.push(phone);
+            phones.push(phone);
         }
         // The contact's messages would wake the first phone.
         let mut targets = Vec::new();
-        for phone in &all[1..] {
+        for phone in &phones[1..] {
             let bare = endpoints.jid(phone.account);
             targets.extend([format!("{bare}/desktop"), bare].map(|to| (to, phone.clone())));
         }
         senders.spawn(talker(contact, targets).run());
-        senders.spawn(noisy_room::run(listeners, all.clone()));
+        senders.spawn(noisy_room::run(listeners, phones.clone()));
         let began = Instant::now();
-        while all
+        while phones
             .iter()
             .any(|phone| phone.session.lock().ready_at.is_none())
         {
@@ -383,7 +384,7 @@ impl Phones {
             sleep(POLL_INTERVAL).await;
         }
         Ok(Some(Phones {
-            all,
+            phones,
             running,
             _senders: senders,
             stop,
@@ -396,8 +397,8 @@ impl Phones {
             return Ok(Vec::new());
         };
         let (began, mut findings) = (Instant::now(), Vec::new());
-        for phone in &phones.all {
-            while !phone.is_tested.load(Ordering::Relaxed) {
+        for phone in &phones.phones {
+            while !phone.has_completed_sleep.load(Ordering::Relaxed) {
                 if began.elapsed() > END_TIMEOUT {
                     findings.push(format!(
                         "{} was never woken in time, or never resumed",

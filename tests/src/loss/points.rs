@@ -27,7 +27,7 @@ pub const ALL: [&str; 7] = [
     "acknowledgement-sent",
 ];
 /// The fault points in rooms: a stanza has reached only some occupants, a change is stored but not announced, a room is loaded.
-pub const OF_ROOMS: [&str; 3] = ["room-half-told", "room-changed", LOADED];
+pub const OF_ROOMS: [&str; 3] = ["room-half-told", "room-changed", ROOM_LOADED];
 /// The fault points that a message to a remote server passes.
 pub const OF_OUTBOX: [&str; 5] = [
     "committed",
@@ -37,12 +37,12 @@ pub const OF_OUTBOX: [&str; 5] = [
     "outbox-cleared",
 ];
 /// Reached when a room is loaded, after a start or a failover.
-const LOADED: &str = "room-loaded";
+const ROOM_LOADED: &str = "room-loaded";
 
 /// The timeout for reaching a fault point.
 const HIT_TIMEOUT: Duration = Duration::from_secs(180);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
-/// If no member reaches [`LOADED`] within this time, one is restarted so that it loads its rooms
+/// If no member reaches [`ROOM_LOADED`] within this time, one is restarted so that it loads its rooms
 /// again. The time grows until a kill occurs, because a slow cluster may still be starting.
 const RESTART_AFTER: Duration = Duration::from_secs(4);
 
@@ -53,7 +53,7 @@ fn times_max(point: &str) -> u64 {
         "room-changed" => 20,
         "outbox-cleared" => 3,
         "written" | "room-half-told" => 500,
-        LOADED => ROOMS.into(),
+        ROOM_LOADED => ROOMS.into(),
         _ => 150,
     }
 }
@@ -74,8 +74,8 @@ pub async fn hit(server: &mut Server, point: &str, hits: u32, random: &Seeded) -
     for run in 0..hits {
         server.kill();
         let trigger = trigger(point, run, random);
-        let started = match point == LOADED && run % 2 == 1 {
-            true => take_over(server, &trigger, random).await,
+        let started = match point == ROOM_LOADED && run % 2 == 1 {
+            true => restart_gracefully(server, &trigger, random).await,
             false => start(server, &trigger).await,
         };
         if let Err(error) = started {
@@ -112,7 +112,7 @@ async fn start(server: &mut Server, trigger: &str) -> Result<()> {
 }
 
 /// Restarts with the fault point after a graceful shutdown, so that occupants keep their sessions.
-async fn take_over(server: &mut Server, trigger: &str, random: &Seeded) -> Result<()> {
+async fn restart_gracefully(server: &mut Server, trigger: &str, random: &Seeded) -> Result<()> {
     start(server, "").await?;
     tokio::time::sleep(Duration::from_millis(300 + random.below(1_200))).await;
     server.environment("EIDER_KILL_AT", trigger);
@@ -128,7 +128,7 @@ pub fn hit_members(
     random: &Seeded,
 ) -> Result<u32> {
     let outcome = || {
-        let kills = hit_homes(cluster, crowd, point, hits, random)?;
+        let kills = count_kills(cluster, crowd, point, hits, random)?;
         start_members(cluster, |_| String::new())?;
         cluster.agreed()?;
         crowd.note_event("all members run");
@@ -137,7 +137,7 @@ pub fn hit_members(
     block_in_place(outcome).with_context(|| format!("killing members at {point}"))
 }
 
-fn hit_homes(
+fn count_kills(
     cluster: &Cluster,
     crowd: &Crowd,
     point: &str,
@@ -146,19 +146,21 @@ fn hit_homes(
 ) -> Result<u32> {
     // Kill at the first room, because a member may have only one. Every second start has no fault
     // point, so that loading can finish.
-    let at_first_room = format!("{LOADED}:1");
+    let at_first_room = format!("{ROOM_LOADED}:1");
     let trigger = |run| match (point, run % 2) {
-        (LOADED, 0) => at_first_room.clone(),
-        (LOADED, _) => String::new(),
+        (ROOM_LOADED, 0) => at_first_room.clone(),
+        (ROOM_LOADED, _) => String::new(),
         _ => trigger(point, run, random),
     };
     start_members(cluster, trigger)?;
     let (mut in_turn, mut run) = (cluster.members.iter().cycle(), 0);
-    let (mut killed, mut last_kill, mut serving_since) = (0, Instant::now(), Instant::now());
+    let mut killed = 0;
+    let mut last_kill = Instant::now();
+    let mut serving_since = Instant::now();
     let mut restart_after = RESTART_AFTER;
     while killed < hits && last_kill.elapsed() < HIT_TIMEOUT {
         std::thread::sleep(POLL_INTERVAL);
-        if point == LOADED
+        if point == ROOM_LOADED
             && serving_since.elapsed() > restart_after
             && let Some(member) = in_turn.next()
         {
@@ -171,10 +173,12 @@ fn hit_homes(
         for member in &cluster.members {
             if member.is_killed()? {
                 crowd.note_event(&format!("{} has killed itself at {point}", member.address));
-                (killed, run) = (killed + 1, run + 1);
+                killed += 1;
+                run += 1;
                 start_again(member, &trigger(run))?;
-                (last_kill, serving_since, restart_after) =
-                    (Instant::now(), Instant::now(), RESTART_AFTER);
+                last_kill = Instant::now();
+                serving_since = Instant::now();
+                restart_after = RESTART_AFTER;
             }
         }
     }

@@ -16,14 +16,14 @@ use super::record::{Message, Record, Route};
 use crate::load::connection::Management;
 use crate::load::fast::Device;
 
-const PAUSE: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a waiting receiver reads its stream before it checks anything else.
 const IDLE_READ_TIME: Duration = Duration::from_secs(1);
 /// Limits the concurrent logins of waiting receivers. They share the CPU with the servers, and a login that times out wastes work
 /// on both sides.
 static LOGINS: Semaphore = Semaphore::const_new(64);
 /// A collecting receiver that has all it expects waits this long for duplicates and unacknowledged messages.
-const QUIET: Duration = Duration::from_secs(4);
+const QUIET_TIME: Duration = Duration::from_secs(4);
 /// The time limit for collecting.
 const COLLECT_MAX: Duration = Duration::from_secs(90);
 
@@ -80,7 +80,7 @@ impl ReceiverBehaviour {
     }
 
     /// How long it stays, if it flaps. Some sessions with Bind 2 outlast the time that the server gives them for queries.
-    fn stay(self, random: &Seeded) -> Duration {
+    fn stay_time(self, random: &Seeded) -> Duration {
         let is_long = matches!(self, ReceiverBehaviour::Bind2(_)) && random.below(4) == 0;
         Duration::from_millis(200 + random.below(if is_long { 8_000 } else { 800 }))
     }
@@ -151,7 +151,7 @@ impl Receiver {
     ) -> bool {
         let client = (self.account, self.resource);
         let mut stanza_number = channel.connection.management.as_ref().map(|sm| sm.received);
-        let open = channel
+        let is_open = channel
             .listen(time, |stanza| {
                 on_stanza(stanza);
                 self.catch_up.note(stanza);
@@ -170,7 +170,7 @@ impl Receiver {
         if let Some(management) = &channel.connection.management {
             self.record.client_acked(client, management.told);
         }
-        open
+        is_open
     }
 
     /// Records a stanza, and returns its message unless it is a carbon copy.
@@ -191,7 +191,7 @@ impl Receiver {
                 Route::Live
             };
             self.record
-                .received(self.account, self.resource, message, route);
+                .note_received(self.account, self.resource, message, route);
             return (route != Route::Copied).then_some(message);
         }
         None
@@ -202,16 +202,16 @@ impl Receiver {
         if self.behaviour == ReceiverBehaviour::Offline {
             return;
         }
-        let mut old: Option<Management> = None;
+        let mut old_sm: Option<Management> = None;
         let mut disconnected_at = None;
         while !self.stop.load(Ordering::Relaxed) {
-            let opened = self.open(&self.login_options(), old.as_ref()).await;
+            let opened = self.open(&self.login_options(), old_sm.as_ref()).await;
             let Ok(mut channel) = opened else {
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
                 continue;
             };
             let away = disconnected_at.map_or(Duration::ZERO, |at: Instant| at.elapsed());
-            if old.is_some() {
+            if old_sm.is_some() {
                 let client = (self.account, self.resource);
                 self.record.note_resumption(client, channel.resumed, away);
             }
@@ -221,27 +221,27 @@ impl Receiver {
             if !channel.resumed {
                 self.record.note_new_session(self.account, self.resource);
             }
-            let mut open = true;
-            let leave_at = Instant::now() + self.behaviour.stay(&random);
-            while open && !self.stop.load(Ordering::Relaxed) {
+            let mut is_open = true;
+            let leave_at = Instant::now() + self.behaviour.stay_time(&random);
+            while is_open && !self.stop.load(Ordering::Relaxed) {
                 if self.behaviour.flaps() && Instant::now() > leave_at {
                     break;
                 }
-                let slice = match self.behaviour {
+                let read_time = match self.behaviour {
                     ReceiverBehaviour::Waiting => IDLE_READ_TIME,
-                    _ => PAUSE,
+                    _ => POLL_INTERVAL,
                 };
                 self.catch_up.ask(&mut channel.connection);
-                open = self.listen(&mut channel, slice, |_| ()).await;
+                is_open = self.listen(&mut channel, read_time, |_| ()).await;
             }
             disconnected_at = Some(Instant::now());
-            if open && self.behaviour == ReceiverBehaviour::Unmanaged {
+            if is_open && self.behaviour == ReceiverBehaviour::Unmanaged {
                 self.read_rest(&mut channel).await;
             }
-            old = channel.connection.management.take();
+            old_sm = channel.connection.management.take();
             if self.behaviour.flaps() {
                 if random.below(2) == 0 {
-                    old = None;
+                    old_sm = None;
                 }
                 drop(channel);
                 tokio::time::sleep(Duration::from_millis(random.below(500))).await;
@@ -259,7 +259,7 @@ impl Receiver {
     }
 
     /// Collects the outstanding messages at the end of the run. Silence ends this only once
-    /// `expected` has arrived, because a busy server may pause for longer than [`QUIET`].
+    /// `expected` has arrived, because a busy server may pause for longer than [`QUIET_TIME`].
     pub async fn collect(mut self, expected: Vec<Message>) {
         let until = Instant::now() + COLLECT_MAX;
         let login_options = LoginOptions {
@@ -269,18 +269,18 @@ impl Receiver {
         while Instant::now() < until {
             let opened = self.open(&login_options, None).await;
             let Ok(mut channel) = opened else {
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
                 continue;
             };
             self.record.note_new_session(self.account, self.resource);
             while self.catch_up.ask(&mut channel.connection)
                 && Instant::now() < until
-                && self.listen(&mut channel, PAUSE, |_| ()).await
+                && self.listen(&mut channel, POLL_INTERVAL, |_| ()).await
             {}
             loop {
                 let mut got_message = false;
                 let is_message = |stanza: &[u8]| stanza.starts_with(b"<message");
-                let open = self.listen(&mut channel, QUIET, |stanza| {
+                let open = self.listen(&mut channel, QUIET_TIME, |stanza| {
                     got_message |= is_message(stanza);
                 });
                 let open = open.await;

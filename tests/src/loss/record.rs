@@ -83,7 +83,7 @@ pub type Order = BTreeMap<(u32, &'static str, Route), Vec<Message>>;
 #[derive(Debug, Clone, Copy)]
 pub struct Wait {
     pub message: Message,
-    since: Instant,
+    sent_at: Instant,
     pub time: Duration,
 }
 
@@ -107,13 +107,13 @@ pub struct Record(Arc<Mutex<Inner>>);
 
 #[derive(Debug, Default)]
 struct Inner {
-    sent: BTreeMap<Message, SendOutcome>,
+    outcomes: BTreeMap<Message, SendOutcome>,
     /// The error stanza of each returned message.
     errors: HashMap<Message, String>,
     /// The unanswered messages, and when each was sent.
-    waiting: HashMap<Message, Instant>,
-    /// Each sender's longest wait.
-    waits: BTreeMap<u32, Wait>,
+    unanswered: HashMap<Message, Instant>,
+    /// By sender.
+    longest_waits: BTreeMap<u32, Wait>,
     events: Vec<Event>,
     is_throttled: bool,
     /// The send time of each sender's most recently answered message.
@@ -124,45 +124,45 @@ struct Inner {
     received: HashMap<u32, Vec<Message>>,
     orders: Order,
     /// Per resource: the messages that its current session has received.
-    sessions: HashMap<(u32, &'static str), HashSet<Message>>,
+    received_in_session: HashMap<Client, HashSet<Message>>,
     duplicates_in_session: Vec<(u32, &'static str, Message)>,
     /// Per client: the messages that it has not acknowledged yet, each with its stanza number.
-    unacknowledged: HashMap<Client, VecDeque<(u32, Message)>>,
-    acknowledged: HashSet<(Client, Message)>,
+    unacked_by_client: HashMap<Client, VecDeque<(u32, Message)>>,
+    acked_by_client: HashSet<(Client, Message)>,
     redelivered_after_ack: usize,
     connected: HashSet<Client>,
     resumption_attempts: usize,
     not_resumed: Vec<(Client, Duration)>,
     longest_away: Duration,
-    /// The contents of `received`, for fast lookup. `seen_by_route` does the same for `orders`.
-    seen: HashSet<(u32, Message)>,
-    seen_by_route: HashSet<(u32, &'static str, Route, Message)>,
+    /// The contents of `received`, for fast lookup. `orders_set` does the same for `orders`.
+    received_set: HashSet<(u32, Message)>,
+    orders_set: HashSet<(u32, &'static str, Route, Message)>,
 }
 
 impl Record {
     /// Records that a message is sent for the first time.
-    pub fn sent(&self, message: Message) {
+    pub fn note_sent(&self, message: Message) {
         let mut inner = self.0.lock();
-        inner.sent.entry(message).or_insert(SendOutcome::Sent);
-        inner.waiting.insert(message, Instant::now());
+        inner.outcomes.entry(message).or_insert(SendOutcome::Sent);
+        inner.unanswered.insert(message, Instant::now());
     }
 
     /// Records a message's outcome.
     pub fn set_outcome(&self, message: Message, outcome: SendOutcome) {
         let mut inner = self.0.lock();
-        inner.sent.insert(message, outcome);
-        if let Some(since) = inner.waiting.remove(&message) {
-            let time = since.elapsed();
+        inner.outcomes.insert(message, outcome);
+        if let Some(sent_at) = inner.unanswered.remove(&message) {
+            let time = sent_at.elapsed();
             let wait = Wait {
                 message,
-                since,
+                sent_at,
                 time,
             };
-            let longest = inner.waits.entry(message.sender).or_insert(wait);
+            let longest = inner.longest_waits.entry(message.sender).or_insert(wait);
             if longest.time < time {
                 *longest = wait;
             }
-            inner.last_answered_sent_at.insert(message.sender, since);
+            inner.last_answered_sent_at.insert(message.sender, sent_at);
             inner.answered_at.insert(message.sender, Instant::now());
         }
     }
@@ -185,24 +185,30 @@ impl Record {
     }
 
     /// Records that a resource received a message. Carbon copies are tracked separately.
-    pub fn received(&self, account: u32, resource: &'static str, message: Message, route: Route) {
+    pub fn note_received(
+        &self,
+        account: u32,
+        resource: &'static str,
+        message: Message,
+        route: Route,
+    ) {
         let mut inner = self.0.lock();
         if route != Route::Copied {
-            let session = inner.sessions.entry((account, resource)).or_default();
+            let session = inner
+                .received_in_session
+                .entry((account, resource))
+                .or_default();
             // A client may fetch what it also gets in another way.
             if route != Route::Fetched && !session.insert(message) {
                 inner
                     .duplicates_in_session
                     .push((account, resource, message));
             }
-            if inner.seen.insert((account, message)) {
+            if inner.received_set.insert((account, message)) {
                 inner.received.entry(account).or_default().push(message);
             }
         }
-        if inner
-            .seen_by_route
-            .insert((account, resource, route, message))
-        {
+        if inner.orders_set.insert((account, resource, route, message)) {
             let order = inner.orders.entry((account, resource, route)).or_default();
             order.push(message);
         }
@@ -211,24 +217,25 @@ impl Record {
     /// Records that a client received this message as stanza number `stanza_number` of its stream.
     pub fn note_stanza_number(&self, client: Client, stanza_number: u32, message: Message) {
         let mut inner = self.0.lock();
-        inner.redelivered_after_ack += usize::from(inner.acknowledged.contains(&(client, message)));
-        let waiting = inner.unacknowledged.entry(client).or_default();
-        waiting.push_back((stanza_number, message));
+        inner.redelivered_after_ack +=
+            usize::from(inner.acked_by_client.contains(&(client, message)));
+        let pending = inner.unacked_by_client.entry(client).or_default();
+        pending.push_back((stanza_number, message));
     }
 
     /// Records that a client has acknowledged all stanzas up to `stanza_number`.
     pub fn client_acked(&self, client: Client, stanza_number: u32) {
         let mut inner = self.0.lock();
         let inner = &mut *inner;
-        let waiting = inner.unacknowledged.entry(client).or_default();
-        while let Some((_, message)) = waiting.pop_front_if(|(at, _)| *at <= stanza_number) {
-            inner.acknowledged.insert((client, message));
+        let pending = inner.unacked_by_client.entry(client).or_default();
+        while let Some((_, message)) = pending.pop_front_if(|(at, _)| *at <= stanza_number) {
+            inner.acked_by_client.insert((client, message));
         }
     }
 
     /// Whether any message waits for its answer.
     pub fn has_unanswered(&self) -> bool {
-        !self.0.lock().waiting.is_empty()
+        !self.0.lock().unanswered.is_empty()
     }
 
     /// How many messages were delivered again to a client that had acknowledged them.
@@ -250,8 +257,8 @@ impl Record {
     pub fn note_new_session(&self, account: u32, resource: &'static str) {
         let mut inner = self.0.lock();
         inner.connected.insert((account, resource));
-        inner.sessions.remove(&(account, resource));
-        inner.unacknowledged.remove(&(account, resource));
+        inner.received_in_session.remove(&(account, resource));
+        inner.unacked_by_client.remove(&(account, resource));
     }
 
     /// The messages that one session received more than once.
@@ -291,7 +298,7 @@ impl Record {
 
     /// For each sender, the message that waited longest for its answer.
     pub fn longest_waits(&self) -> Vec<Wait> {
-        self.0.lock().waits.values().copied().collect()
+        self.0.lock().longest_waits.values().copied().collect()
     }
 
     /// Records an event that may delay answers, for one sender or for all.
@@ -305,7 +312,9 @@ impl Record {
         const FAILED: &str = "cannot log in";
         {
             let events = &mut self.0.lock().events;
-            let last = events.iter().rposition(|one| one.sender == Some(sender));
+            let last = events
+                .iter()
+                .rposition(|event| event.sender == Some(sender));
             if let Some(last) = last.filter(|last| events[*last].what.starts_with(FAILED)) {
                 events.remove(last);
             }
@@ -317,12 +326,14 @@ impl Record {
     pub fn events_during(&self, wait: &Wait) -> Vec<String> {
         let inner = self.0.lock();
         let events = inner.events.iter().filter(|event| {
-            let concerns = event.sender.is_none_or(|one| one == wait.message.sender);
-            concerns && event.at + EVENT_LOOKBACK > wait.since && event.at < wait.since + wait.time
+            let applies = event.sender.is_none_or(|id| id == wait.message.sender);
+            applies
+                && event.at + EVENT_LOOKBACK > wait.sent_at
+                && event.at < wait.sent_at + wait.time
         });
         let descriptions = events.map(|Event { at, what, .. }| {
-            let after = at.saturating_duration_since(wait.since).as_secs_f64();
-            let before = wait.since.saturating_duration_since(*at).as_secs_f64();
+            let after = at.saturating_duration_since(wait.sent_at).as_secs_f64();
+            let before = wait.sent_at.saturating_duration_since(*at).as_secs_f64();
             format!("{:+.1} s: {what}", after - before)
         });
         descriptions.collect()
@@ -353,9 +364,9 @@ impl Record {
     pub fn describe(&self, sender: u32) -> String {
         let inner = self.0.lock();
         let waiting = inner
-            .waiting
+            .unanswered
             .keys()
-            .filter(|one| one.sender == sender)
+            .filter(|message| message.sender == sender)
             .count();
         let answer = match inner.answered_at.get(&sender) {
             Some(at) => format!("the last answer came {:.1?} ago", at.elapsed()),
@@ -365,7 +376,7 @@ impl Record {
             .events
             .iter()
             .rev()
-            .filter(|event| event.sender.is_none_or(|one| one == sender))
+            .filter(|event| event.sender.is_none_or(|id| id == sender))
             .take(EVENTS_REPORTED)
             .map(|event| format!("{:.1?} ago: {}", event.at.elapsed(), event.what))
             .collect();
@@ -378,7 +389,7 @@ impl Record {
     /// The acknowledged messages by recipient.
     pub fn acknowledged(&self) -> HashMap<u32, Vec<Message>> {
         let mut all: HashMap<u32, Vec<Message>> = HashMap::new();
-        for (message, outcome) in &self.0.lock().sent {
+        for (message, outcome) in &self.0.lock().outcomes {
             if *outcome == SendOutcome::Acknowledged {
                 all.entry(message.recipient).or_default().push(*message);
             }
@@ -391,20 +402,18 @@ impl Record {
         let inner = self.0.lock();
         messages.iter().all(|message| {
             let has_copy = |(resource, _): &(&'static str, i8)| {
-                inner.seen_by_route.contains(&(
-                    message.recipient,
-                    *resource,
-                    Route::Copied,
-                    *message,
-                ))
+                inner
+                    .orders_set
+                    .contains(&(message.recipient, *resource, Route::Copied, *message))
             };
-            inner.seen.contains(&(message.recipient, *message)) || resources.iter().any(has_copy)
+            inner.received_set.contains(&(message.recipient, *message))
+                || resources.iter().any(has_copy)
         })
     }
 
     /// All sent messages with their outcomes.
     pub fn all_sent(&self) -> BTreeMap<Message, SendOutcome> {
-        self.0.lock().sent.clone()
+        self.0.lock().outcomes.clone()
     }
 
     /// The messages that each account received, in the order of their first arrival.

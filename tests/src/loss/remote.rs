@@ -25,7 +25,7 @@ use crate::load::server::HOST;
 /// The remote server's domain.
 pub const REMOTE_DOMAIN: &str = "far.example";
 /// The faults of the remote server and the link to it.
-pub const FAULTS: [Fault; 2] = [Fault::OtherServer, Fault::RemoteLinkCut];
+pub const FAULTS: [Fault; 2] = [Fault::RemoteServerKilled, Fault::RemoteLinkCut];
 
 /// The remote server, and the relays between it and the server under test.
 pub struct Remote {
@@ -98,7 +98,7 @@ impl Remote {
                 _ => 100 + random.below(1_000),
             };
             sleep(Duration::from_millis(pause)).await;
-            if fault == Fault::OtherServer {
+            if fault == Fault::RemoteServerKilled {
                 self.server.kill();
                 block_in_place(|| self.server.run())?;
             } else {
@@ -113,7 +113,7 @@ impl Remote {
 
 /// Compares the observations with what both servers have stored. This stops the remote server.
 pub async fn judge(
-    seen: &Observations,
+    observations: &Observations,
     storage: Arc<dyn Storage>,
     remote: Option<Remote>,
     hooks: Option<Hooks>,
@@ -125,9 +125,9 @@ pub async fn judge(
         let file = server.directory.join("data/eider.sqlite");
         remote_storage = Some(eider_storage::open(&Config::Sqlite(SqliteConfig::new(file))).await?);
     }
-    let mut verdict = verdict(seen, storage.as_ref(), remote_storage.as_deref()).await;
+    let mut verdict = verdict(observations, storage.as_ref(), remote_storage.as_deref()).await;
     if let (Some(hooks), Ok(verdict)) = (hooks, &mut verdict) {
-        hooks.judge(verdict, seen, storage.as_ref()).await?;
+        hooks.judge(verdict, observations, storage.as_ref()).await?;
     }
     if let (Some(backend), Ok(verdict)) = (backend, &mut verdict) {
         backend.judge(verdict, storage.as_ref()).await?;

@@ -61,7 +61,8 @@ pub struct RoomObservations {
 impl Rooms {
     /// Creates the rooms and starts their clients, which use the accounts from `first` on.
     pub async fn begin(options: &Options, endpoints: &Endpoints, first: u32) -> Result<Rooms> {
-        let (count, first_subscriber) = (accounts(options), first + OCCUPANTS);
+        let count = accounts(options);
+        let first_subscriber = first + OCCUPANTS;
         let accounts = first..first + count;
         let rooms = accounts.end..accounts.end + options.room_count;
         let addresses: BTreeMap<u32, String> = rooms
@@ -69,7 +70,7 @@ impl Rooms {
             .map(|room| (room, address(endpoints, room)))
             .collect();
         for room in addresses.values() {
-            make(endpoints, first, room).await?;
+            create(endpoints, first, room).await?;
         }
         for account in first_subscriber..accounts.end {
             subscribers::add(endpoints, account, addresses.values().cloned().collect()).await?;
@@ -151,7 +152,7 @@ impl Rooms {
 }
 
 /// Creates a persistent room.
-pub async fn make(endpoints: &Endpoints, owner: u32, room: &str) -> Result<()> {
+pub async fn create(endpoints: &Endpoints, owner: u32, room: &str) -> Result<()> {
     let login_options = LoginOptions {
         resource: "owner",
         management: false,
@@ -168,9 +169,9 @@ pub async fn make(endpoints: &Endpoints, owner: u32, room: &str) -> Result<()> {
          <field var='muc#roomconfig_persistentroom'><value>1</value></field></x></query></iq>"
     ));
     let answer = connection.answer().await?;
-    let is_made = attribute(&answer, "type") == Some("result");
+    let is_created = attribute(&answer, "type") == Some("result");
     ensure!(
-        is_made,
+        is_created,
         "creating {room}: {}",
         String::from_utf8_lossy(&answer)
     );
@@ -181,7 +182,8 @@ impl RoomObservations {
     /// Checks that each acknowledged message is archived once, that all occupants received the archived messages in order, and
     /// that affiliations match their last change.
     pub async fn judge(&self, verdict: &mut Verdict, storage: &dyn Storage) -> Result<()> {
-        let (mut archives, mut lists) = (HashMap::new(), self.lists.clone());
+        let mut archives = HashMap::new();
+        let mut lists = self.lists.clone();
         for (room, address) in &self.addresses {
             let (name, service) = address.split_once('@').context("no room")?;
             let found = storage.room_find(service, name, Timestamp(0)).await?;
@@ -214,40 +216,40 @@ fn judge_room_client(verdict: &mut Verdict, room_client: &RoomClient, archive: &
         "account {} in room {}",
         room_client.account, room_client.room
     );
-    verdict.check_send_order(&location, &room_client.heard);
-    verdict.check_archive_order(&location, &room_client.heard, archive);
-    let mut heard = HashSet::new();
-    let twice = room_client
-        .heard
+    verdict.check_send_order(&location, &room_client.received);
+    verdict.check_archive_order(&location, &room_client.received, archive);
+    let mut received = HashSet::new();
+    let duplicates = room_client
+        .received
         .iter()
-        .filter(|message| !heard.insert(**message));
-    for message in twice.chain(&room_client.duplicates_in_session) {
+        .filter(|message| !received.insert(**message));
+    for message in duplicates.chain(&room_client.duplicates_in_session) {
         verdict.duplicates_in_session +=
             verdict.report(format!("delivered twice to {location}: {message:?}"));
     }
     let missing = archive
         .iter()
         .enumerate()
-        .filter(|(_, message)| !heard.contains(message));
-    for (missing_before, (number, message)) in missing.enumerate() {
-        let received_before = number - missing_before;
+        .filter(|(_, message)| !received.contains(message));
+    for (missing_before, (index, message)) in missing.enumerate() {
+        let received_before = index - missing_before;
         let next = room_client
             .events
-            .partition_point(|(heard, _)| *heard < received_before);
-        let around = room_client
+            .partition_point(|(received, _)| *received < received_before);
+        let nearby_events = room_client
             .events
             .iter()
             .skip(next.saturating_sub(4))
             .take(9);
-        let events: Vec<_> = around
-            .map(|(heard, what)| format!("{what} after {heard}"))
+        let events: Vec<_> = nearby_events
+            .map(|(received, what)| format!("{what} after {received}"))
             .collect();
         let events = events.join("\n        ");
         verdict.undelivered += verdict.report(format!(
             "never delivered to {location}, after {received_before} messages: {message:?}\n        {events}"
         ));
     }
-    for stanza in &room_client.removed {
+    for stanza in &room_client.removal_stanzas {
         verdict.removed +=
             verdict.report(format!("{location} was removed from the room: {stanza}"));
     }

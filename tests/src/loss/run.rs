@@ -1,7 +1,7 @@
 //! The loss test's options and main loop, and the faults of a single server.
 //!
-//! In a cluster, "the home" is the keeper: the member that runs the cluster-wide tasks. A *fault point* is a named place in the
-//! server's code at which it can be made to kill itself.
+//! A *fault point* is a named place in the server's code at which it can be made to kill itself. In the help texts, "the home"
+//! is a cluster's keeper.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -217,19 +217,19 @@ impl Options {
             return self.cluster_faults();
         }
         if let Some(seconds) = self.each_second {
-            return vec![(Fault::EachSecond, seconds)];
+            return vec![(Fault::KillEachSecond, seconds)];
         }
         let sqlite = self.engine == Engine::Sqlite;
-        let (cuts, kills, promotions) = match sqlite {
+        let (power_cuts, database_kills, promotions) = match sqlite {
             true => (self.power_cuts, 0, 0),
             false => (0, self.database_kills, self.promotions),
         };
-        self.points()
+        self.common_faults()
             .chain([
-                (Fault::Blind, self.blind),
+                (Fault::RandomKill, self.blind),
                 (Fault::Drain, self.drains),
-                (Fault::PowerCut, cuts),
-                (Fault::Database, kills),
+                (Fault::PowerCut, power_cuts),
+                (Fault::DatabaseKilled, database_kills),
                 (Fault::Promotion, promotions),
             ])
             .filter(|(_, times)| *times > 0)
@@ -237,17 +237,17 @@ impl Options {
     }
 
     /// The faults that a single server and a cluster share: fault points, and those of the remote server.
-    fn points(&self) -> impl Iterator<Item = (Fault, u32)> {
+    fn common_faults(&self) -> impl Iterator<Item = (Fault, u32)> {
         let of_rooms = points::OF_ROOMS.into_iter().filter(|_| self.rooms);
         let points: &[&str] = if self.remote {
             &points::OF_OUTBOX
         } else {
             &points::ALL
         };
-        let all = points.iter().copied().chain(of_rooms);
+        let points = points.iter().copied().chain(of_rooms);
         let remote_faults = remote::FAULTS.into_iter().filter(|_| self.remote);
-        let all = all.map(|point| (Fault::Point(point), self.hits));
-        all.chain(remote_faults.map(|fault| (fault, self.blind)))
+        let point_faults = points.map(|point| (Fault::Point(point), self.hits));
+        point_faults.chain(remote_faults.map(|fault| (fault, self.blind)))
     }
 
     fn cluster_faults(&self) -> Vec<(Fault, u32)> {
@@ -255,7 +255,7 @@ impl Options {
             return vec![(Fault::Upgrade, self.members.into())];
         }
         if self.auto_recover.is_some() {
-            return vec![(Fault::Deleted, 2)];
+            return vec![(Fault::MembersDeleted, 2)];
         }
         if self.archives.is_some() {
             return vec![(Fault::HistoryMoves, 1)];
@@ -264,7 +264,7 @@ impl Options {
             return vec![(Fault::Mixed, minutes)];
         }
         if let Some(minutes) = self.in_turn {
-            return vec![(Fault::InTurn, minutes)];
+            return vec![(Fault::KilledInTurn, minutes)];
         }
         if let Some(times) = self.scale {
             return vec![(Fault::Scaled, times)];
@@ -274,15 +274,15 @@ impl Options {
         }
         let times = |fault| match fault {
             Fault::Partition { .. } => self.partitions,
-            Fault::Outage => self.outages,
-            Fault::Rolling => self.drains,
-            Fault::Frozen => self.freezes,
-            Fault::Cut(_) | Fault::FullHome | Fault::FullOther => self.cuts,
+            Fault::DatabaseOutage => self.outages,
+            Fault::RollingRestart => self.drains,
+            Fault::KeeperFrozen => self.freezes,
+            Fault::Cut(_) | Fault::KeeperDiskFull | Fault::OtherDiskFull => self.cuts,
             _ => self.blind,
         };
         let all = members::FAULTS.into_iter().chain(cuts::FAULTS);
         let all = all.map(|fault| (fault, times(fault)));
-        self.points()
+        self.common_faults()
             .chain(all)
             .filter(|(_, times)| *times > 0)
             .collect()
@@ -327,7 +327,7 @@ async fn run_seeded(options: &Options) -> Result<()> {
     outcome
 }
 
-async fn site(options: &Options, directory: PathBuf) -> Result<Site> {
+async fn prepare_site(options: &Options, directory: PathBuf) -> Result<Site> {
     let mut postgres = match options.engine {
         Engine::Sqlite => None,
         Engine::Postgres => Some(Postgres::start(&directory).await?),
@@ -349,7 +349,7 @@ async fn site(options: &Options, directory: PathBuf) -> Result<Site> {
 
 async fn run_in(options: &Options, directory: PathBuf) -> Result<()> {
     let mut site = match options.members {
-        ..=1 => Some(site(options, directory).await?),
+        ..=1 => Some(prepare_site(options, directory).await?),
         _ => None,
     };
     let mut faults = options.faults();
@@ -365,21 +365,21 @@ async fn run_in(options: &Options, directory: PathBuf) -> Result<()> {
         false => faults.chunks(1).collect(),
     };
     for row in rows {
-        let (killed, verdict) = match &mut site {
+        let (injected, verdict) = match &mut site {
             Some(site) => run_row(options, site, row).await?,
             None => members::run_row(options, row).await?,
         };
-        let wanted: u32 = row.iter().map(|(_, times)| times).sum();
+        let planned: u32 = row.iter().map(|(_, times)| times).sum();
         let name = match row {
             [(fault, _)] => fault.name(),
             _ => "together",
         };
-        table::print_row(options, name, killed, &verdict);
-        let lost = match row.iter().all(|(fault, _)| fault.keeps_sessions()) {
+        table::print_row(options, name, injected, &verdict);
+        let lost_sessions = match row.iter().all(|(fault, _)| fault.keeps_sessions()) {
             true => &verdict.not_resumed[..],
             false => &[],
         };
-        for ((account, resource), away) in lost.iter().take(NOT_RESUMED_REPORTED_MAX) {
+        for ((account, resource), away) in lost_sessions.iter().take(NOT_RESUMED_REPORTED_MAX) {
             let away = away.as_millis();
             println!(
                 "    account {account}, resource {resource}, could not resume after {away} ms"
@@ -389,7 +389,8 @@ async fn run_in(options: &Options, directory: PathBuf) -> Result<()> {
             verdict.acknowledged > 0,
             "{name}: no message was acknowledged, so nothing was tested"
         );
-        broken.runs += usize::from(!verdict.holds() || !lost.is_empty() || killed < wanted);
+        broken.runs +=
+            usize::from(!verdict.holds() || !lost_sessions.is_empty() || injected < planned);
         broken.missing += verdict.missing;
         broken.findings.extend(verdict.findings.first().cloned());
     }
@@ -398,7 +399,7 @@ async fn run_in(options: &Options, directory: PathBuf) -> Result<()> {
 }
 
 /// Starts a server, without syncs if the run is meant to demonstrate loss.
-async fn start(options: &Options, site: &mut Site, plan: &Plan) -> Result<Server> {
+async fn start_server(options: &Options, site: &mut Site, plan: &Plan) -> Result<Server> {
     let mut server = Server::start(Kind::Eider, site, plan).await?;
     if options.no_sync {
         server.kill();
@@ -425,7 +426,7 @@ async fn run_row(
         engine: options.engine,
         host: HOST,
     };
-    let mut server = start(options, site, &plan).await?;
+    let mut server = start_server(options, site, &plan).await?;
     subscribers::configure(options, &mut server).await?;
     let hooks = Hooks::start(options).await?;
     if let Some(hooks) = &hooks {
@@ -447,41 +448,41 @@ async fn run_row(
     }
     let phones = Phones::begin(options, &endpoints, components).await?;
     let crowd = Crowd::begin(options, &endpoints).await?;
-    let mut killed = 0;
+    let mut injected = 0;
     for (fault, times) in faults.iter().copied() {
         let random = &options.random(fault.name());
         crowd.note_event(&format!("the fault '{}' begins", fault.name()));
-        killed += match fault {
+        injected += match fault {
             Fault::Drain => drain(&mut server, times, random).await?,
             Fault::PowerCut => cut_power(&mut server, site, &crowd, times, random).await?,
-            Fault::Database => kill_database(site, &crowd, times, random).await?,
+            Fault::DatabaseKilled => kill_database(site, &crowd, times, random).await?,
             Fault::Promotion => promote(site, &crowd, times, random).await?,
-            Fault::EachSecond => kill_each_second(&mut server, times).await?,
+            Fault::KillEachSecond => kill_each_second(&mut server, times).await?,
             Fault::Point(point) => points::hit(&mut server, point, times, random).await?,
-            Fault::OtherServer | Fault::RemoteLinkCut => {
+            Fault::RemoteServerKilled | Fault::RemoteLinkCut => {
                 remote
                     .as_ref()
                     .context("no other server")?
                     .inject(fault, times, random)
                     .await?
             }
-            _ => kill_blindly(&mut server, times, random).await?,
+            _ => kill_at_random_times(&mut server, times, random).await?,
         };
     }
     let phones = Phones::end(phones).await?;
-    let mut seen = crowd.end().await?;
-    seen.phones = phones;
+    let mut observations = crowd.end().await?;
+    observations.phones = phones;
     if let Some(hooks) = &hooks {
-        hooks.wait(&seen).await;
+        hooks.wait(&observations).await;
     }
     server.kill();
     let storage = server.storage(site, &plan).await?;
-    let verdict = remote::judge(&seen, storage, remote, hooks, None).await?;
-    Ok((killed, verdict))
+    let verdict = remote::judge(&observations, storage, remote, hooks, None).await?;
+    Ok((injected, verdict))
 }
 
 /// Kills the server at random times, and restarts it each time.
-async fn kill_blindly(server: &mut Server, kills: u32, random: &Seeded) -> Result<u32> {
+async fn kill_at_random_times(server: &mut Server, kills: u32, random: &Seeded) -> Result<u32> {
     for kill in 0..kills {
         server.kill();
         server

@@ -40,10 +40,10 @@ pub struct Sender {
 
 struct State {
     outbox: Outbox,
-    /// Counts new messages, to select the next recipient.
-    next: u32,
+    /// Selects the next recipient, round-robin.
+    messages_created: u32,
     /// The last sequence number used for each recipient.
-    numbers: HashMap<u32, u32>,
+    last_numbers: HashMap<u32, u32>,
     management: Option<Management>,
 }
 
@@ -58,8 +58,8 @@ impl Sender {
         };
         let mut state = State {
             outbox: Outbox::new(self.record.clone()),
-            next: 0,
-            numbers: HashMap::new(),
+            messages_created: 0,
+            last_numbers: HashMap::new(),
             management: None,
         };
         let (mut deadline, mut disconnected_at) = (None, None);
@@ -122,8 +122,8 @@ impl Sender {
             let is_stopped = self.stop.load(Ordering::Relaxed);
             let is_paused = !self.managed && self.record.is_throttled();
             if !is_stopped && !is_paused && state.outbox.has_capacity(self.window) {
-                let message = self.next(state);
-                self.record.sent(message);
+                let message = self.next_message(state);
+                self.record.note_sent(message);
                 self.send(state, &mut channel.connection, message);
             } else if is_stopped && state.outbox.is_empty() {
                 return;
@@ -141,10 +141,10 @@ impl Sender {
         }
     }
 
-    fn next(&self, state: &mut State) -> Message {
-        let recipient = self.recipients[state.next as usize % self.recipients.len()];
-        state.next += 1;
-        let number = state.numbers.entry(recipient).or_insert(0);
+    fn next_message(&self, state: &mut State) -> Message {
+        let recipient = self.recipients[state.messages_created as usize % self.recipients.len()];
+        state.messages_created += 1;
+        let number = state.last_numbers.entry(recipient).or_insert(0);
         *number += 1;
         Message {
             sender: self.account,

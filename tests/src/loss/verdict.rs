@@ -168,12 +168,12 @@ pub struct Observations {
 
 /// Reads the archives. `remote_storage` is the remote server's storage, if there is one.
 async fn archives(
-    seen: &Observations,
+    observations: &Observations,
     storage: &dyn Storage,
     remote_storage: Option<&dyn Storage>,
 ) -> Result<HashMap<u32, Vec<Message>>> {
     let mut archives = HashMap::new();
-    for (account, jid) in &seen.accounts.archiving {
+    for (account, jid) in &observations.accounts.archiving {
         let (localpart, host) = jid.split_once('@').context("no account")?;
         let storage = remote_storage
             .filter(|_| host == REMOTE_DOMAIN)
@@ -182,9 +182,10 @@ async fn archives(
         let id = id.with_context(|| format!("{jid} is gone"))?;
         let mut messages = archived(storage, id).await?;
         // A message that the remote server bounced rightly stays in its sender's archive, so it is ignored there.
-        let is_returned =
-            |one: &Message| one.sender == *account && seen.record.error(*one).is_some();
-        messages.retain(|one| remote_storage.is_none() || !is_returned(one));
+        let is_returned = |message: &Message| {
+            message.sender == *account && observations.record.error(*message).is_some()
+        };
+        messages.retain(|message| remote_storage.is_none() || !is_returned(message));
         archives.insert(*account, messages);
     }
     Ok(archives)
@@ -192,7 +193,7 @@ async fn archives(
 
 /// Compares the observations with the archives. `remote_storage` is the remote server's storage, if there is one.
 pub async fn verdict(
-    seen: &Observations,
+    observations: &Observations,
     storage: &dyn Storage,
     remote_storage: Option<&dyn Storage>,
 ) -> Result<Verdict> {
@@ -202,7 +203,7 @@ pub async fn verdict(
         rooms,
         presence,
         phones,
-    } = seen;
+    } = observations;
     let sent = record.all_sent();
     let received = record.all_received();
     let orders = record.all_orders();
@@ -220,7 +221,7 @@ pub async fn verdict(
             "again at account {account}, resource {resource}: {message:?}"
         ));
     }
-    let archive = archives(seen, storage, remote_storage).await?;
+    let archive = archives(observations, storage, remote_storage).await?;
     judge_archives(&mut verdict, record, &archive);
     let mut delivered = by_account(&received);
     // Acknowledging a carbon copy also counts as delivery.
@@ -270,13 +271,13 @@ fn judge_deliveries<'sent>(
     in_archives: &HashSet<(u32, Message)>,
 ) {
     for (message, outcome) in sent {
-        let at = (message.recipient, *message);
-        let owed = match outcome {
+        let delivery = (message.recipient, *message);
+        let must_arrive = match outcome {
             SendOutcome::Acknowledged => true,
-            SendOutcome::Sent | SendOutcome::Unconfirmed => in_archives.contains(&at),
+            SendOutcome::Sent | SendOutcome::Unconfirmed => in_archives.contains(&delivery),
             SendOutcome::Refused => false,
         };
-        if owed && !delivered.contains(&at) {
+        if must_arrive && !delivered.contains(&delivery) {
             verdict.undelivered += verdict.report(format!("never delivered: {message:?}"));
         }
     }
@@ -306,15 +307,15 @@ pub(super) fn judge_archives(
     archive: &HashMap<u32, Vec<Message>>,
 ) {
     for (owner, messages) in archive {
-        let mut seen = HashSet::new();
+        let mut distinct = HashSet::new();
         for message in messages {
-            if !seen.insert(*message) {
+            if !distinct.insert(*message) {
                 verdict.archive_duplicates +=
                     verdict.report(format!("twice in the archive of {owner}: {message:?}"));
             }
         }
         verdict.check_send_order(&format!("in the archive of {owner}"), messages);
-        judge_archive(verdict, record, *owner, &seen);
+        judge_archive(verdict, record, *owner, &distinct);
     }
 }
 
@@ -322,12 +323,12 @@ fn judge_archive(verdict: &mut Verdict, record: &Record, owner: u32, archive: &H
     let sent = record.all_sent();
     let concerns = |message: &Message| message.sender == owner || message.recipient == owner;
     for (message, outcome) in sent.iter().filter(|(message, _)| concerns(message)) {
-        let has = archive.contains(message);
-        if *outcome == SendOutcome::Acknowledged && !has {
+        let is_archived = archive.contains(message);
+        if *outcome == SendOutcome::Acknowledged && !is_archived {
             verdict.missing +=
                 verdict.report(format!("missing in the archive of {owner}: {message:?}"));
         }
-        if *outcome == SendOutcome::Refused && has {
+        if *outcome == SendOutcome::Refused && is_archived {
             let error = record.error(*message).unwrap_or_default();
             verdict.archive_duplicates += verdict.report(format!(
                 "refused, yet in the archive of {owner}: {message:?}: {error}"
@@ -356,14 +357,14 @@ pub(super) async fn bodies(storage: &dyn Storage, id: AccountId) -> Result<Vec<S
         count_max: 0,
     };
     loop {
-        let found = storage
+        let result = storage
             .archive_query(id, &ArchiveFilter::default(), &page)
             .await?;
-        for row in &found.rows {
+        for row in &result.rows {
             messages.extend(super::channel::body(&row.bytes).map(str::to_owned));
         }
-        match found.rows.last() {
-            Some(last) if !found.complete => page.anchor = Some(last.pos),
+        match result.rows.last() {
+            Some(last) if !result.complete => page.anchor = Some(last.pos),
             _ => return Ok(messages),
         }
     }

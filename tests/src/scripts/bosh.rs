@@ -25,7 +25,7 @@ const FIRST_REQUEST_ID: u64 = 4_711_000;
 /// Elements are batched into one request up to this size.
 const BODY_BYTES: usize = 16 * 1024;
 /// The most requests in flight.
-const REQUESTS: usize = 2;
+const REQUESTS_MAX: usize = 2;
 /// Well below the time after which the server closes an idle connection.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -42,7 +42,7 @@ struct Server {
 
 /// Returns an XML stream that is carried over BOSH.
 pub fn connect(tls: ClientConfig, address: (Ipv4Addr, u16), domain: &str) -> DuplexStream {
-    let (own, mut other) = tokio::io::duplex(BUFFER_BYTES);
+    let (client_end, mut adapter_end) = tokio::io::duplex(BUFFER_BYTES);
     let mut session = Session {
         server: Server {
             tls: TlsConnector::from(Arc::new(tls)),
@@ -50,32 +50,31 @@ pub fn connect(tls: ClientConfig, address: (Ipv4Addr, u16), domain: &str) -> Dup
             domain: domain.to_owned(),
             idle: Arc::default(),
         },
-        name: None,
-        next: FIRST_REQUEST_ID,
+        sid: None,
+        next_rid: FIRST_REQUEST_ID,
         expects_new_stream: false,
-        held: None,
+        deferred_item: None,
     };
     tokio::spawn(async move {
-        if let Err(why) = session.relay(&mut other).await {
+        if let Err(why) = session.relay(&mut adapter_end).await {
             // An unexpected element makes the script fail with this error.
             let report = xml::escape(&format!("{why:#}"));
             let report = format!("<broken xmlns='urn:test'>{report}</broken>");
-            let _ = other.write_all(report.as_bytes()).await;
+            let _ = adapter_end.write_all(report.as_bytes()).await;
         }
     });
-    own
+    client_end
 }
 
 struct Session {
     server: Server,
-    /// The session ID (`sid`), once the server has assigned it.
-    name: Option<String>,
-    /// The next request ID (`rid`).
-    next: u64,
+    /// The session ID, once the server has assigned it.
+    sid: Option<String>,
+    next_rid: u64,
     /// Whether the next features belong to a new stream.
     expects_new_stream: bool,
     /// An item that was parsed but belongs in the next request.
-    held: Option<Item>,
+    deferred_item: Option<Item>,
 }
 
 impl Session {
@@ -83,14 +82,14 @@ impl Session {
         let (mut written, mut chunk) = (Vec::new(), vec![0; BUFFER_BYTES]);
         let mut answers = FuturesOrdered::new();
         loop {
-            while answers.len() < REQUESTS
-                && let Some(request) = self.request(&mut written)?
+            while answers.len() < REQUESTS_MAX
+                && let Some(request) = self.next_request(&mut written)?
             {
-                answers.push_back(ask(self.server.clone(), request));
+                answers.push_back(post(self.server.clone(), request));
             }
-            if answers.is_empty() && self.name.is_some() {
+            if answers.is_empty() && self.sid.is_some() {
                 let request = self.body("", "");
-                answers.push_back(ask(self.server.clone(), request));
+                answers.push_back(post(self.server.clone(), request));
             }
             tokio::select! {
                 read = stream.read(&mut chunk) => {
@@ -102,7 +101,7 @@ impl Session {
                 }
                 Some(answer) = answers.next() => {
                     let answer = answer?;
-                    let ends = self.answer(&answer, stream).await;
+                    let ends = self.forward_response(&answer, stream).await;
                     if ends.with_context(|| answer.clone())? {
                         return Ok(());
                     }
@@ -112,14 +111,14 @@ impl Session {
     }
 
     /// Builds the next request from the written bytes. `None` if no item is complete.
-    fn request(&mut self, written: &mut Vec<u8>) -> Result<Option<String>> {
+    fn next_request(&mut self, written: &mut Vec<u8>) -> Result<Option<String>> {
         // Wait for the session ID in the first response.
-        if self.name.is_none() && self.next != FIRST_REQUEST_ID {
+        if self.sid.is_none() && self.next_rid != FIRST_REQUEST_ID {
             return Ok(None);
         }
         let mut elements = String::new();
         while elements.len() < BODY_BYTES {
-            let item = match self.held.take() {
+            let item = match self.deferred_item.take() {
                 Some(item) => Some(item),
                 None => xml::take(written)?,
             };
@@ -129,13 +128,13 @@ impl Session {
                 }
                 // A stream header or closing tag needs its own request.
                 Some(item) if !elements.is_empty() => {
-                    self.held = Some(item);
+                    self.deferred_item = Some(item);
                     break;
                 }
                 Some(Item::End) => return Ok(Some(self.body(" type='terminate'", ""))),
                 Some(Item::Header(_)) => {
                     self.expects_new_stream = true;
-                    let how = match self.name {
+                    let how = match self.sid {
                         None => "xmpp:version='1.0' wait='30' hold='1' ver='1.6'",
                         Some(_) => "xmpp:restart='true'",
                     };
@@ -150,22 +149,22 @@ impl Session {
     }
 
     fn body(&mut self, attributes: &str, elements: &str) -> String {
-        let number = self.next;
-        self.next += 1;
-        let mut body = format!("<body xmlns='{NS}' rid='{number}'{attributes}");
-        if let Some(name) = &self.name {
-            let _ = write!(body, " sid='{name}'");
+        let rid = self.next_rid;
+        self.next_rid += 1;
+        let mut body = format!("<body xmlns='{NS}' rid='{rid}'{attributes}");
+        if let Some(sid) = &self.sid {
+            let _ = write!(body, " sid='{sid}'");
         }
         body + ">" + elements + "</body>"
     }
 
     /// Writes a response's content to the stream. Returns whether the session has ended.
-    async fn answer(&mut self, answer: &str, stream: &mut DuplexStream) -> Result<bool> {
+    async fn forward_response(&mut self, answer: &str, stream: &mut DuplexStream) -> Result<bool> {
         let document = roxmltree::Document::parse(answer)?;
         let body = document.root_element();
         ensure!(body.has_tag_name((NS, "body")), "not a body");
-        if let Some(name) = body.attribute("sid") {
-            self.name = Some(name.to_owned());
+        if let Some(sid) = body.attribute("sid") {
+            self.sid = Some(sid.to_owned());
         }
         let mut text = String::new();
         for child in body.children() {
@@ -211,7 +210,7 @@ impl Server {
     }
 }
 
-async fn ask(server: Server, request: String) -> Result<String> {
+async fn post(server: Server, request: String) -> Result<String> {
     let mut connection = server.connection().await?;
     let head = format!(
         "POST /bosh HTTP/1.1\r\nHost: {}\r\nContent-Length: {}\r\n\r\n",

@@ -34,7 +34,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin + Send + Sync> Io for T {}
 pub(super) enum Socket {
     Plain(TcpStream),
     Tls(Box<dyn Io>),
-    Gone,
+    Closed,
 }
 
 /// The result of a read.
@@ -55,7 +55,7 @@ pub enum Received {
 pub struct Management {
     pub enabled: bool,
     /// Whether `<r/>` is answered.
-    pub answers: bool,
+    pub sends_acks: bool,
     /// Stanzas handled.
     pub h: u32,
     pub id: String,
@@ -153,11 +153,11 @@ impl Client {
         let mut client = Self::new(tcp, tls, &endpoint.domain);
         user.clone_into(&mut client.user);
         if transport != Transport::Starttls {
-            client.secure().await?;
+            client.connect_tls().await?;
         }
         let stream = match (
             transport,
-            std::mem::replace(&mut client.socket, Socket::Gone),
+            std::mem::replace(&mut client.socket, Socket::Closed),
         ) {
             (Transport::WebSocket, Socket::Tls(tls)) => {
                 websocket::connect(tls, &endpoint.domain).await?
@@ -222,8 +222,8 @@ impl Client {
         !matches!(self.socket, Socket::Plain(_))
     }
 
-    async fn secure(&mut self) -> Result<()> {
-        let Socket::Plain(tcp) = std::mem::replace(&mut self.socket, Socket::Gone) else {
+    async fn connect_tls(&mut self) -> Result<()> {
+        let Socket::Plain(tcp) = std::mem::replace(&mut self.socket, Socket::Closed) else {
             bail!("TLS twice");
         };
         let name = ServerName::try_from(self.domain.clone())?;
@@ -237,7 +237,7 @@ impl Client {
 
     /// Accepts TLS as the server side.
     pub(super) async fn accept_tls(&mut self, acceptor: &TlsAcceptor) -> Result<()> {
-        let Socket::Plain(tcp) = std::mem::replace(&mut self.socket, Socket::Gone) else {
+        let Socket::Plain(tcp) = std::mem::replace(&mut self.socket, Socket::Closed) else {
             bail!("TLS twice");
         };
         let tls = tokio::time::timeout(TIMEOUT, acceptor.accept(tcp)).await??;
@@ -273,7 +273,7 @@ impl Client {
                     tls.write_all(bytes).await?;
                     tls.flush().await
                 }
-                Socket::Gone => Err(std::io::ErrorKind::NotConnected.into()),
+                Socket::Closed => Err(std::io::ErrorKind::NotConnected.into()),
             }
         };
         tokio::time::timeout(TIMEOUT, sending)
@@ -310,7 +310,7 @@ impl Client {
                     Item::End => Received::End,
                     Item::Node(node) => {
                         self.log.push(format!("< {}", shorten(&node.to_string())));
-                        self.count(&node).await?;
+                        self.count_and_acknowledge(&node).await?;
                         self.note_bound(&node);
                         self.note_sasl2_success(&node);
                         self.note_room(&node);
@@ -323,7 +323,7 @@ impl Client {
                 match &mut self.socket {
                     Socket::Plain(tcp) => tcp.read(&mut chunk).await,
                     Socket::Tls(tls) => tls.read(&mut chunk).await,
-                    Socket::Gone => Ok(0),
+                    Socket::Closed => Ok(0),
                 }
             };
             match timeout_at(deadline, reading).await {
@@ -353,7 +353,9 @@ impl Client {
         let Some((x, (room, _))) = x.zip(from) else {
             return;
         };
-        let is_own = x.children().any(|one| one.attr("code") == Some("110"));
+        let is_own = x
+            .children()
+            .any(|status| status.attr("code") == Some("110"));
         if is_own && room.ends_with(&format!("@{}", self.room_service)) {
             match node.attr("type") {
                 None => self.rooms.insert(room.to_owned()),
@@ -362,13 +364,13 @@ impl Client {
         }
     }
 
-    async fn count(&mut self, node: &Node) -> Result<()> {
+    async fn count_and_acknowledge(&mut self, node: &Node) -> Result<()> {
         if !self.management.enabled {
             return Ok(());
         }
         if node.ns == xml::CLIENT {
             self.management.h = self.management.h.wrapping_add(1);
-        } else if node.is("r", SM) && self.management.answers {
+        } else if node.is("r", SM) && self.management.sends_acks {
             let answer = format!("<a xmlns='{SM}' h='{}'/>", self.management.h);
             self.send(answer.as_bytes()).await?;
         }
@@ -434,7 +436,7 @@ impl Client {
         self.send(format!("<starttls xmlns='{TLS}'/>").as_bytes())
             .await?;
         self.until(|node| node.is("proceed", TLS)).await?;
-        self.secure().await?;
+        self.connect_tls().await?;
         self.open().await
     }
 
@@ -458,8 +460,8 @@ impl Client {
         Ok(())
     }
 
-    /// Switches stream management on.
-    pub async fn manage(&mut self, resume: bool, answers: bool) -> Result<()> {
+    /// Enables stream management (XEP-0198).
+    pub async fn enable_sm(&mut self, resume: bool, sends_acks: bool) -> Result<()> {
         self.send(format!("<enable xmlns='{SM}' resume='{resume}'/>").as_bytes())
             .await?;
         let enabled = self.until(|node| node.ns == SM).await?;
@@ -470,7 +472,7 @@ impl Client {
         let id = enabled.attr("id").unwrap_or_default().to_owned();
         self.management = Management {
             enabled: true,
-            answers,
+            sends_acks,
             h: 0,
             id,
         };
@@ -527,7 +529,7 @@ impl Client {
         self.send(b"</stream:stream>").await?;
         self.bound = false;
         // Nothing may follow the closing tag.
-        self.management.answers = false;
+        self.management.sends_acks = false;
         loop {
             match self.read(TIMEOUT).await? {
                 Received::End => break,
@@ -541,7 +543,7 @@ impl Client {
             match &mut self.socket {
                 Socket::Plain(tcp) => tcp.shutdown().await,
                 Socket::Tls(tls) => tls.shutdown().await,
-                Socket::Gone => Ok(()),
+                Socket::Closed => Ok(()),
             }
         };
         tokio::time::timeout(TIMEOUT, ending)
@@ -555,7 +557,7 @@ impl Client {
 
     /// Drops the connection without closing the stream.
     pub fn cut(&mut self) {
-        self.socket = Socket::Gone;
+        self.socket = Socket::Closed;
         self.bound = false;
         self.log.push("cut".to_owned());
     }

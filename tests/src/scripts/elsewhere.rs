@@ -59,12 +59,12 @@ struct RemoteServers {
     _file: File,
 }
 
-static ELSEWHERE: OnceLock<RemoteServers> = OnceLock::new();
+static REMOTE_SERVERS: OnceLock<RemoteServers> = OnceLock::new();
 
 /// The configuration with which a server finds and trusts the simulated servers.
 pub fn config() -> Result<&'static str> {
-    if let Some(elsewhere) = ELSEWHERE.get() {
-        return Ok(&elsewhere.config);
+    if let Some(servers) = REMOTE_SERVERS.get() {
+        return Ok(&servers.config);
     }
     let authority = Authority::new()?;
     let path = std::env::temp_dir().join(format!("eider-test-authority-{}", std::process::id()));
@@ -85,7 +85,7 @@ pub fn config() -> Result<&'static str> {
     );
     let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
     listener.set_nonblocking(true)?;
-    let elsewhere = ELSEWHERE.get_or_init(|| RemoteServers {
+    let servers = REMOTE_SERVERS.get_or_init(|| RemoteServers {
         authority,
         config,
         port,
@@ -97,31 +97,31 @@ pub fn config() -> Result<&'static str> {
     tokio::spawn(async move {
         while let Ok((tcp, _)) = listener.accept().await {
             // Errors are ignored here, because the script that waits for this stream times out.
-            tokio::spawn(async move { elsewhere.greet(tcp).await.ok() });
+            tokio::spawn(async move { servers.queue_stream(tcp).await.ok() });
         }
     });
-    Ok(&elsewhere.config)
+    Ok(&servers.config)
 }
 
 /// The port of all simulated servers.
 pub fn port() -> Result<u16> {
-    Ok(elsewhere()?.port)
+    Ok(remote_servers()?.port)
 }
 
 /// The next stream that is opened to that domain.
 pub(super) async fn next(domain: &str) -> Result<Arrival> {
-    let arriving = elsewhere()?.next(domain);
+    let arriving = remote_servers()?.next(domain);
     let arrival = tokio::time::timeout(TIMEOUT, arriving).await;
     arrival.context("the server opened no stream in time")
 }
 
-fn elsewhere() -> Result<&'static RemoteServers> {
-    ELSEWHERE.get().context("the script names no server")
+fn remote_servers() -> Result<&'static RemoteServers> {
+    REMOTE_SERVERS.get().context("the script names no server")
 }
 
 impl RemoteServers {
     /// Reads the stream header, which names the target domain, and queues the stream.
-    async fn greet(&self, mut tcp: TcpStream) -> Result<()> {
+    async fn queue_stream(&self, mut tcp: TcpStream) -> Result<()> {
         let mut buffer = Vec::new();
         let header = loop {
             match xml::take(&mut buffer)? {
@@ -155,8 +155,8 @@ impl RemoteServers {
             {
                 let mut arrivals = self.arrivals.lock().expect("the lock is not poisoned");
                 arrivals.retain_mut(Arrival::is_open);
-                let is_meant = |one: &Arrival| one.header.attr("to") == Some(domain);
-                if let Some(at) = arrivals.iter().position(is_meant) {
+                let is_for_domain = |arrival: &Arrival| arrival.header.attr("to") == Some(domain);
+                if let Some(at) = arrivals.iter().position(is_for_domain) {
                     return arrivals.remove(at);
                 }
             }
@@ -166,14 +166,13 @@ impl RemoteServers {
 }
 
 /// Issues a certificate and key for a domain.
-pub fn shown(authority: &Authority, domain: &str, kind: Certificate) -> Result<Shown> {
+pub fn shown(authority: &Authority, domain: &str, kind: Certificate) -> Result<CertificateAndKey> {
     let (certificate, key) = authority.certify(&[domain.to_owned()], kind)?;
     let key = PrivateKeyDer::from_pem_slice(key.serialize_pem().as_bytes())?;
     Ok((certificate.der().clone(), key))
 }
 
-/// A certificate and its key.
-pub type Shown = (
+pub type CertificateAndKey = (
     rustls::pki_types::CertificateDer<'static>,
     PrivateKeyDer<'static>,
 );
@@ -222,15 +221,15 @@ fn domain_of(run: &Run<'_>, who: &str) -> Result<String> {
 /// Opens a stream to the server under test.
 pub async fn connects(run: &mut Run<'_>, who: &str, words: &[&str]) -> Result<()> {
     let options = Options::parse(run, words)?;
-    let own = domain_of(run, who)?;
+    let domain = domain_of(run, who)?;
     let server = run.server();
-    let shown = shown(&elsewhere()?.authority, &own, options.certificate)?;
+    let identity = shown(&remote_servers()?.authority, &domain, options.certificate)?;
     let server_addr = server
         .server_address()
         .context("the server has no s2s listener")?;
     let to = options.to.unwrap_or_else(|| server.domain.clone());
-    let from = options.from.unwrap_or(own);
-    let mut client = connect(server_addr, server.tls_config()?, shown, &from, &to).await?;
+    let from = options.from.unwrap_or(domain);
+    let mut client = connect(server_addr, server.tls_config()?, identity, &from, &to).await?;
     let outcome = open(&mut client, &options.until).await;
     run.values
         .insert(format!("{who}.id"), client.stream_id.clone());
@@ -241,12 +240,12 @@ pub async fn connects(run: &mut Run<'_>, who: &str, words: &[&str]) -> Result<()
 async fn connect(
     server_addr: SocketAddr,
     mut tls: rustls::ClientConfig,
-    (certificate, key): Shown,
+    (certificate, key): CertificateAndKey,
     from: &str,
     to: &str,
 ) -> Result<Client> {
-    let shown = CertifiedKey::from_der(vec![certificate], key, tls.crypto_provider())?;
-    tls.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(shown));
+    let certified = CertifiedKey::from_der(vec![certificate], key, tls.crypto_provider())?;
+    tls.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(certified));
     tls.alpn_protocols = vec!["xmpp-server".into()];
     let tcp = TcpStream::connect(server_addr).await?;
     tcp.set_nodelay(true)?;
@@ -259,14 +258,14 @@ async fn connect(
 /// acknowledgements.
 pub async fn both_ways(
     server_addr: SocketAddr,
-    shown: Shown,
+    identity: CertificateAndKey,
     (from, to): (&str, &str),
 ) -> Result<Client> {
-    let mut client = connect(server_addr, (*client_config()?).clone(), shown, from, to).await?;
+    let mut client = connect(server_addr, (*client_config()?).clone(), identity, from, to).await?;
     open(&mut client, "secured").await?;
     client.send(b"<bidi xmlns='urn:xmpp:bidi'/>").await?;
     authenticate_external(&mut client).await?;
-    client.manage(false, true).await?;
+    client.enable_sm(false, true).await?;
     Ok(client)
 }
 
@@ -298,8 +297,8 @@ async fn open(client: &mut Client, until: &str) -> Result<()> {
 /// Accepts the server's stream to this domain, and offers the block as its features after TLS.
 pub async fn takes(run: &mut Run<'_>, who: &str, words: &[&str], step: &Step) -> Result<()> {
     let options = Options::parse(run, words)?;
-    let own = domain_of(run, who)?;
-    let arrival = next(&own).await?;
+    let domain = domain_of(run, who)?;
+    let arrival = next(&domain).await?;
     let from = arrival
         .header
         .attr("from")
@@ -307,12 +306,12 @@ pub async fn takes(run: &mut Run<'_>, who: &str, words: &[&str], step: &Step) ->
     check_header(&arrival.header)?;
     let mut client = Client::new(arrival.tcp, run.server().tls_config()?, from);
     client.buffer = arrival.buffer;
-    client.own_domain = Some(own.clone());
+    client.own_domain = Some(domain.clone());
     if options.until == "connected" {
         run.clients.insert(who.to_owned(), client);
         return Ok(());
     }
-    answer(
+    send_header_and_features(
         &mut client,
         &format!("<starttls xmlns='{TLS}'><required/></starttls>"),
     )
@@ -321,7 +320,7 @@ pub async fn takes(run: &mut Run<'_>, who: &str, words: &[&str], step: &Step) ->
     client
         .send(format!("<proceed xmlns='{TLS}'/>").as_bytes())
         .await?;
-    let (certificate, key) = shown(&elsewhere()?.authority, &own, options.certificate)?;
+    let (certificate, key) = shown(&remote_servers()?.authority, &domain, options.certificate)?;
     let acceptor = TlsAcceptor::from(server_config(certificate, key)?);
     client.accept_tls(&acceptor).await?;
     let features = String::from_utf8(run.fill(&step.body)?)?;
@@ -341,7 +340,7 @@ pub async fn takes_header(client: &mut Client, features: &str) -> Result<()> {
         Received::Header(header) => check_header(&header)?,
         other => bail!("expected a stream header, got {other:?}"),
     }
-    answer(client, features).await
+    send_header_and_features(client, features).await
 }
 
 /// Checks that a server stream declares both namespaces, even if it does not use dialback.
@@ -356,7 +355,7 @@ fn check_header(header: &Node) -> Result<()> {
 }
 
 /// Sends the response header and the features.
-async fn answer(client: &mut Client, features: &str) -> Result<()> {
+async fn send_header_and_features(client: &mut Client, features: &str) -> Result<()> {
     client.stream_id = format!("{:016x}", RandomState::new().hash_one(()));
     client
         .send_header(&format!(" id='{}'", client.stream_id))

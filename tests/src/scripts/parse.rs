@@ -25,7 +25,7 @@ pub struct Script {
     /// Domains of other servers that the script plays.
     pub servers: BTreeSet<String>,
     /// How its clients connect.
-    pub way: Transport,
+    pub transport: Transport,
     /// Whether it tests something specific to TCP streams, such as broken XML or STARTTLS.
     pub only_tcp: bool,
 }
@@ -207,7 +207,7 @@ fn script(name: String, file: &File, lines: Vec<Line>) -> Result<Script> {
         steps,
         accounts,
         servers,
-        way: Transport::default(),
+        transport: Transport::default(),
         only_tcp: file.only_tcp,
     })
 }

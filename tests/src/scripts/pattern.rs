@@ -39,7 +39,7 @@ fn compare(
     expected: &Node,
     got: &Node,
     values: &mut Values,
-    top: bool,
+    is_root: bool,
 ) -> Result<(), String> {
     if expected.name != got.name || expected.ns != got.ns {
         return Err(format!(
@@ -47,21 +47,22 @@ fn compare(
             expected.name, expected.ns, got.name, got.ns
         ));
     }
-    let open = expected
+    let has_ellipsis = expected
         .content
         .iter()
         .any(|part| matches!(part, Content::Text(text) if text.trim() == "..."));
-    attributes(tolerance, expected, got, values, top || open)?;
-    text(tolerance, expected, got, values, open)?;
+    compare_attributes(tolerance, expected, got, values, is_root || has_ellipsis)?;
+    compare_text(tolerance, expected, got, values, has_ellipsis)?;
     let wanted: Vec<&Node> = expected.children().collect();
     let ids_matter = wanted.iter().any(|node| node.is("stanza-id", STANZA_ID));
     let present: Vec<&Node> = got
         .children()
-        .filter(|node| !top || ids_matter || !node.is("stanza-id", STANZA_ID))
+        .filter(|node| !is_root || ids_matter || !node.is("stanza-id", STANZA_ID))
         .collect();
     let mut used = vec![false; present.len()];
     children(tolerance, &wanted, &present, &mut used, values)?;
-    let is_unexpected = |at: &usize| !open && !used[*at] && !tolerance.allows_element(present[*at]);
+    let is_unexpected =
+        |at: &usize| !has_ellipsis && !used[*at] && !tolerance.allows_element(present[*at]);
     if let Some(extra) = (0..present.len()).find(is_unexpected) {
         return Err(format!(
             "not expected in <{}>: {}",
@@ -71,7 +72,7 @@ fn compare(
     Ok(())
 }
 
-fn attributes(
+fn compare_attributes(
     tolerance: &Tolerance,
     expected: &Node,
     got: &Node,
@@ -92,9 +93,9 @@ fn attributes(
         }
     }
     for (key, value) in &got.attrs {
-        let addressed = key == "to" || key == "xml:lang" || (key == "from" && got.name == "iq");
-        let free = (lenient && addressed) || tolerance.allows_attribute(got, key, value);
-        if expected.attr(key).is_none() && !free && !has_dots(expected) {
+        let is_implicit = key == "to" || key == "xml:lang" || (key == "from" && got.name == "iq");
+        let is_allowed = (lenient && is_implicit) || tolerance.allows_attribute(got, key, value);
+        if expected.attr(key).is_none() && !is_allowed && !has_dots(expected) {
             return Err(format!("<{}> has unexpected {key}='{value}'", got.name));
         }
     }
@@ -105,16 +106,19 @@ fn has_dots(node: &Node) -> bool {
     node.text().trim() == "..."
 }
 
-fn text(
+fn compare_text(
     tolerance: &Tolerance,
     expected: &Node,
     got: &Node,
     values: &mut Values,
-    open: bool,
+    has_ellipsis: bool,
 ) -> Result<(), String> {
     let pattern = expected.text();
     let (pattern, value) = (pattern.trim(), got.text());
-    if open || fits(pattern, value.trim(), values) || tolerance.equates(pattern, value.trim()) {
+    if has_ellipsis
+        || fits(pattern, value.trim(), values)
+        || tolerance.equates(pattern, value.trim())
+    {
         return Ok(());
     }
     let (name, pattern) = (&got.name, resolved(pattern, values));

@@ -1,7 +1,7 @@
 //! Runs protocol scripts, and tracks their clients and captured values.
 
 use super::client::{Client, Received, SM, TIMEOUT, Transport};
-use super::compare::remote::Stage;
+use super::compare::remote::RecordedRemote;
 use super::parse::{Script, Step};
 use super::pattern::{self, Values};
 use super::{control, steps, xml};
@@ -31,11 +31,11 @@ pub struct Run<'a> {
     /// The server, or the members of a cluster. Commands and new clients go to each in turn.
     pub servers: &'a [&'a Server],
     /// The user's server, which takes the place of `servers` in a comparison.
-    pub remote: Option<&'a Stage<'a>>,
+    pub remote: Option<&'a RecordedRemote<'a>>,
     /// The default transport of the script's clients.
-    pub way: Transport,
-    /// How often a server was chosen.
-    pub turns: usize,
+    pub transport: Transport,
+    /// Selects the next of `servers`, round-robin.
+    pub server_cursor: usize,
     pub values: Values,
     pub clients: BTreeMap<String, Client>,
     pub exchange: Exchange,
@@ -83,18 +83,18 @@ pub async fn observe(
     let mut run = Run {
         servers,
         remote: None,
-        way: script.way,
-        turns: number,
+        transport: script.transport,
+        server_cursor: number,
         values,
         clients,
         exchange: Exchange::default(),
     };
-    let outcome = steps_of(script, &mut run).await;
+    let outcome = run_steps(script, &mut run).await;
     *exchange = run.exchange;
     outcome
 }
 
-async fn steps_of(script: &Script, run: &mut Run<'_>) -> Result<()> {
+async fn run_steps(script: &Script, run: &mut Run<'_>) -> Result<()> {
     for step in &script.steps {
         if let Err(why) = steps::step(run, step).await {
             return Err(anyhow!(
@@ -105,7 +105,7 @@ async fn steps_of(script: &Script, run: &mut Run<'_>) -> Result<()> {
             ));
         }
     }
-    run.nothing_left()
+    run.expect_no_more_stanzas()
         .await
         .map_err(|why| anyhow!("at the end: {why:#}{}", run.transcripts()))
 }
@@ -113,15 +113,15 @@ async fn steps_of(script: &Script, run: &mut Run<'_>) -> Result<()> {
 impl<'a> Run<'a> {
     /// The next server in turn.
     pub fn server(&mut self) -> &'a Server {
-        self.turns += 1;
-        self.servers[self.turns % self.servers.len()]
+        self.server_cursor += 1;
+        self.servers[self.server_cursor % self.servers.len()]
     }
 
     /// Connects as `user`. `who` is the client's name in the script.
-    pub async fn connect(&mut self, way: Transport, who: &str, user: &str) -> Result<Client> {
+    pub async fn connect(&mut self, transport: Transport, who: &str, user: &str) -> Result<Client> {
         match self.remote {
-            Some(stage) => stage.connect(who, user).await,
-            None => Client::connect_by(way, self.server(), user).await,
+            Some(recorded) => recorded.connect(who, user).await,
+            None => Client::connect_by(transport, self.server(), user).await,
         }
     }
 
@@ -155,7 +155,7 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    async fn nothing_left(&mut self) -> Result<()> {
+    async fn expect_no_more_stanzas(&mut self) -> Result<()> {
         self.barrier().await?;
         for (name, client) in &self.clients {
             if let Some(node) = client.queue.iter().find(|node| node.ns != SM) {
@@ -166,13 +166,13 @@ impl<'a> Run<'a> {
     }
 
     /// Matches the next stanza. Stream management elements are skipped unless one is expected.
-    pub async fn expect(&mut self, name: &str, expected: &xml::Node, skip: bool) -> Result<()> {
-        let mut last = String::new();
+    pub async fn expect(&mut self, name: &str, expected: &xml::Node, may_skip: bool) -> Result<()> {
+        let mut last_mismatch = String::new();
         loop {
             let client = self.clients.get_mut(name).context("not connected")?;
             let node = match client.receive(TIMEOUT).await? {
                 Received::Node(node) => node,
-                other => bail!("expected {expected}, got {other:?}{last}"),
+                other => bail!("expected {expected}, got {other:?}{last_mismatch}"),
             };
             if node.ns == SM && expected.ns != SM {
                 continue;
@@ -182,7 +182,7 @@ impl<'a> Run<'a> {
                     self.exchange.got.push(node.summary());
                     return Ok(());
                 }
-                Err(why) if skip => last = format!("\n  {why}\n  {node}"),
+                Err(why) if may_skip => last_mismatch = format!("\n  {why}\n  {node}"),
                 Err(why) => bail!("{why}\n  expected {expected}\n  got      {node}"),
             }
         }

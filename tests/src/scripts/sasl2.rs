@@ -55,7 +55,7 @@ impl Client {
         if let Some(managed) = enabled.or(resumed) {
             let id = managed.attr("id").or(managed.attr("previd"));
             id.unwrap_or_default().clone_into(&mut self.management.id);
-            (self.management.enabled, self.management.answers) = (true, true);
+            (self.management.enabled, self.management.sends_acks) = (true, true);
         }
         if resumed.is_none() {
             self.management.h = 0;
@@ -183,7 +183,7 @@ pub async fn authenticates(run: &mut Run<'_>, who: &str, how: &[&str], step: &St
     };
     run.values
         .insert(format!("{who}.response"), request.response);
-    keep(run, who, outcome)
+    record_outcome(run, who, outcome)
 }
 
 /// `a/r upgrades to MECHANISM` (XEP-0480 §3).
@@ -200,11 +200,11 @@ pub async fn upgrades(run: &mut Run<'_>, who: &str, mechanism: &str) -> Result<(
         "<task-data xmlns='{NS}'><hash xmlns='{SCRAM_UPGRADE}'>{salted}</hash></task-data>"
     );
     let outcome = client.exchange(&data).await?;
-    keep(run, who, outcome)
+    record_outcome(run, who, outcome)
 }
 
 /// Queues the outcome of an exchange, and notes the client's JID and stream management ID.
-fn keep(run: &mut Run<'_>, who: &str, outcome: Node) -> Result<()> {
+fn record_outcome(run: &mut Run<'_>, who: &str, outcome: Node) -> Result<()> {
     let client = run.client(who)?;
     client.queue.push_back(outcome);
     let (jid, id) = (client.jid.clone(), client.management.id.clone());

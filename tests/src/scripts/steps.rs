@@ -18,7 +18,7 @@ pub async fn step(run: &mut Run<'_>, step: &Step) -> Result<()> {
     let words: Vec<&str> = step.words.iter().map(String::as_str).collect();
     match words.as_slice() {
         ["account", ..] => Ok(()),
-        ["friends", a, b] => friends(run, a, b).await,
+        ["friends", a, b] => make_friends(run, a, b).await,
         ["everyone", "settles"] => run.settle().await,
         ["wait", ms, "ms"] => {
             tokio::time::sleep(Duration::from_millis(ms.parse()?)).await;
@@ -38,8 +38,8 @@ pub async fn step(run: &mut Run<'_>, step: &Step) -> Result<()> {
             let query = String::from_utf8(run.fill(&step.body)?)?;
             database::wait_for_row(run.servers[0], &query).await
         }
-        ["the", "server", "has", "logged"] => logged(run, step).await,
-        ["the", "server", "has", "refused", "by", limit] => refused(run, limit).await,
+        ["the", "server", "has", "logged"] => wait_for_log_line(run, step).await,
+        ["the", "server", "has", "refused", "by", limit] => expect_refusal_metric(run, limit).await,
         ["eider", "refuses", arguments @ ..] => command(run, arguments, &step.body, true).await,
         ["eider", arguments @ ..] => command(run, arguments, &step.body, false).await,
         [who, "has", "only", "SCRAM-SHA-1", "keys"] => {
@@ -101,7 +101,7 @@ async fn client_step(run: &mut Run<'_>, who: &str, action: &[&str], step: &Step)
         ["starts", "tls"] if run.client(who)?.is_secure() => Ok(()),
         ["starts", "tls"] => run.client(who)?.start_tls().await,
         ["sends"] => {
-            let bytes = sent(run, step, "")?;
+            let bytes = fill_and_record(run, step, "")?;
             run.client(who)?.send(&bytes).await
         }
         ["sends", times, "times"] => {
@@ -110,11 +110,11 @@ async fn client_step(run: &mut Run<'_>, who: &str, action: &[&str], step: &Step)
                 run.values.insert("turn".to_owned(), u32::to_string(&turn));
                 bytes.extend(run.fill(&step.body)?);
             }
-            sent(run, step, &format!("{times} x "))?;
+            fill_and_record(run, step, &format!("{times} x "))?;
             run.client(who)?.send(&bytes).await
         }
         ["trickles"] => {
-            let bytes = sent(run, step, "byte by byte ")?;
+            let bytes = fill_and_record(run, step, "byte by byte ")?;
             run.client(who)?.trickle(&bytes).await
         }
         ["gets", what @ ..] => gets(run, who, what, step).await,
@@ -146,9 +146,9 @@ fn cut(run: &mut Run<'_>, who: &str) -> Result<()> {
 }
 
 /// Acknowledges what has come and answers requests from now on, or stops answering them (XEP-0198 §4).
-async fn acknowledge(client: &mut Client, answers: bool) -> Result<()> {
-    client.management.answers = answers;
-    if answers {
+async fn acknowledge(client: &mut Client, sends_acks: bool) -> Result<()> {
+    client.management.sends_acks = sends_acks;
+    if sends_acks {
         let answer = format!("<a xmlns='{SM}' h='{}'/>", client.management.h);
         client.send(answer.as_bytes()).await?;
     }
@@ -156,7 +156,7 @@ async fn acknowledge(client: &mut Client, answers: bool) -> Result<()> {
 }
 
 /// Fills in a sending step's block, and records it for the report.
-fn sent(run: &mut Run<'_>, step: &Step, how: &str) -> Result<Vec<u8>> {
+fn fill_and_record(run: &mut Run<'_>, step: &Step, how: &str) -> Result<Vec<u8>> {
     let bytes = run.fill(&step.body)?;
     let note = format!("{how}{}", step.body.replace('\n', ""));
     run.exchange.sent.push(note);
@@ -182,8 +182,8 @@ async fn gets(run: &mut Run<'_>, who: &str, what: &[&str], step: &Step) -> Resul
             let wanted = run.block(step)?;
             run.expect_set(who, wanted).await
         }
-        ["error", condition] => error(run, who, None, condition).await,
-        ["error", kind, condition] => error(run, who, Some(kind), condition).await,
+        ["error", condition] => expect_error(run, who, None, condition).await,
+        ["error", kind, condition] => expect_error(run, who, Some(kind), condition).await,
         ["failure", condition] => {
             let expected = format!("<failure xmlns='{SASL}'>...<{condition}/></failure>");
             run.expect(who, &xml::parse_all(&expected)?[0], false).await
@@ -200,19 +200,19 @@ async fn gets(run: &mut Run<'_>, who: &str, what: &[&str], step: &Step) -> Resul
 
 async fn gets_no_stanza(run: &mut Run<'_>, who: &str, what: &[&str]) -> Result<()> {
     match what {
-        ["nothing"] => nothing(run, who).await,
+        ["nothing"] => expect_nothing(run, who).await,
         ["header"] => match run.client(who)?.read(TIMEOUT).await? {
             Received::Header(_) => Ok(()),
             other => bail!("got {other:?}"),
         },
-        ["end"] => ended(run.client(who)?, true).await,
-        ["cut"] => ended(run.client(who)?, false).await,
-        ["stream", "error", condition] => stream_error(run.client(who)?, condition).await,
+        ["end"] => expect_close(run.client(who)?, true).await,
+        ["cut"] => expect_close(run.client(who)?, false).await,
+        ["stream", "error", condition] => expect_stream_error(run.client(who)?, condition).await,
         _ => bail!("no such step"),
     }
 }
 
-async fn nothing(run: &mut Run<'_>, who: &str) -> Result<()> {
+async fn expect_nothing(run: &mut Run<'_>, who: &str) -> Result<()> {
     run.barrier().await?;
     let client = run.client(who)?;
     if !client.bound {
@@ -227,27 +227,30 @@ async fn nothing(run: &mut Run<'_>, who: &str) -> Result<()> {
     }
 }
 
-/// Waits for the connection to close. If `closed` is set, the last data must be a single
+/// Waits for the connection to close. If `wants_end` is set, the last data must be a single
 /// `</stream:stream>`, and otherwise there must be none.
-async fn ended(client: &mut Client, closed: bool) -> Result<()> {
-    let mut end = false;
+async fn expect_close(client: &mut Client, wants_end: bool) -> Result<()> {
+    let mut has_end = false;
     client.bound = false;
     loop {
         match client.read(TIMEOUT).await? {
             Received::Cut => break,
-            more if end => bail!("received after the closing tag: {more:?}"),
-            Received::End => end = true,
+            more if has_end => bail!("received after the closing tag: {more:?}"),
+            Received::End => has_end = true,
             Received::Node(node) if node.is("error", xml::STREAMS) => bail!("got {node}"),
             Received::Node(node) => client.queue.push_back(node),
             other => bail!("expected the end, got {other:?}"),
         }
     }
-    ensure!(end == closed, "closing tag: {end}, expected: {closed}");
+    ensure!(
+        has_end == wants_end,
+        "closing tag: {has_end}, expected: {wants_end}"
+    );
     Ok(())
 }
 
 /// Skips stanzas until this stream error, and then expects the stream to close.
-async fn stream_error(client: &mut Client, condition: &str) -> Result<()> {
+async fn expect_stream_error(client: &mut Client, condition: &str) -> Result<()> {
     const NS: &str = "urn:ietf:params:xml:ns:xmpp-streams";
     client.bound = false;
     loop {
@@ -261,11 +264,16 @@ async fn stream_error(client: &mut Client, condition: &str) -> Result<()> {
             break;
         }
     }
-    ended(client, true).await
+    expect_close(client, true).await
 }
 
 /// Checks that the next stanza is this error.
-async fn error(run: &mut Run<'_>, who: &str, kind: Option<&str>, condition: &str) -> Result<()> {
+async fn expect_error(
+    run: &mut Run<'_>,
+    who: &str,
+    kind: Option<&str>,
+    condition: &str,
+) -> Result<()> {
     const NS: &str = "urn:ietf:params:xml:ns:xmpp-stanzas";
     let node = loop {
         match run.client(who)?.receive(TIMEOUT).await? {
@@ -350,12 +358,12 @@ pub async fn log_in(run: &mut Run<'_>, who: &str, options: &[&str]) -> Result<()
     let login = Login::parse(options)?;
     let (account, resource) = who.split_once('/').context("no resource")?;
     let user = run.values[&format!("{account}.user")].clone();
-    let way = match run.way {
+    let transport = match run.transport {
         Transport::Starttls if login.direct => Transport::Direct,
-        way => way,
+        transport => transport,
     };
-    let mut client = run.connect(way, who, &user).await?;
-    let outcome = enter(&mut client, resource, &login).await;
+    let mut client = run.connect(transport, who, &user).await?;
+    let outcome = negotiate(&mut client, resource, &login).await;
     run.values.insert(who.to_owned(), client.jid.clone());
     // A partial login has no ID. Keep the previous session's, which the script may still resume.
     if !client.management.id.is_empty() {
@@ -371,7 +379,7 @@ pub async fn log_in(run: &mut Run<'_>, who: &str, options: &[&str]) -> Result<()
     }
 }
 
-async fn enter(client: &mut Client, resource: &str, login: &Login) -> Result<()> {
+async fn negotiate(client: &mut Client, resource: &str, login: &Login) -> Result<()> {
     client.sends_from = login.sends_from;
     if login.until == "connected" {
         return Ok(());
@@ -392,8 +400,8 @@ async fn enter(client: &mut Client, resource: &str, login: &Login) -> Result<()>
         return Ok(());
     }
     client.bind(resource).await?;
-    if let Some((resume, answers)) = login.management {
-        client.manage(resume, answers).await?;
+    if let Some((resume, sends_acks)) = login.management {
+        client.enable_sm(resume, sends_acks).await?;
     }
     if login.carbons {
         client
@@ -417,27 +425,27 @@ async fn enter(client: &mut Client, resource: &str, login: &Login) -> Result<()>
 
 /// Logs in with a new connection and takes over the session of `old` (XEP-0198 §5).
 async fn resume(run: &mut Run<'_>, who: &str, old: &str, h: Option<u32>) -> Result<()> {
-    let mut before = run.clients.remove(old).context("nothing to resume")?;
-    before.cut();
+    let mut old_client = run.clients.remove(old).context("nothing to resume")?;
+    old_client.cut();
     let (account, resource) = who.split_once('/').context("no resource")?;
     let user = run.values[&format!("{account}.user")].clone();
-    let mut client = run.connect(run.way, who, &user).await?;
+    let mut client = run.connect(run.transport, who, &user).await?;
     let login = Login::parse(&["until", "authenticated"])?;
-    enter(&mut client, resource, &login).await?;
-    let mut management = before.management.clone();
+    negotiate(&mut client, resource, &login).await?;
+    let mut management = old_client.management.clone();
     management.h = h.unwrap_or(management.h);
     let (id, h) = (xml::escape(&management.id), management.h);
     client
         .send(format!("<resume xmlns='{SM}' previd='{id}' h='{h}'/>").as_bytes())
         .await?;
     let answer = client.until(|node| node.ns == SM).await?;
-    client.jid = before.jid;
-    client.queue.extend(before.queue);
+    client.jid = old_client.jid;
+    client.queue.extend(old_client.queue);
     if answer.name == "resumed" {
         client.management = management;
         client.bound = true;
-        let told = answer.attr("h").unwrap_or_default().to_owned();
-        run.values.insert(format!("{who}.told"), told);
+        let server_h = answer.attr("h").unwrap_or_default().to_owned();
+        run.values.insert(format!("{who}.told"), server_h);
     }
     run.values.insert(who.to_owned(), client.jid.clone());
     run.clients.insert(who.to_owned(), client);
@@ -446,29 +454,29 @@ async fn resume(run: &mut Run<'_>, who: &str, old: &str, h: Option<u32>) -> Resu
 }
 
 /// Makes two accounts see each other's presence.
-async fn friends(run: &mut Run<'_>, a: &str, b: &str) -> Result<()> {
+async fn make_friends(run: &mut Run<'_>, a: &str, b: &str) -> Result<()> {
     let mut pair = Vec::new();
     for name in [a, b] {
         let user = run.values[&format!("{name}.user")].clone();
-        let mut client = run.connect(run.way, name, &user).await?;
+        let mut client = run.connect(run.transport, name, &user).await?;
         let login = Login::parse(&["no", "presence"])?;
-        enter(&mut client, "friends", &login).await?;
+        negotiate(&mut client, "friends", &login).await?;
         pair.push(client);
     }
     let jids = [run.values[a].clone(), run.values[b].clone()];
-    let turns = [
+    let handshake = [
         (0, "subscribe"),
         (1, "subscribed"),
         (1, "subscribe"),
         (0, "subscribed"),
     ];
-    for (at, kind) in turns {
-        let to = &jids[1 - at];
-        pair[at]
+    for (sender, kind) in handshake {
+        let to = &jids[1 - sender];
+        pair[sender]
             .send(format!("<presence type='{kind}' to='{to}'/>").as_bytes())
             .await?;
-        pair[at].barrier().await?;
-        pair[1 - at].barrier().await?;
+        pair[sender].barrier().await?;
+        pair[1 - sender].barrier().await?;
     }
     for mut client in pair {
         client.close().await?;
@@ -477,7 +485,7 @@ async fn friends(run: &mut Run<'_>, a: &str, b: &str) -> Result<()> {
 }
 
 /// Waits until one line in the log of a server contains every line of the block.
-async fn logged(run: &Run<'_>, step: &Step) -> Result<()> {
+async fn wait_for_log_line(run: &Run<'_>, step: &Step) -> Result<()> {
     let wanted = String::from_utf8(run.fill(&step.body)?)?;
     let fits = |line: &str| wanted.lines().all(|part| line.contains(part));
     let began = std::time::Instant::now();
@@ -493,7 +501,7 @@ async fn logged(run: &Run<'_>, step: &Step) -> Result<()> {
 }
 
 /// Checks that a server's metrics count a refusal by this limit.
-async fn refused(run: &Run<'_>, limit: &str) -> Result<()> {
+async fn expect_refusal_metric(run: &Run<'_>, limit: &str) -> Result<()> {
     let line = format!("eider_refused_total{{limit=\"{limit}\"}} ");
     for server in run.servers {
         let metrics = server.metrics().await?;
@@ -507,30 +515,33 @@ async fn refused(run: &Run<'_>, limit: &str) -> Result<()> {
 /// Runs an `eider` command, which must fail exactly if `fails` is set. Its output must contain
 /// `lines`, ignoring column alignment.
 async fn command(run: &mut Run<'_>, arguments: &[&str], lines: &str, fails: bool) -> Result<()> {
-    let mut filled = Vec::new();
+    let mut expanded = Vec::new();
     for argument in arguments {
-        filled.push(String::from_utf8(run.fill(argument)?)?);
+        expanded.push(String::from_utf8(run.fill(argument)?)?);
     }
     let input = format!("{PASSWORD}\n");
-    let output = match run.server().command(&filled, &input).await {
+    let output = match run.server().command(&expanded, &input).await {
         Ok(output) if fails => bail!("the command has succeeded: {output}"),
         Err(error) if fails => error.to_string(),
         output => output?,
     };
-    let plain = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let normalize = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     for line in lines.lines() {
         // A line with a name that is not known yet must match a whole line, from which the name takes its value.
-        let Ok(filled) = run.fill(line) else {
-            let learnt = output.lines().find_map(|shown| {
+        let Ok(expanded) = run.fill(line) else {
+            let captured = output.lines().find_map(|printed| {
                 let mut values = run.values.clone();
-                super::pattern::fits(&plain(line), &plain(shown), &mut values).then_some(values)
+                super::pattern::fits(&normalize(line), &normalize(printed), &mut values)
+                    .then_some(values)
             });
-            run.values = learnt.with_context(|| format!("{line} is not in {output}"))?;
+            run.values = captured.with_context(|| format!("{line} is not in {output}"))?;
             continue;
         };
-        let line = plain(&String::from_utf8(filled)?);
-        let is_shown = output.lines().any(|shown| plain(shown).contains(&line));
-        ensure!(is_shown, "{line} is not in {output}");
+        let line = normalize(&String::from_utf8(expanded)?);
+        let is_printed = output
+            .lines()
+            .any(|printed| normalize(printed).contains(&line));
+        ensure!(is_printed, "{line} is not in {output}");
     }
     Ok(())
 }

@@ -41,7 +41,7 @@ const USERS: [&str; 7] = ["admin", "u0", "u1", "u2", "u3", "u4", "u5"];
 /// What has arrived, as text.
 type Inbox = Arc<Mutex<Vec<String>>>;
 
-struct World {
+struct Setup {
     prometheus: Prometheus,
     cluster: Cluster,
     /// The administrator's messages.
@@ -58,7 +58,7 @@ struct World {
 struct Stage {
     alert: &'static str,
     began: Instant,
-    before: [usize; 6],
+    announced_before: [usize; 6],
 }
 
 /// Keeps a user online and, if it has a partner, chatting. After a disconnect, it tries the next member.
@@ -111,11 +111,11 @@ fn webhooks(events: Inbox, is_broken: Arc<Mutex<bool>>) -> Router {
 }
 
 /// `disk-filling` is `EiderDiskFilling` in Prometheus.
-fn rule(alert: &str) -> String {
+fn prometheus_name_pattern(alert: &str) -> String {
     format!("(?i)Eider{}", alert.replace('-', ""))
 }
 
-impl World {
+impl Setup {
     async fn start() -> Result<Self> {
         let (events, messages) = (Inbox::default(), Inbox::default());
         let (is_hook_broken, mut tasks) = (Arc::default(), JoinSet::new());
@@ -136,7 +136,7 @@ impl World {
         options += &format!(
             "[[push.services]]\nkind = 'webhook'\nurl = 'http://{DATABASE}:{port}/messages'\nkey = '{WEBHOOK_SECRET}'\n"
         );
-        let cluster = Cluster::start_apart(3, &options)?;
+        let cluster = Cluster::start_on_own_hosts(3, &options)?;
         block_in_place(|| cluster.wait_until_fault_tolerant())?;
         let first = &cluster.members[0];
         first
@@ -180,7 +180,8 @@ impl World {
         Ok(self.cluster.database.sql(name, sql)?)
     }
 
-    /// How often the logs, the webhook and the messages have announced the alert's beginning, and then its end.
+    /// Counts the announcements of an alert: its beginning in the logs, the webhook and the messages, then its end in the same
+    /// three.
     fn announced(&self, alert: &str) -> Result<[usize; 6]> {
         let mut counts = [0; 6];
         for member in &self.cluster.members {
@@ -209,21 +210,21 @@ impl World {
     }
 
     /// Waits until no alert is left from the stage before.
-    async fn stage(&self, alert: &'static str) -> Result<Stage> {
+    async fn next_stage(&self, alert: &'static str) -> Result<Stage> {
         until_within(TIMEOUT, "all is quiet", async || {
             let listed = command(&self.cluster.members[0], "alert list").await?;
             Ok(listed == "no alerts\n" && self.prometheus.query("ALERTS").await?.is_empty())
         })
         .await?;
-        self.stage_now(alert)
+        self.begin_stage(alert)
     }
 
-    fn stage_now(&self, alert: &'static str) -> Result<Stage> {
+    fn begin_stage(&self, alert: &'static str) -> Result<Stage> {
         println!("stage {alert}");
         Ok(Stage {
             alert,
             began: Instant::now(),
-            before: self.announced(alert)?,
+            announced_before: self.announced(alert)?,
         })
     }
 
@@ -231,7 +232,7 @@ impl World {
     async fn changed_in_prometheus(&self, stage: &Stage, alert: &str, times: f64) -> Result<()> {
         let firing = format!(
             "ALERTS{{alertname=~\"{}\",alertstate=\"firing\"}}",
-            rule(alert)
+            prometheus_name_pattern(alert)
         );
         until_within(
             TIMEOUT,
@@ -251,7 +252,7 @@ impl World {
         let mut seen = [0; 6];
         let waiting = until_within(TIMEOUT, stage.alert, async || {
             let now = self.announced(stage.alert)?;
-            seen = std::array::from_fn(|at| now[at] - stage.before[at]);
+            seen = std::array::from_fn(|at| now[at] - stage.announced_before[at]);
             ensure!(
                 seen.iter()
                     .zip(wanted)
@@ -263,7 +264,7 @@ impl World {
         outcome.with_context(|| format!("announced {seen:?} instead of {wanted:?}"))
     }
 
-    async fn fires(&self, stage: &Stage) -> Result<()> {
+    async fn await_firing(&self, stage: &Stage) -> Result<()> {
         self.await_announcements(stage, [1, 1, 1, 0, 0, 0]).await?;
         for member in self.cluster.running() {
             let listed = command(&self.cluster.members[member], "alert list").await?;
@@ -273,7 +274,7 @@ impl World {
         self.changed_in_prometheus(stage, stage.alert, 1.0).await
     }
 
-    async fn clears(&mut self, stage: &Stage) -> Result<()> {
+    async fn await_clearing(&mut self, stage: &Stage) -> Result<()> {
         self.await_announcements(stage, [1; 6]).await?;
         self.changed_in_prometheus(stage, stage.alert, 2.0).await?;
         self.cleared.insert(stage.alert);
@@ -281,16 +282,16 @@ impl World {
     }
 
     /// `fault(true)` causes the alert, and `fault(false)` removes the cause.
-    async fn cycle(
+    async fn fire_and_clear(
         &mut self,
         alert: &'static str,
-        mut fault: impl AsyncFnMut(&World, bool) -> Result<()>,
+        mut fault: impl AsyncFnMut(&Setup, bool) -> Result<()>,
     ) -> Result<()> {
-        let stage = self.stage(alert).await?;
+        let stage = self.next_stage(alert).await?;
         fault(self, true).await?;
-        self.fires(&stage).await?;
+        self.await_firing(&stage).await?;
         fault(self, false).await?;
-        self.clears(&stage).await
+        self.await_clearing(&stage).await
     }
 
     /// Makes the database run a statement whenever messages are stored, or stop doing so.
@@ -322,24 +323,24 @@ impl World {
     }
 }
 
-async fn faults_of_the_database(world: &mut World) -> Result<()> {
-    world.on_commit(None)?;
-    world.sql("CREATE TRIGGER fault AFTER INSERT ON archive EXECUTE FUNCTION fault()")?;
+async fn faults_of_the_database(setup: &mut Setup) -> Result<()> {
+    setup.on_commit(None)?;
+    setup.sql("CREATE TRIGGER fault AFTER INSERT ON archive EXECUTE FUNCTION fault()")?;
     for (alert, statement) in [
         ("commits-slow", "PERFORM pg_sleep(1.3)"),
         ("messages-refused", "RAISE disk_full"),
     ] {
-        let fault = async |world: &World, on: bool| world.on_commit(on.then_some(statement));
-        world.cycle(alert, fault).await?;
+        let fault = async |setup: &Setup, on: bool| setup.on_commit(on.then_some(statement));
+        setup.fire_and_clear(alert, fault).await?;
     }
-    world.cluster.database.database("older")?;
-    let misdirect = async |world: &World, on: bool| {
+    setup.cluster.database.database("older")?;
+    let misdirect = async |setup: &Setup, on: bool| {
         let (port, name) = (
-            world.cluster.database.port,
+            setup.cluster.database.port,
             if on { "none" } else { "older" },
         );
         let dsn = format!("postgres://postgres@{DATABASE}:{port}/{name}");
-        for member in &world.cluster.members {
+        for member in &setup.cluster.members {
             member.change_config(&format!(
                 "storage.archives = [{{ name = 'older', dsn = '{dsn}' }}]"
             ))?;
@@ -347,53 +348,55 @@ async fn faults_of_the_database(world: &mut World) -> Result<()> {
         }
         anyhow::Ok(())
     };
-    world.cycle("archive-database-down", misdirect).await?;
-    let outage = async |world: &World, on: bool| match on {
-        true => world.network()?.refuse(world.cluster.database.port),
-        false => world.network()?.cut(&[]),
+    setup
+        .fire_and_clear("archive-database-down", misdirect)
+        .await?;
+    let outage = async |setup: &Setup, on: bool| match on {
+        true => setup.network()?.refuse(setup.cluster.database.port),
+        false => setup.network()?.cut(&[]),
     };
-    world.cycle("database-down", outage).await
+    setup.fire_and_clear("database-down", outage).await
 }
 
-async fn faults_of_one_machine(world: &mut World) -> Result<()> {
-    let renew = async |world: &World, on: bool| {
+async fn faults_of_one_machine(setup: &mut Setup) -> Result<()> {
+    let renew = async |setup: &Setup, on: bool| {
         let days_left = if on { 2 } else { 89 };
-        world.install_certificate(days_left).await
+        setup.install_certificate(days_left).await
     };
-    world.cycle("certificate-expiring", renew).await?;
+    setup.fire_and_clear("certificate-expiring", renew).await?;
 
-    let file = world.cluster.members[1].directory.join("data/filling");
-    let file = world.network()?.inside(1, &file)?;
-    let fill = async |_: &World, on: bool| {
+    let file = setup.cluster.members[1].directory.join("data/filling");
+    let file = setup.network()?.inside(1, &file)?;
+    let fill = async |_: &Setup, on: bool| {
         // The disk has 512 MiB. With none left, the member could not take part in the cluster.
         let bytes = if on { 470 << 20 } else { 0 };
         let mut zeros = std::io::Read::take(std::io::repeat(0), bytes);
         std::io::copy(&mut zeros, &mut std::fs::File::create(&file)?)?;
         anyhow::Ok(())
     };
-    world.cycle("disk-filling", fill).await?;
+    setup.fire_and_clear("disk-filling", fill).await?;
 
-    let shrink = async |world: &World, on: bool| {
-        let (member, bytes) = (&world.cluster.members[2], if on { 1 << 20 } else { 0 });
+    let shrink = async |setup: &Setup, on: bool| {
+        let (member, bytes) = (&setup.cluster.members[2], if on { 1 << 20 } else { 0 });
         member.change_config(&format!("limits.memory_bytes = {bytes}"))?;
         command(member, "reload").await.map(drop)
     };
-    world.cycle("failover-memory-low", shrink).await?;
+    setup.fire_and_clear("failover-memory-low", shrink).await?;
 
     let mut idle = Vec::new();
-    let connect = async |world: &World, on: bool| {
-        let member = &world.cluster.members[2];
+    let connect = async |setup: &Setup, on: bool| {
+        let member = &setup.cluster.members[2];
         idle.clear();
         while on && idle.len() < 95 {
             idle.push(TcpStream::connect((member.address, member.port))?);
         }
         anyhow::Ok(())
     };
-    world.cycle("limit-near", connect).await
+    setup.fire_and_clear("limit-near", connect).await
 }
 
-async fn a_failing_push_service(world: &mut World) -> Result<()> {
-    let member = world.cluster.members[0].clone();
+async fn a_failing_push_service(setup: &mut Setup) -> Result<()> {
+    let member = setup.cluster.members[0].clone();
     member.add_accounts(&["phone".to_owned()], PASSWORD).await?;
     let mut phone = online(&member, "phone").await?;
     let enable = "<iq type='set' id='e'><enable xmlns='urn:xmpp:push:0' jid='localhost'><x xmlns='jabber:x:data' type='submit'>\
@@ -405,24 +408,24 @@ async fn a_failing_push_service(world: &mut World) -> Result<()> {
         Ok(command(&member, test).await?.contains("accepted"))
     })
     .await?;
-    let break_service = async |world: &World, on: bool| {
-        *world.is_hook_broken.lock() = on;
+    let break_service = async |setup: &Setup, on: bool| {
+        *setup.is_hook_broken.lock() = on;
         let tested = command(&member, test).await;
-        *world.is_hook_broken.lock() = false;
+        *setup.is_hook_broken.lock() = false;
         ensure!(tested.is_err() == on, "{tested:?}");
         anyhow::Ok(())
     };
-    world.cycle("push-failing", break_service).await
+    setup.fire_and_clear("push-failing", break_service).await
 }
 
-async fn faults_of_others(world: &mut World) -> Result<()> {
-    let break_hook = async |world: &World, on: bool| {
-        *world.is_hook_broken.lock() = on;
+async fn faults_of_hooks_sources_and_logins(setup: &mut Setup) -> Result<()> {
+    let break_hook = async |setup: &Setup, on: bool| {
+        *setup.is_hook_broken.lock() = on;
         anyhow::Ok(())
     };
-    world.cycle("hook-failing", break_hook).await?;
+    setup.fire_and_clear("hook-failing", break_hook).await?;
 
-    let break_source = async |world: &World, on: bool| {
+    let break_source = async |setup: &Setup, on: bool| {
         let source = match on {
             true => ", source = { kind = 'command', command.program = ['false'] }",
             false => "",
@@ -432,79 +435,79 @@ async fn faults_of_others(world: &mut World) -> Result<()> {
         // The periodic check asks the source about this account.
         if on {
             let add = ["user", "add", "u0@second.localhost"].map(str::to_owned);
-            world.cluster.members[0].command(&add, PASSWORD).await?;
+            setup.cluster.members[0].command(&add, PASSWORD).await?;
         }
-        for member in &world.cluster.members {
+        for member in &setup.cluster.members {
             member.change_config(&hosts)?;
             command(member, "reload").await?;
         }
         anyhow::Ok(())
     };
-    world.cycle("source-failing", break_source).await?;
+    setup.fire_and_clear("source-failing", break_source).await?;
 
-    let stage = world.stage("logins-failing").await?;
-    let server = world.cluster.members[1].clone();
+    let stage = setup.next_stage("logins-failing").await?;
+    let server = setup.cluster.members[1].clone();
     let guessing = tokio::spawn(async move {
         loop {
             let _ = Client::log_in(Transport::Starttls, &server, ("u0", "wrong"), "desk").await;
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     });
-    world.fires(&stage).await?;
+    setup.await_firing(&stage).await?;
     guessing.abort();
-    world.clears(&stage).await
+    setup.await_clearing(&stage).await
 }
 
-async fn a_gap_between_two_members(world: &mut World) -> Result<()> {
+async fn a_partition_of_two_members(setup: &mut Setup) -> Result<()> {
     let mut followers = Vec::new();
-    for (number, member) in world.cluster.members.iter().enumerate() {
-        let status = world.cluster.status(number).await?;
+    for (number, member) in setup.cluster.members.iter().enumerate() {
+        let status = setup.cluster.status(number).await?;
         if status["leader"] != status["member"] {
             followers.push(member.address);
         }
     }
-    let ways = [(followers[0], followers[1]), (followers[1], followers[0])];
-    let cut = async |world: &World, on: bool| match on {
-        true => world.network()?.cut(&ways),
-        false => world.network()?.cut(&[]),
+    let links = [(followers[0], followers[1]), (followers[1], followers[0])];
+    let cut = async |setup: &Setup, on: bool| match on {
+        true => setup.network()?.cut(&links),
+        false => setup.network()?.cut(&[]),
     };
-    world.cycle("members-partitioned", cut).await
+    setup.fire_and_clear("members-partitioned", cut).await
 }
 
 /// The keeper dies while it has an alert, which its successor must end without having announced it again.
-async fn the_loss_of_the_keeper(world: &mut World) -> Result<()> {
-    let component = world.stage("component-disconnected").await?;
-    for member in &world.cluster.members {
+async fn the_loss_of_the_keeper(setup: &mut Setup) -> Result<()> {
+    let component = setup.next_stage("component-disconnected").await?;
+    for member in &setup.cluster.members {
         member.change_config(&super::gateway())?;
         command(member, "reload").await?;
     }
-    world.fires(&component).await?;
+    setup.await_firing(&component).await?;
     until_within(TIMEOUT, "the alert is saved", async || {
-        let saved = world.sql("SELECT encode(value, 'escape') FROM meta WHERE key = 'alerts'")?;
+        let saved = setup.sql("SELECT encode(value, 'escape') FROM meta WHERE key = 'alerts'")?;
         Ok(saved.contains(component.alert))
     })
     .await?;
 
-    let keeper = block_in_place(|| world.cluster.agreed())?;
-    let member = world.stage_now("member-missing")?;
-    world.cluster.members[keeper].kill();
-    world.fires(&member).await?;
-    world.changed_in_prometheus(&member, "down", 1.0).await?;
-    block_in_place(|| world.cluster.run(&[keeper]))?;
-    world.clears(&member).await?;
-    world.changed_in_prometheus(&member, "down", 2.0).await?;
+    let keeper = block_in_place(|| setup.cluster.agreed())?;
+    let member = setup.begin_stage("member-missing")?;
+    setup.cluster.members[keeper].kill();
+    setup.await_firing(&member).await?;
+    setup.changed_in_prometheus(&member, "down", 1.0).await?;
+    block_in_place(|| setup.cluster.run(&[keeper]))?;
+    setup.await_clearing(&member).await?;
+    setup.changed_in_prometheus(&member, "down", 2.0).await?;
 
-    let _gateway = super::connect_gateway(&world.cluster.members[0]).await?;
-    world.clears(&component).await
+    let _gateway = super::connect_gateway(&setup.cluster.members[0]).await?;
+    setup.await_clearing(&component).await
 }
 
-async fn the_loss_of_all_members(world: &mut World) -> Result<()> {
-    let stage = world.stage("cluster-recovered").await?;
-    world.cluster.await_armed()?;
-    world.cluster.replace(&[0, 1, 2])?;
-    world.cluster.await_whole().await?;
-    world.fires(&stage).await?;
-    world.clears(&stage).await
+async fn the_loss_of_all_members(setup: &mut Setup) -> Result<()> {
+    let stage = setup.next_stage("cluster-recovered").await?;
+    setup.cluster.await_armed()?;
+    setup.cluster.replace(&[0, 1, 2])?;
+    setup.cluster.await_all_members().await?;
+    setup.await_firing(&stage).await?;
+    setup.await_clearing(&stage).await
 }
 
 #[test]
@@ -512,23 +515,23 @@ fn each_alert_fires_and_clears_once_as_root() -> Result<()> {
     require_root("a network namespace")?;
     network::enter()?;
     tokio::runtime::Runtime::new()?.block_on(async {
-        let mut world = World::start().await?;
-        for query in super::dashboard_queries(&world.cluster.members[0]).await? {
+        let mut setup = Setup::start().await?;
+        for query in super::dashboard_queries(&setup.cluster.members[0]).await? {
             until_within(TIMEOUT, &format!("{query} has a value"), async || {
-                let values = world.prometheus.query(&query).await?;
+                let values = setup.prometheus.query(&query).await?;
                 Ok(values.len() == 1 && values[0].is_finite())
             })
             .await?;
         }
-        the_loss_of_all_members(&mut world).await?;
-        faults_of_one_machine(&mut world).await?;
-        faults_of_others(&mut world).await?;
-        a_failing_push_service(&mut world).await?;
-        faults_of_the_database(&mut world).await?;
-        a_gap_between_two_members(&mut world).await?;
-        the_loss_of_the_keeper(&mut world).await?;
+        the_loss_of_all_members(&mut setup).await?;
+        faults_of_one_machine(&mut setup).await?;
+        faults_of_hooks_sources_and_logins(&mut setup).await?;
+        a_failing_push_service(&mut setup).await?;
+        faults_of_the_database(&mut setup).await?;
+        a_partition_of_two_members(&mut setup).await?;
+        the_loss_of_the_keeper(&mut setup).await?;
         let all: BTreeSet<_> = CONDITIONS.iter().map(|one| one.name).collect();
-        ensure!(world.cleared == all, "only {:?} were caused", world.cleared);
+        ensure!(setup.cleared == all, "only {:?} were caused", setup.cleared);
         Ok(())
     })
 }

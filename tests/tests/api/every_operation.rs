@@ -146,7 +146,7 @@ enum HttpFrontEnd {
 }
 
 /// Describes the outcome of an allowed call, if it is wrong.
-fn unless_run(case: &Case, outcome: Outcome) -> Option<String> {
+fn success_problem(case: &Case, outcome: Outcome) -> Option<String> {
     match (&outcome, &case.fails) {
         (Outcome::Done, None) => None,
         (Outcome::Failed(text), Some(part)) if text.contains(part) => None,
@@ -155,7 +155,7 @@ fn unless_run(case: &Case, outcome: Outcome) -> Option<String> {
 }
 
 /// Describes the outcome of a forbidden call, if it is wrong.
-fn unless_forbidden(case: &Case, outcome: Outcome, part: &str) -> Option<String> {
+fn refusal_problem(case: &Case, outcome: Outcome, part: &str) -> Option<String> {
     let is_forbidden = matches!(&outcome, Outcome::Forbidden(text) if text.contains(part));
     (!is_forbidden).then(|| {
         format!(
@@ -191,19 +191,17 @@ async fn over_http(by: HttpFrontEnd) -> Result<()> {
         }
         let (only, without) = &credentials[scope];
         let outcome = bench.call(by, case, without).await?;
-        bench
-            .problems
-            .extend(unless_forbidden(case, outcome, scope));
+        bench.problems.extend(refusal_problem(case, outcome, scope));
         let outcome = bench.call(by, case, &other_host).await?;
         bench
             .problems
-            .extend(unless_forbidden(case, outcome, "host"));
+            .extend(refusal_problem(case, outcome, "host"));
         let outcome = bench.call(by, case, only).await?;
         bench.problems.extend(match (by, case.name.as_str()) {
             (HttpFrontEnd::Console, "console-link") => {
-                unless_forbidden(case, outcome, "session cannot")
+                refusal_problem(case, outcome, "session cannot")
             }
-            _ => unless_run(case, outcome),
+            _ => success_problem(case, outcome),
         });
     }
     bench.finish()
@@ -230,7 +228,7 @@ async fn through_the_control_socket() -> Result<()> {
     let mut bench = Bench::start().await?;
     for (case, entry) in &bench.cases {
         let outcome = case.by_control_socket(&bench.server, entry).await?;
-        bench.problems.extend(unless_run(case, outcome));
+        bench.problems.extend(success_problem(case, outcome));
     }
     bench.finish()
 }
@@ -258,7 +256,7 @@ async fn through_ad_hoc_commands() -> Result<()> {
         }
         for stranger in [&mut user, &mut other] {
             let outcome = case.by_ad_hoc(stranger, None).await?;
-            bench.problems.extend(unless_forbidden(case, outcome, ""));
+            bench.problems.extend(refusal_problem(case, outcome, ""));
         }
         if case
             .ad_hoc
@@ -270,7 +268,7 @@ async fn through_ad_hoc_commands() -> Result<()> {
             assert!(is_refused, "{}: {outcome:?}", case.name);
         }
         let outcome = case.by_ad_hoc(&mut admin, None).await?;
-        bench.problems.extend(unless_run(case, outcome));
+        bench.problems.extend(success_problem(case, outcome));
     }
     bench.finish()
 }

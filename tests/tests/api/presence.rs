@@ -18,7 +18,7 @@ async fn a_disconnected_phone_is_offline_on_every_member() -> Result<()> {
         .token("app --scope sessions:read --host localhost")
         .await?;
     let mut anna = Client::log_in(Transport::Direct, first, ("anna", PASSWORD), "phone").await?;
-    anna.manage(true, true).await?;
+    anna.enable_sm(true, true).await?;
     let expected = json!([
         { "account": "anna@localhost", "online": true, "last_seen": null },
         { "account": "nobody@localhost", "online": false, "last_seen": null },

@@ -27,7 +27,7 @@ async fn each_request_is_answered_while_a_commit_is_stalled() -> Result<()> {
     let (server, users) = (&cluster.members[0], ["anna", "bert"].map(str::to_owned));
     server.add_accounts(&users, PASSWORD).await?;
     let mut anna = log_in(server, "anna", PASSWORD).await?;
-    anna.manage(true, true).await?;
+    anna.enable_sm(true, true).await?;
     let mut database = PgConnection::connect(&cluster.dsn).await?;
     database
         .execute("BEGIN; LOCK TABLE archive IN SHARE MODE")
@@ -49,7 +49,7 @@ async fn each_request_is_answered_while_a_commit_is_stalled() -> Result<()> {
     acknowledges(&mut anna, "1").await
 }
 
-/// A server holds back the third such stanza in quick succession. Each round of three thus passes a tick, however fast the machine.
+/// A server holds back the third such stanza in quick succession. Each round of three thus passes a tick on any machine.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn receipts_and_the_answers_for_chat_states_wait_for_a_tick_or_the_end() -> Result<()> {
     const ROUNDS: u32 = 12;
@@ -63,7 +63,7 @@ async fn receipts_and_the_answers_for_chat_states_wait_for_a_tick_or_the_end() -
         "<composing xmlns='http://jabber.org/protocol/chatstates'/>",
     ] {
         let mut anna = log_in(server, "anna", PASSWORD).await?;
-        anna.manage(true, true).await?;
+        anna.enable_sm(true, true).await?;
         let began = Instant::now();
         for number in 1..=3 * ROUNDS {
             let end = if number == 3 * ROUNDS {

@@ -67,7 +67,7 @@ async fn the_members_that_stopped_first_can_start_alone() -> Result<()> {
     block_in_place(|| cluster.await_armed())?;
     let first = &cluster.members[0];
     first.add_accounts(&["anna".to_owned()], PASSWORD).await?;
-    let before = cluster.await_whole().await?;
+    let before = cluster.await_all_members().await?;
     command(
         first,
         &format!("cluster pin anna@localhost {}", cluster.id_of(1).await?),
@@ -93,12 +93,12 @@ async fn the_members_that_stopped_first_can_start_alone() -> Result<()> {
         cluster.await_armed()
     })?;
     log_in(first, "anna", PASSWORD).await?;
-    let recovered = cluster.await_whole().await?;
+    let recovered = cluster.await_all_members().await?;
     ensure!(recovered["cluster"] != before["cluster"]);
 
     // The other two have a majority of the old cluster's votes.
     block_in_place(|| cluster.run(&[3, 4]))?;
-    ensure!(cluster.await_whole().await?["cluster"] == recovered["cluster"]);
+    ensure!(cluster.await_all_members().await?["cluster"] == recovered["cluster"]);
     await_output(first, "alert list", "cluster-recovered").await?;
     let audit = await_output(first, "audit", "cluster-recover").await?;
     ensure!(audit.matches("cluster-recover").count() == 1, "{audit}");
@@ -117,13 +117,13 @@ async fn the_members_that_stopped_first_can_start_alone() -> Result<()> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_a_replaced_member_is_removed() -> Result<()> {
     let cluster = Cluster::start(3, &format!("{CONFIG}remove_stopped_seconds = 1"))?;
-    let before = cluster.await_whole().await?;
+    let before = cluster.await_all_members().await?;
     let lost = cluster.id_of(2).await?;
     cluster.members[2].kill();
     sleep(WATCHED_FOR).await;
     ensure!(cluster.members[0].metrics().await?.contains(&lost));
     cluster.replace(&[2])?;
-    ensure!(cluster.await_whole().await?["cluster"] == before["cluster"]);
+    ensure!(cluster.await_all_members().await?["cluster"] == before["cluster"]);
     ensure!(!cluster.members[0].metrics().await?.contains(&lost));
     Ok(())
 }
@@ -153,7 +153,7 @@ async fn nobody_recovers_on_a_copy_of_the_database() -> Result<()> {
     for (member, part) in cluster.members[1..].iter().zip(["name", "address"]) {
         let reason = format!("the database may be a copy: its {part}");
         block_in_place(|| member.await_log(&reason))?;
-        super::waits(member, &reason).await?;
+        super::until_waiting_for(member, &reason).await?;
     }
     ensure!(owner(&cluster, &promoted)? == before);
     ensure!(
@@ -193,9 +193,9 @@ fn a_majority_is_replaced_only_if_it_has_lost_the_database_as_root() -> Result<(
     require_root("a network namespace")?;
     network::enter()?;
     tokio::runtime::Runtime::new()?.block_on(async {
-        let cluster = Cluster::start_apart(3, CONFIG)?;
+        let cluster = Cluster::start_on_own_hosts(3, CONFIG)?;
         cluster.await_armed()?;
-        cluster.await_whole().await?;
+        cluster.await_all_members().await?;
         let network = cluster.network.as_ref().context("no network")?;
         let (old, new) = (&cluster.members[..2], &cluster.members[2]);
         old[0].add_accounts(&["anna".to_owned()], PASSWORD).await?;
@@ -224,7 +224,7 @@ fn a_majority_is_replaced_only_if_it_has_lost_the_database_as_root() -> Result<(
         ensure!(cluster.database.sql(database_name(&cluster)?, &unfenced)? == "0");
 
         network.cut(&[])?;
-        cluster.await_whole().await?;
+        cluster.await_all_members().await?;
         cluster.await_armed()?;
         ensure!(owner(&cluster, &cluster.database)? == recovered);
         log_in(&old[0], "anna", PASSWORD).await.map(drop)

@@ -11,7 +11,7 @@ use eider_tests::harness::{Cluster, Server};
 use serde_json::{Value, json};
 use tokio::task::block_in_place;
 
-use super::homes::at_home;
+use super::homes::users_at;
 use crate::commands::{ad_hoc, log_in, logged, pages, refused, run, trace};
 
 const ROOM: &str = "team@conference.localhost";
@@ -80,7 +80,7 @@ async fn on_a_named_member(here: &Server, there: &Server, id: &str) -> Result<()
 async fn across_homes(cluster: &Cluster, ids: &[String]) -> Result<()> {
     let (first, mut clients, mut users) = (&cluster.members[0], Vec::new(), Vec::new());
     for number in 0..3 {
-        let user = at_home(cluster, number, 1).await?.remove(0);
+        let user = users_at(cluster, number, 1).await?.remove(0);
         run(first, &format!("user add {user}@localhost"), "pencil\n").await?;
         clients.push(log_in(first, &user, "phone").await?);
         users.push(format!("{user}@localhost"));

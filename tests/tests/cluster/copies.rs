@@ -9,7 +9,7 @@ use eider_tests::harness::{Cluster, Server};
 use eider_tests::scripts::run::PASSWORD;
 use tokio::task::block_in_place;
 
-use super::{disk, log_in};
+use super::{cluster_directory, log_in};
 
 /// A cluster of one running member with an account, and a second member that has never run.
 async fn one_of_two() -> Result<Cluster> {
@@ -56,7 +56,7 @@ async fn a_member_on_a_copy_of_a_data_directory_is_refused() -> Result<()> {
     let (original, copy) = (&cluster.members[0], &cluster.members[1]);
     std::fs::create_dir_all(copy.directory.join("data"))?;
     original.freeze(true)?;
-    let paths = [disk(original), disk(copy)];
+    let paths = [cluster_directory(original), cluster_directory(copy)];
     let copied = Command::new("cp").arg("-a").args(paths).status();
     original.freeze(false)?;
     ensure!(copied?.success());
@@ -64,8 +64,8 @@ async fn a_member_on_a_copy_of_a_data_directory_is_refused() -> Result<()> {
 
     // With the original gone it is the same member, moved to another address.
     block_in_place(|| original.terminate())?;
-    std::fs::remove_dir_all(disk(copy))?;
-    std::fs::rename(disk(original), disk(copy))?;
+    std::fs::remove_dir_all(cluster_directory(copy))?;
+    std::fs::rename(cluster_directory(original), cluster_directory(copy))?;
     block_in_place(|| copy.run())?;
     log_in(copy, "anna", PASSWORD).await.map(drop)
 }

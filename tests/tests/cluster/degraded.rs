@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use eider_tests::harness::{Cluster, Server};
 use eider_tests::scripts::run::PASSWORD;
 
-use super::homes::at_home;
+use super::homes::users_at;
 use super::{command, log_in};
 
 /// Ends a test that hangs.
@@ -34,7 +34,7 @@ async fn members_that_cannot_store_messages_are_shown() -> Result<()> {
     tokio::task::block_in_place(|| cluster.spread())?;
     // A member that serves an account has connected its archive writer.
     for (number, member) in cluster.members.iter().enumerate() {
-        let users = at_home(&cluster, number, 1).await?;
+        let users = users_at(&cluster, number, 1).await?;
         member.add_accounts(&users, PASSWORD).await?;
         log_in(member, &users[0], PASSWORD).await?.close().await?;
     }

@@ -1,6 +1,4 @@
 //! Tests remote domains, whose homes are spread over the members and can move.
-//!
-//! The *keeper* is the one member that runs the cluster's singleton services. `Cluster::agreed` returns its index.
 
 use std::net::SocketAddr;
 use std::ops::Range;
@@ -16,33 +14,33 @@ use eider_tests::scripts::xml::{Node, STREAMS};
 use sqlx::{Connection, Executor, PgConnection};
 use tokio::task::block_in_place;
 
-use super::homes::{at_home, pin, reads, write};
+use super::homes::{expect_chats, pin, send_chats, users_at};
 use super::{command, log_in};
 
-const FAR: &str = "far.example";
+const REMOTE: &str = "far.example";
 /// Attempts to arrange a race that must fit into one database timeout, which a busy machine may exceed.
 const RACE_ATTEMPTS: usize = 5;
 
 /// The configuration for reaching a domain at this address. The servers do not trust each other's
 /// certificates.
-fn reaching(domain: &str, door: SocketAddr) -> String {
+fn federation_config(domain: &str, address: SocketAddr) -> String {
     format!(
         "[federation]\npause_seconds = 1\npause_max_seconds = 1\n\
          strangers_per_domain = 1000000\nstrangers_per_account = 1000000\n\
          domains = [{{ name = '{domain}', address = '{}', port = {} }}]\n\
          rules = [{{ proof = 'unproven-dialback' }}]\n",
-        door.ip(),
-        door.port()
+        address.ip(),
+        address.port()
     )
 }
 
-fn door(server: &Server) -> Result<SocketAddr> {
+fn s2s_address(server: &Server) -> Result<SocketAddr> {
     server.server_address().context("it takes no servers")
 }
 
 /// Logs in a new user at this member, which is also the user's home.
-async fn somebody_at(cluster: &Cluster, member: usize) -> Result<Client> {
-    let user = at_home(cluster, member, 1).await?;
+async fn new_user_at(cluster: &Cluster, member: usize) -> Result<Client> {
+    let user = users_at(cluster, member, 1).await?;
     cluster.members[0].add_accounts(&user, PASSWORD).await?;
     log_in(&cluster.members[member], &user[0], PASSWORD).await
 }
@@ -51,28 +49,28 @@ async fn somebody_at(cluster: &Cluster, member: usize) -> Result<Client> {
 /// order. Every second message of the first client has `no-store`, and bypasses the outbox.
 async fn talk(mut both: [&mut Client; 2], until: impl Future<Output = Result<()>>) -> Result<()> {
     let jids = [both[1].jid.clone(), both[0].jid.clone()];
-    let (mut until, mut written) = (Box::pin(until), 0);
-    let mut after = None;
+    let (mut until, mut sent) = (Box::pin(until), 0);
+    let mut finished_at = None;
     // Continue for a while, to exercise the new home.
-    while after.is_none_or(|over| written < over + 20) {
-        let hint = ["", "<no-store xmlns='urn:xmpp:hints'/>"][written as usize % 2];
+    while finished_at.is_none_or(|at| sent < at + 20) {
+        let hint = ["", "<no-store xmlns='urn:xmpp:hints'/>"][sent as usize % 2];
         for ((client, to), hint) in both.iter_mut().zip(&jids).zip([hint, ""]) {
             let message = format!(
-                "<message type='chat' to='{to}' id='{written}'><body>{}</body>{hint}</message>",
+                "<message type='chat' to='{to}' id='{sent}'><body>{}</body>{hint}</message>",
                 std::time::UNIX_EPOCH.elapsed()?.as_nanos()
             );
             client.send(message.as_bytes()).await?;
         }
-        written += 1;
+        sent += 1;
         let pause = Duration::from_millis(10);
-        if after.is_some() {
+        if finished_at.is_some() {
             tokio::time::sleep(pause).await;
-        } else if let Ok(over) = tokio::time::timeout(pause, &mut until).await {
-            after = over.map(|()| Some(written))?;
+        } else if let Ok(outcome) = tokio::time::timeout(pause, &mut until).await {
+            finished_at = outcome.map(|()| Some(sent))?;
         }
     }
     for client in both {
-        reads(client, 0..written).await?;
+        expect_chats(client, 0..sent).await?;
         ensure!(
             client.queue.is_empty(),
             "{}: {:?}",
@@ -87,20 +85,23 @@ async fn talk(mut both: [&mut Client; 2], until: impl Future<Output = Result<()>
 /// between other members.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn another_server_notices_no_move() -> Result<()> {
-    let host = format!("hosts = [{{ name = '{FAR}' }}]\n[federation]");
-    let far = Server::plan(Kind::Eider, &host)?;
-    let cluster = Cluster::start(3, &reaching(FAR, door(&far)?))?;
-    far.change_config(&reaching("localhost", door(&cluster.members[1])?))?;
-    block_in_place(|| far.run())?;
-    far.add_accounts(&["juliet".into()], PASSWORD).await?;
-    let mut juliet = log_in(&far, "juliet", PASSWORD).await?;
-    let mut romeo = somebody_at(&cluster, 0).await?;
+    let host = format!("hosts = [{{ name = '{REMOTE}' }}]\n[federation]");
+    let remote = Server::plan(Kind::Eider, &host)?;
+    let cluster = Cluster::start(3, &federation_config(REMOTE, s2s_address(&remote)?))?;
+    remote.change_config(&federation_config(
+        "localhost",
+        s2s_address(&cluster.members[1])?,
+    ))?;
+    block_in_place(|| remote.run())?;
+    remote.add_accounts(&["juliet".into()], PASSWORD).await?;
+    let mut juliet = log_in(&remote, "juliet", PASSWORD).await?;
+    let mut romeo = new_user_at(&cluster, 0).await?;
     for member in [0, 1, 2, 0, 2] {
-        let talked = talk([&mut romeo, &mut juliet], pin(&cluster, FAR, member)).await;
+        let talked = talk([&mut romeo, &mut juliet], pin(&cluster, REMOTE, member)).await;
         talked.with_context(|| format!("to member {member}"))?;
         let asked = &cluster.members[(member + 1) % 3];
         let listed = command(asked, "federation list", "").await?;
-        ensure!(listed.matches(FAR).count() == 1, "{listed}");
+        ensure!(listed.matches(REMOTE).count() == 1, "{listed}");
     }
     let busiest = command(&cluster.members[1], "cluster busiest", "").await?;
     let names: Vec<_> = busiest
@@ -108,7 +109,7 @@ async fn another_server_notices_no_move() -> Result<()> {
         .skip(1)
         .map(|row| row.split(' ').next())
         .collect();
-    let both = [Some(FAR), romeo.jid.split('/').next()];
+    let both = [Some(REMOTE), romeo.jid.split('/').next()];
     ensure!(
         names.len() == 2 && both.iter().all(|one| names.contains(one)),
         "{busiest}"
@@ -125,9 +126,9 @@ async fn another_server_notices_no_move() -> Result<()> {
 }
 
 /// Starts a cluster that trusts the remote server's certificate, but cannot connect to it.
-fn trusting(authority: &Authority) -> Result<Cluster> {
+fn start_trusting(authority: &Authority) -> Result<Cluster> {
     let nowhere = SocketAddr::from(([127, 0, 0, 1], free_port()?));
-    let cluster = Cluster::start(3, &reaching(FAR, nowhere))?;
+    let cluster = Cluster::start(3, &federation_config(REMOTE, nowhere))?;
     for member in &cluster.members {
         let file = member.directory.join("others.pem");
         std::fs::write(&file, &authority.pem)?;
@@ -139,16 +140,16 @@ fn trusting(authority: &Authority) -> Result<Cluster> {
 }
 
 /// Opens a bidirectional stream as the remote server.
-async fn comes(authority: &Authority, member: &Server) -> Result<Client> {
-    let shown = elsewhere::shown(authority, FAR, Certificate::Server)?;
-    elsewhere::both_ways(door(member)?, shown, (FAR, "localhost")).await
+async fn open_remote_stream(authority: &Authority, member: &Server) -> Result<Client> {
+    let certificate = elsewhere::shown(authority, REMOTE, Certificate::Server)?;
+    elsewhere::both_ways(s2s_address(member)?, certificate, (REMOTE, "localhost")).await
 }
 
 /// Messages to a user, followed by an acknowledgement request.
-fn of_juliet(user: &str, ids: Range<u32>) -> String {
+fn from_juliet(user: &str, ids: Range<u32>) -> String {
     let message = |id| {
         format!(
-            "<message type='chat' from='juliet@{FAR}/a' to='{user}@localhost' id='{id}'><body>hi</body></message>"
+            "<message type='chat' from='juliet@{REMOTE}/a' to='{user}@localhost' id='{id}'><body>hi</body></message>"
         )
     };
     ids.map(message).collect::<String>() + &format!("<r xmlns='{SM}'/>")
@@ -156,7 +157,7 @@ fn of_juliet(user: &str, ids: Range<u32>) -> String {
 
 /// Sends messages, and waits until the server has read them. It answers `<r/>` at once, with the number that it has handled.
 async fn deliver(stream: &mut Client, user: &str, ids: Range<u32>) -> Result<u32> {
-    stream.send(of_juliet(user, ids).as_bytes()).await?;
+    stream.send(from_juliet(user, ids).as_bytes()).await?;
     let answer = stream.until(|node| node.is("a", SM)).await?;
     Ok(answer.attr("h").context("no h")?.parse()?)
 }
@@ -175,8 +176,8 @@ async fn race_two_homes(
     authority: &Authority,
     user: &str,
 ) -> Result<Option<Client>> {
-    pin(cluster, FAR, 1).await?;
-    let mut first = comes(authority, &cluster.members[1]).await?;
+    pin(cluster, REMOTE, 1).await?;
+    let mut first = open_remote_stream(authority, &cluster.members[1]).await?;
     // A transaction sees only one snapshot of `pg_stat_activity`, so the lock needs its own connection.
     let mut observer = PgConnection::connect(&cluster.dsn).await?;
     let mut lock = PgConnection::connect(&cluster.dsn).await?;
@@ -194,8 +195,8 @@ async fn race_two_homes(
         tokio::time::sleep(Duration::from_millis(10)).await;
     };
     first.cut();
-    pin(cluster, FAR, 0).await?;
-    let mut second = comes(authority, &cluster.members[0]).await?;
+    pin(cluster, REMOTE, 0).await?;
+    let mut second = open_remote_stream(authority, &cluster.members[0]).await?;
     let handled = deliver(&mut second, user, 0..2).await?;
     let has_raced = handled == 0 && blocked_comparison(&mut observer).await? == Some(comparison);
     lock.close().await?;
@@ -207,8 +208,8 @@ async fn race_two_homes(
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_two_homes_of_a_domain_have_read_comes_once() -> Result<()> {
     let authority = Authority::new()?;
-    let cluster = block_in_place(|| trusting(&authority))?;
-    for user in at_home(&cluster, 0, RACE_ATTEMPTS).await? {
+    let cluster = block_in_place(|| start_trusting(&authority))?;
+    for user in users_at(&cluster, 0, RACE_ATTEMPTS).await? {
         let home = &cluster.members[0];
         home.add_accounts(std::slice::from_ref(&user), PASSWORD)
             .await?;
@@ -216,7 +217,7 @@ async fn what_two_homes_of_a_domain_have_read_comes_once() -> Result<()> {
         romeo.send(b"<presence/>").await?;
         romeo.barrier().await?;
         if let Some(_stream) = race_two_homes(&cluster, &authority, &user).await? {
-            return reads(&mut romeo, 0..2).await;
+            return expect_chats(&mut romeo, 0..2).await;
         }
         eprintln!("the first comparison timed out before the second copy was read");
     }
@@ -228,14 +229,14 @@ async fn what_two_homes_of_a_domain_have_read_comes_once() -> Result<()> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_two_streams_bring_to_an_heir_comes_once() -> Result<()> {
     let authority = Authority::new()?;
-    let cluster = block_in_place(|| trusting(&authority))?;
+    let cluster = block_in_place(|| start_trusting(&authority))?;
     // The keeper must not be the one that hangs: no member accepts a new stream without it.
     let keeper = block_in_place(|| cluster.agreed())?;
     let home = cluster.other_than(keeper);
-    let (user, here) = (at_home(&cluster, home, 1).await?, &cluster.members[keeper]);
+    let (user, here) = (users_at(&cluster, home, 1).await?, &cluster.members[keeper]);
     here.add_accounts(&user, PASSWORD).await?;
-    pin(&cluster, FAR, keeper).await?;
-    let mut first = comes(&authority, here).await?;
+    pin(&cluster, REMOTE, keeper).await?;
+    let mut first = open_remote_stream(&authority, here).await?;
     // A successor has to fence the frozen member before it takes over, which this lock delays.
     let mut database = PgConnection::connect(&cluster.dsn).await?;
     database
@@ -258,7 +259,7 @@ async fn what_two_streams_bring_to_an_heir_comes_once() -> Result<()> {
         matches!(end, Received::End),
         "the first stream does not end: {end:?}"
     );
-    let mut second = comes(&authority, here).await?;
+    let mut second = open_remote_stream(&authority, here).await?;
     let handled = deliver(&mut second, &user[0], 0..2).await?;
     let stored = sqlx::query_scalar("SELECT count(*) FROM archive");
     let stored: i64 = stored.fetch_one(&mut database).await?;
@@ -272,24 +273,24 @@ async fn what_two_streams_bring_to_an_heir_comes_once() -> Result<()> {
     second.until(is_all).await?;
     let mut romeo = log_in(here, &user[0], PASSWORD).await?;
     romeo.send(b"<presence/>").await?;
-    reads(&mut romeo, 0..2).await
+    expect_chats(&mut romeo, 0..2).await
 }
 
 /// XEP-0288: the remote server accepts no connections, and its own stream can arrive at any member.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_server_is_answered_by_its_own_stream_from_any_home() -> Result<()> {
     let authority = Authority::new()?;
-    let cluster = block_in_place(|| trusting(&authority))?;
-    let (mut romeo, juliet) = (somebody_at(&cluster, 0).await?, format!("juliet@{FAR}"));
-    let come = |member: usize| comes(&authority, &cluster.members[member]);
-    pin(&cluster, FAR, 1).await?;
-    write(&mut romeo, &juliet, 0..3, "waits").await?;
+    let cluster = block_in_place(|| start_trusting(&authority))?;
+    let (mut romeo, juliet) = (new_user_at(&cluster, 0).await?, format!("juliet@{REMOTE}"));
+    let open_stream = |member: usize| open_remote_stream(&authority, &cluster.members[member]);
+    pin(&cluster, REMOTE, 1).await?;
+    send_chats(&mut romeo, &juliet, 0..3, "waits").await?;
     // Queued messages move with their domain.
-    pin(&cluster, FAR, 2).await?;
-    write(&mut romeo, &juliet, 3..6, "waits longer").await?;
-    let mut stream = come(1).await?;
-    reads(&mut stream, 0..6).await?;
-    pin(&cluster, FAR, 1).await?;
+    pin(&cluster, REMOTE, 2).await?;
+    send_chats(&mut romeo, &juliet, 3..6, "waits longer").await?;
+    let mut stream = open_stream(1).await?;
+    expect_chats(&mut stream, 0..6).await?;
+    pin(&cluster, REMOTE, 1).await?;
     loop {
         match stream.read(TIMEOUT).await? {
             Received::End => break,
@@ -297,8 +298,8 @@ async fn a_server_is_answered_by_its_own_stream_from_any_home() -> Result<()> {
             other => bail!("its stream does not end cleanly: {other:?}"),
         }
     }
-    write(&mut romeo, &juliet, 6..9, "outlives its home").await?;
+    send_chats(&mut romeo, &juliet, 6..9, "outlives its home").await?;
     cluster.members[1].kill();
-    write(&mut romeo, &juliet, 9..12, "comes behind").await?;
-    reads(&mut come(0).await?, 6..12).await
+    send_chats(&mut romeo, &juliet, 9..12, "comes behind").await?;
+    expect_chats(&mut open_stream(0).await?, 6..12).await
 }

@@ -10,7 +10,7 @@ use eider_tests::harness::postgres::Postgres;
 use eider_tests::scripts::run::{Exchange, PASSWORD, Run};
 use tokio::task::block_in_place;
 
-use super::homes::at_home;
+use super::homes::users_at;
 use super::push::{play, until_killed};
 
 const CONFIG: &str = "limits = { stanza_bytes = 65536, session_queue_bytes = 65536 }\n[federation]\n\
@@ -77,13 +77,13 @@ async fn a_mirror_that_lacks_a_message_is_not_resumed() -> Result<()> {
     let keeper = cluster.agreed()?;
     let home = cluster.other_than(keeper);
     let servers = [&*cluster.members[keeper]];
-    let users = at_home(&cluster, home, ACCOUNTS.len()).await?;
+    let users = users_at(&cluster, home, ACCOUNTS.len()).await?;
     servers[0].add_accounts(&users, PASSWORD).await?;
     let mut run = Run {
         servers: &servers,
         remote: None,
-        way: Default::default(),
-        turns: 0,
+        transport: Default::default(),
+        server_cursor: 0,
         values: [("host", "localhost"), ("push.localhost", "push.localhost")]
             .map(|(name, value)| (name.to_owned(), value.to_owned()))
             .into(),

@@ -17,23 +17,23 @@ use super::{authenticated, command, log_in, refuses};
 pub async fn sessions_outlast_a_stop(cluster: &Cluster) -> Result<()> {
     block_in_place(|| cluster.wait_until_fault_tolerant())?;
     let home = cluster.agreed()?;
-    let users = at_home(cluster, home, 2).await?;
+    let users = users_at(cluster, home, 2).await?;
     cluster.members[home].add_accounts(&users, PASSWORD).await?;
-    let mut left = Vec::new();
+    let mut sessions = Vec::new();
     for (user, at) in users.iter().zip([home, cluster.other_than(home)]) {
         let mut client = log_in(&cluster.members[at], user, PASSWORD).await?;
-        client.manage(true, true).await?;
-        left.push((user, client));
+        client.enable_sm(true, true).await?;
+        sessions.push((user, client));
     }
     let code = block_in_place(|| cluster.members[home].terminate())?;
     ensure!(code == Some(0), "the home ended with {code:?}");
     let next = block_in_place(|| cluster.agreed())?;
-    let [(user, cut), (_, kept)] = &mut left[..] else {
+    let [(user, cut_off), (_, unaffected)] = &mut sessions[..] else {
         anyhow::bail!("there are two");
     };
-    ensure!(matches!(cut.read(TIMEOUT).await?, Received::Node(last) if last.is("a", SM)));
-    resumed(&cluster.members[next], user, cut).await?;
-    kept.barrier().await
+    ensure!(matches!(cut_off.read(TIMEOUT).await?, Received::Node(last) if last.is("a", SM)));
+    resume_session(&cluster.members[next], user, cut_off).await?;
+    unaffected.barrier().await
 }
 
 /// Only one of two members votes. It passes the vote on when it stops.
@@ -53,7 +53,7 @@ async fn either_of_two_members_can_be_stopped() -> Result<()> {
 }
 
 /// Returns `count` user names whose home is this member.
-pub async fn at_home(cluster: &Cluster, member: usize, count: usize) -> Result<Vec<String>> {
+pub async fn users_at(cluster: &Cluster, member: usize, count: usize) -> Result<Vec<String>> {
     let users: Vec<String> = (0..100).map(|number| format!("tybalt-{number}")).collect();
     let jids: Vec<String> = users
         .iter()
@@ -77,7 +77,7 @@ pub async fn until_cut(client: &mut Client) -> Result<()> {
 }
 
 /// Resumes a session. Also returns the server's count of handled stanzas.
-pub async fn resumed(server: &Server, user: &str, old: &Client) -> Result<(Client, String)> {
+pub async fn resume_session(server: &Server, user: &str, old: &Client) -> Result<(Client, String)> {
     let mut client = authenticated(server, user, PASSWORD).await?;
     let (id, h) = (xml::escape(&old.management.id), old.management.h);
     let resume = format!("<resume xmlns='{SM}' previd='{id}' h='{h}'/>");
@@ -93,25 +93,25 @@ pub async fn resumed(server: &Server, user: &str, old: &Client) -> Result<(Clien
 async fn a_session_outlives_its_homes() -> Result<()> {
     let cluster = Cluster::start(3, "")?;
     block_in_place(|| cluster.wait_until_fault_tolerant())?;
-    let user = at_home(&cluster, 0, 1).await?;
+    let user = users_at(&cluster, 0, 1).await?;
     let (first, second) = (&cluster.members[0], &cluster.members[1]);
     first.add_accounts(&user, PASSWORD).await?;
     let jid = format!("{}@localhost", user[0]);
     let mut client = log_in(second, &user[0], PASSWORD).await?;
-    client.manage(true, true).await?;
+    client.enable_sm(true, true).await?;
     let join = "<presence to='hall@conference.localhost/t'><x xmlns='http://jabber.org/protocol/muc'/></presence>";
     client.send(join.as_bytes()).await?;
     for (round, handled) in [(1, "2"), (2, "3")] {
-        let said = format!(
+        let message = format!(
             "<message to='hall@conference.localhost' type='groupchat' id='{round}'><body>{round}</body></message>"
         );
-        client.send(said.as_bytes()).await?;
-        let heard = client
+        client.send(message.as_bytes()).await?;
+        let echo = client
             .until(|node| node.to_string().contains("<body") || node.attr("type") == Some("error"))
             .await?;
         ensure!(
-            heard.attr("id") == Some(&round.to_string()) && heard.attr("type") == Some("groupchat"),
-            "{heard}"
+            echo.attr("id") == Some(&round.to_string()) && echo.attr("type") == Some("groupchat"),
+            "{echo}"
         );
         client.send(format!("<r xmlns='{SM}'/>").as_bytes()).await?;
         client
@@ -119,7 +119,7 @@ async fn a_session_outlives_its_homes() -> Result<()> {
             .await?;
         first.kill();
         until_cut(&mut client).await?;
-        let (back, h) = resumed(second, &user[0], &client).await?;
+        let (resumed, h) = resume_session(second, &user[0], &client).await?;
         ensure!(h == handled, "round {round}: {h} are handled");
         block_in_place(|| cluster.run(&[0]).and_then(|()| cluster.spread()))?;
         // The slot moves back, and the stream follows it.
@@ -127,7 +127,7 @@ async fn a_session_outlives_its_homes() -> Result<()> {
         while cluster.homes_of(std::slice::from_ref(&jid)).await?[0] != id {
             ensure!(began.elapsed() < TIMEOUT, "the slot does not go back");
         }
-        client = back;
+        client = resumed;
     }
     Ok(())
 }
@@ -137,11 +137,11 @@ async fn a_session_outlives_its_homes() -> Result<()> {
 async fn a_session_outlives_a_home_that_fails_during_its_resumption() -> Result<()> {
     let cluster = Cluster::start(3, "")?;
     block_in_place(|| cluster.wait_until_fault_tolerant())?;
-    let user = at_home(&cluster, 0, 1).await?;
+    let user = users_at(&cluster, 0, 1).await?;
     let (home, other) = (&cluster.members[0], &cluster.members[1]);
     home.add_accounts(&user, PASSWORD).await?;
     let mut client = log_in(other, &user[0], PASSWORD).await?;
-    client.manage(true, true).await?;
+    client.enable_sm(true, true).await?;
     client
         .send(format!("<presence/><r xmlns='{SM}'/>").as_bytes())
         .await?;
@@ -166,7 +166,7 @@ async fn a_session_outlives_a_home_that_fails_during_its_resumption() -> Result<
     home.kill();
     until_cut(&mut attempt).await?;
 
-    let (_, handled) = resumed(other, &user[0], &client).await?;
+    let (_, handled) = resume_session(other, &user[0], &client).await?;
     ensure!(handled == "1", "{handled} stanzas are handled");
     Ok(())
 }
@@ -177,8 +177,8 @@ async fn moves_do_not_postpone_the_unavailable_presence_of_a_lost_client() -> Re
     let cluster = Cluster::start(3, "federation.return_seconds = 3")?;
     block_in_place(|| cluster.wait_until_fault_tolerant())?;
     let users = [
-        at_home(&cluster, 2, 1).await?,
-        at_home(&cluster, 0, 1).await?,
+        users_at(&cluster, 2, 1).await?,
+        users_at(&cluster, 0, 1).await?,
     ]
     .concat();
     cluster.members[0].add_accounts(&users, PASSWORD).await?;
@@ -231,34 +231,34 @@ async fn clients_are_led_to_a_pinned_home() -> Result<()> {
         2,
         "[cluster]\nredirect = true\nclient_address = 'one.example:5222'",
     )?;
-    let (user, second) = (at_home(&cluster, 0, 1).await?, cluster.id_of(1).await?);
-    let (here, jid) = (&cluster.members[0], [format!("{}@localhost", user[0])]);
-    here.add_accounts(&user, PASSWORD).await?;
+    let (user, second) = (users_at(&cluster, 0, 1).await?, cluster.id_of(1).await?);
+    let (first, jid) = (&cluster.members[0], [format!("{}@localhost", user[0])]);
+    first.add_accounts(&user, PASSWORD).await?;
     refuses(
-        here,
+        first,
         &format!("cluster pin {} 00ff", jid[0]),
         "is down or does not exist",
     )
     .await?;
     refuses(
-        here,
+        first,
         &format!("cluster pin localhost {second}"),
         "not an account, a room or a remote domain",
     )
     .await?;
     let service = format!("cluster pin news@pubsub.localhost {second}");
-    refuses(here, &service, "cannot be pinned").await?;
+    refuses(first, &service, "cannot be pinned").await?;
     pin(&cluster, &jid[0], 1).await?;
-    let status = command(here, "cluster status", "").await?;
+    let status = command(first, "cluster status", "").await?;
     ensure!(status.contains(&jid[0]), "{status}");
-    let mut client = authenticated(here, &user[0], PASSWORD).await?;
+    let mut client = authenticated(first, &user[0], PASSWORD).await?;
     let error = client.until(|node| node.name == "error").await?.to_string();
     ensure!(
         error.contains("one.example:5222</see-other-host>"),
         "{error}"
     );
     // A client that cannot follow the redirect is still served.
-    let mut client = log_in(here, &user[0], PASSWORD).await?;
+    let mut client = log_in(first, &user[0], PASSWORD).await?;
     let enable = format!("<enable xmlns='{SM}' resume='true'/>");
     client.send(enable.as_bytes()).await?;
     let enabled = client.until(|node| node.ns == SM).await?;
@@ -267,12 +267,12 @@ async fn clients_are_led_to_a_pinned_home() -> Result<()> {
         "{enabled}"
     );
     command(
-        here,
+        first,
         &format!("cluster unpin {}", jid[0].to_uppercase()),
         "",
     )
     .await?;
-    let status = command(here, "cluster status", "").await?;
+    let status = command(first, "cluster status", "").await?;
     ensure!(!status.contains(&jid[0]), "{status}");
     Ok(())
 }
@@ -282,8 +282,8 @@ async fn clients_are_led_to_a_pinned_home() -> Result<()> {
 async fn an_unconfirmed_message_is_returned_with_a_warning() -> Result<()> {
     let cluster = Cluster::start(2, "")?;
     let users = [
-        at_home(&cluster, 0, 1).await?,
-        at_home(&cluster, 1, 1).await?,
+        users_at(&cluster, 0, 1).await?,
+        users_at(&cluster, 1, 1).await?,
     ]
     .concat();
     cluster.members[0].add_accounts(&users, PASSWORD).await?;
@@ -320,16 +320,20 @@ pub async fn pin(cluster: &Cluster, jid: &str, member: usize) -> Result<()> {
 
 /// An account whose home is the first member, and a client that writes to it. The account has a
 /// client on each member: one without stream management, one that cannot resume, and one that can.
-struct Listeners {
+struct Receivers {
     jid: String,
     clients: Vec<Client>,
     writer: Client,
-    written: u32,
+    next_id: u32,
 }
 
-impl Listeners {
-    async fn log_in(cluster: &Cluster) -> Result<Listeners> {
-        let users = [at_home(cluster, 0, 1).await?, at_home(cluster, 1, 1).await?].concat();
+impl Receivers {
+    async fn log_in(cluster: &Cluster) -> Result<Receivers> {
+        let users = [
+            users_at(cluster, 0, 1).await?,
+            users_at(cluster, 1, 1).await?,
+        ]
+        .concat();
         cluster.members[0].add_accounts(&users, PASSWORD).await?;
         let mut clients = Vec::new();
         for (member, resumes) in cluster.members.iter().zip([None, Some(false), Some(true)]) {
@@ -337,40 +341,40 @@ impl Listeners {
             client.bind(&clients.len().to_string()).await?;
             if let Some(resumes) = resumes {
                 // The client cannot answer `<r/>` in the middle of a stanza.
-                client.manage(resumes, false).await?;
+                client.enable_sm(resumes, false).await?;
             }
             clients.push(client);
         }
-        Ok(Listeners {
+        Ok(Receivers {
             jid: format!("{}@localhost", users[0]),
             clients,
             writer: log_in(&cluster.members[2], &users[1], PASSWORD).await?,
-            written: 0,
+            next_id: 0,
         })
     }
 
-    /// Sends messages to all clients until `of` completes, while each has a stanza half sent. Each
+    /// Sends messages to all clients until `event` completes, while each has a stanza half sent. Each
     /// must receive all messages once, in order and on the same stream.
-    async fn notice_nothing(&mut self, of: impl Future<Output = Result<()>>) -> Result<()> {
+    async fn talk_during(&mut self, event: impl Future<Output = Result<()>>) -> Result<()> {
         for client in &mut self.clients {
             client.send(b"<iq type='get' id='half'><pi").await?;
         }
-        let (first, mut of) = (self.written, Box::pin(of));
+        let (first, mut event) = (self.next_id, Box::pin(event));
         loop {
             for client in 0..self.clients.len() {
-                let (jid, id) = (&self.jid, self.written);
+                let (jid, id) = (&self.jid, self.next_id);
                 let message = format!(
                     "<message type='chat' to='{jid}/{client}' id='{id}'><body>hi</body></message>"
                 );
                 self.writer.send(message.as_bytes()).await?;
             }
-            self.written += 1;
-            if let Ok(over) = tokio::time::timeout(Duration::from_millis(10), &mut of).await {
-                break over?;
+            self.next_id += 1;
+            if let Ok(outcome) = tokio::time::timeout(Duration::from_millis(10), &mut event).await {
+                break outcome?;
             }
         }
         for (number, client) in self.clients.iter_mut().enumerate() {
-            for id in first..self.written {
+            for id in first..self.next_id {
                 let got = client.until(|node| node.name == "message").await;
                 let got = got.with_context(|| format!("client {number}, message {id}"))?;
                 ensure!(
@@ -397,16 +401,16 @@ impl Listeners {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn streams_go_with_their_sessions() -> Result<()> {
     let cluster = Cluster::start(3, "")?;
-    let mut all = Listeners::log_in(&cluster).await?;
-    let jid = all.jid.clone();
-    for member in [1, 2, 0] {
-        let outcome = all.notice_nothing(pin(&cluster, &jid, member)).await;
-        outcome.with_context(|| format!("to member {member}"))?;
+    let mut receivers = Receivers::log_in(&cluster).await?;
+    let jid = receivers.jid.clone();
+    for home in [1, 2, 0] {
+        let outcome = receivers.talk_during(pin(&cluster, &jid, home)).await;
+        outcome.with_context(|| format!("to member {home}"))?;
     }
-    let (_, handled) = resumed(
+    let (_, handled) = resume_session(
         &cluster.members[0],
         jid.trim_end_matches("@localhost"),
-        &all.clients[2],
+        &receivers.clients[2],
     )
     .await?;
     ensure!(handled == "3", "{handled} are handled");
@@ -414,7 +418,7 @@ async fn streams_go_with_their_sessions() -> Result<()> {
 }
 
 /// Sends messages with these ids to an account.
-pub async fn write(writer: &mut Client, jid: &str, ids: Range<u32>, body: &str) -> Result<()> {
+pub async fn send_chats(writer: &mut Client, jid: &str, ids: Range<u32>, body: &str) -> Result<()> {
     for id in ids {
         let message =
             format!("<message type='chat' to='{jid}' id='{id}'><body>{body}</body></message>");
@@ -424,12 +428,12 @@ pub async fn write(writer: &mut Client, jid: &str, ids: Range<u32>, body: &str) 
 }
 
 /// Checks that the client's next messages have these IDs, and acknowledges them if it can.
-pub async fn reads(client: &mut Client, ids: Range<u32>) -> Result<()> {
+pub async fn expect_chats(client: &mut Client, ids: Range<u32>) -> Result<()> {
     for id in ids {
         let got = client.until(|node| node.name == "message").await;
         let got = got.with_context(|| format!("{}, message {id}", client.jid))?;
-        let is_it = got.attr("id") == Some(&id.to_string());
-        ensure!(is_it, "{}: {got} for {id}", client.jid);
+        let is_expected = got.attr("id") == Some(&id.to_string());
+        ensure!(is_expected, "{}: {got} for {id}", client.jid);
     }
     if client.management.enabled {
         let h = format!("<a xmlns='{SM}' h='{}'/>", client.management.h);
@@ -443,15 +447,15 @@ pub async fn reads(client: &mut Client, ids: Range<u32>) -> Result<()> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_session_that_waits_misses_nothing_by_moves() -> Result<()> {
     let cluster = Cluster::start(2, "")?;
-    let (users, here) = (at_home(&cluster, 0, 2).await?, &cluster.members[0]);
-    here.add_accounts(&users, PASSWORD).await?;
+    let (users, first) = (users_at(&cluster, 0, 2).await?, &cluster.members[0]);
+    first.add_accounts(&users, PASSWORD).await?;
     let jid = format!("{}@localhost", users[0]);
-    let mut writer = log_in(here, &users[1], PASSWORD).await?;
-    let mut phone = log_in(here, &users[0], PASSWORD).await?;
-    let mut desktop = authenticated(here, &users[0], PASSWORD).await?;
+    let mut writer = log_in(first, &users[1], PASSWORD).await?;
+    let mut phone = log_in(first, &users[0], PASSWORD).await?;
+    let mut desktop = authenticated(first, &users[0], PASSWORD).await?;
     desktop.bind("desktop").await?;
     for client in [&mut phone, &mut desktop] {
-        client.manage(true, true).await?;
+        client.enable_sm(true, true).await?;
         client.send(b"<presence/>").await?;
         client.barrier().await?;
     }
@@ -464,27 +468,27 @@ async fn a_session_that_waits_misses_nothing_by_moves() -> Result<()> {
             round * 8..round * 8 + 8,
             if round < 2 { "hi" } else { &large },
         );
-        write(&mut writer, &jid, ids.clone(), body).await?;
-        reads(&mut desktop, ids).await?;
+        send_chats(&mut writer, &jid, ids.clone(), body).await?;
+        expect_chats(&mut desktop, ids).await?;
     }
     pin(&cluster, &jid, 1).await?;
-    let (mut phone, _) = resumed(here, &users[0], &phone).await?;
-    reads(&mut phone, 0..rounds * 8).await?;
-    write(&mut writer, &jid, 100..101, "nothing has come twice").await?;
-    reads(&mut desktop, 100..101).await?;
-    reads(&mut phone, 100..101).await
+    let (mut phone, _) = resume_session(first, &users[0], &phone).await?;
+    expect_chats(&mut phone, 0..rounds * 8).await?;
+    send_chats(&mut writer, &jid, 100..101, "nothing has come twice").await?;
+    expect_chats(&mut desktop, 100..101).await?;
+    expect_chats(&mut phone, 100..101).await
 }
 
 /// Neither client has a session that could be stored in the database.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn who_is_anonymous_or_not_bound_yet_moves_too() -> Result<()> {
     let cluster = Cluster::start(2, "hosts = [{ name = 'localhost', anonymous = true }]")?;
-    let (user, here) = (at_home(&cluster, 0, 1).await?, &cluster.members[0]);
-    here.add_accounts(&user, PASSWORD).await?;
-    let mut writer = authenticated(here, &user[0], PASSWORD).await?;
+    let (user, first) = (users_at(&cluster, 0, 1).await?, &cluster.members[0]);
+    first.add_accounts(&user, PASSWORD).await?;
+    let mut writer = authenticated(first, &user[0], PASSWORD).await?;
     pin(&cluster, &format!("{}@localhost", user[0]), 1).await?;
     writer.bind("late").await?;
-    let mut guest = Client::connect(here, "guest", false).await?;
+    let mut guest = Client::connect(first, "guest", false).await?;
     guest.open().await?;
     guest.start_tls().await?;
     let auth = format!("<auth xmlns='{SASL}' mechanism='ANONYMOUS'/>");
@@ -503,13 +507,13 @@ async fn who_is_anonymous_or_not_bound_yet_moves_too() -> Result<()> {
     let full = guest.jid.clone();
     for (id, member) in (0..).zip([0, 1, 0]) {
         pin(&cluster, full.trim_end_matches("/web"), member).await?;
-        write(&mut writer, &full, id..id + 1, "hi").await?;
-        reads(&mut guest, id..id + 1).await?;
-        let said =
+        send_chats(&mut writer, &full, id..id + 1, "hi").await?;
+        expect_chats(&mut guest, id..id + 1).await?;
+        let message =
             "<message to='hall@conference.localhost' type='groupchat'><body>hi</body></message>";
-        guest.send(said.as_bytes()).await?;
-        let heard = guest.until(|node| node.name == "message").await?;
-        ensure!(heard.attr("type") == Some("groupchat"), "{heard}");
+        guest.send(message.as_bytes()).await?;
+        let echo = guest.until(|node| node.name == "message").await?;
+        ensure!(echo.attr("type") == Some("groupchat"), "{echo}");
     }
     Ok(())
 }
@@ -519,8 +523,8 @@ fn no_client_is_cut_with_a_link_that_heals_as_root() -> Result<()> {
     require_root("a network namespace")?;
     network::enter()?;
     tokio::runtime::Runtime::new()?.block_on(async {
-        let cluster = Cluster::start_apart(3, "")?;
-        let mut all = Listeners::log_in(&cluster).await?;
+        let cluster = Cluster::start_on_own_hosts(3, "")?;
+        let mut receivers = Receivers::log_in(&cluster).await?;
         let network = cluster.network.as_ref().context("no network")?;
         for other in [1, 2, 1] {
             let breaks = async {
@@ -530,7 +534,7 @@ fn no_client_is_cut_with_a_link_that_heals_as_root() -> Result<()> {
                 tokio::time::sleep(Duration::from_millis(1_000)).await;
                 Ok(())
             };
-            all.notice_nothing(breaks).await?;
+            receivers.talk_during(breaks).await?;
         }
         let log = cluster.members[0].log_of_run();
         ensure!(log.contains("resumed the link"), "no link broke");

@@ -8,7 +8,7 @@ use eider_tests::scripts::run::PASSWORD;
 use serde_json::Value;
 use tokio::task::block_in_place;
 
-use super::homes::at_home;
+use super::homes::users_at;
 use super::{command, log_in};
 
 /// Generous, for loaded machines. `loss --partitions` checks the 30 s in which service must return.
@@ -45,14 +45,14 @@ fn users_write_across_a_gap_and_stay_connected_as_root() -> Result<()> {
     require_root("a network namespace")?;
     network::enter()?;
     tokio::runtime::Runtime::new()?.block_on(async {
-        let cluster = Cluster::start_apart(3, "")?;
+        let cluster = Cluster::start_on_own_hosts(3, "")?;
         block_in_place(|| cluster.wait_until_fault_tolerant())?;
         let network = cluster.network.as_ref().context("no network")?;
         let leader = leader(&cluster).await?;
         let sides = [1, 2].map(|step| (leader + step) % 3);
         let mut users = Vec::new();
         for side in sides {
-            users.extend(at_home(&cluster, side, 1).await?);
+            users.extend(users_at(&cluster, side, 1).await?);
         }
         let bridge = &cluster.members[leader];
         bridge.add_accounts(&users, PASSWORD).await?;

@@ -10,14 +10,14 @@ use eider_tests::scripts::xml::Node;
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 
-use super::homes::{at_home, pin, resumed, until_cut};
+use super::homes::{pin, resume_session, until_cut, users_at};
 use super::{authenticated, log_in};
 
 /// Logs in a new account at each of two different members, which is also its home.
 async fn log_in_at_homes(cluster: &Cluster, members: [usize; 2]) -> Result<[Client; 2]> {
     let users = [
-        at_home(cluster, members[0], 1).await?,
-        at_home(cluster, members[1], 1).await?,
+        users_at(cluster, members[0], 1).await?,
+        users_at(cluster, members[1], 1).await?,
     ]
     .concat();
     cluster.members[0].add_accounts(&users, PASSWORD).await?;
@@ -73,11 +73,11 @@ async fn initial_presence_is_shown_only_after_its_session_record_is_stored() -> 
 async fn recent_presence_is_repeated_when_the_viewers_home_fails() -> Result<()> {
     let cluster = Cluster::start(3, "")?;
     block_in_place(|| cluster.wait_until_fault_tolerant())?;
-    let [at_home, mut contact] = log_in_at_homes(&cluster, [0, 1]).await?;
-    let (user, _) = at_home.jid.split_once('@').context("no localpart")?;
+    let [first_session, mut contact] = log_in_at_homes(&cluster, [0, 1]).await?;
+    let (user, _) = first_session.jid.split_once('@').context("no localpart")?;
     let mut viewer = authenticated(&cluster.members[1], user, PASSWORD).await?;
     viewer.bind("viewer").await?;
-    viewer.manage(true, true).await?;
+    viewer.enable_sm(true, true).await?;
     subscribe(&mut viewer, &mut contact).await?;
     viewer.send(b"<presence/>").await?;
     viewer.barrier().await?;
@@ -88,7 +88,7 @@ async fn recent_presence_is_repeated_when_the_viewers_home_fails() -> Result<()>
     viewer.until(has_left).await?;
     cluster.members[0].kill();
     until_cut(&mut viewer).await?;
-    let (mut viewer, _) = resumed(&cluster.members[1], user, &viewer).await?;
+    let (mut viewer, _) = resume_session(&cluster.members[1], user, &viewer).await?;
     viewer.until(has_left).await.map(drop)
 }
 
@@ -186,7 +186,7 @@ async fn subscription_stanzas_that_a_failover_interrupts_are_completed() -> Resu
     let is = |kind: &'static str| move |node: &Node| node.attr("type") == Some(kind);
     let (account, other) = (bare_jid(&sender), bare_jid(&contact));
     let (user, _) = account.split_once('@').context("no localpart")?;
-    sender.manage(true, true).await?;
+    sender.enable_sm(true, true).await?;
     for client in [&mut sender, &mut contact] {
         client.send(b"<presence/>").await?;
         client.barrier().await?;
@@ -201,7 +201,7 @@ async fn subscription_stanzas_that_a_failover_interrupts_are_completed() -> Resu
     sender.barrier().await?;
     cluster.members[0].kill();
     until_cut(&mut sender).await?;
-    let (mut again, _) = resumed(&cluster.members[1], user, &sender).await?;
+    let (mut again, _) = resume_session(&cluster.members[1], user, &sender).await?;
     contact.until(is("subscribe")).await?;
     // The new home cannot know whether the client got the contact's request.
     again.until(is("subscribe")).await?;
@@ -249,7 +249,7 @@ async fn an_active_list_and_invisibility_survive_a_move_and_a_failover() -> Resu
     let [mut viewer, mut hidden] = log_in_at_homes(&cluster, [0, 1]).await?;
     let account = bare_jid(&hidden);
     let (user, _) = account.split_once('@').context("no localpart")?;
-    hidden.manage(true, true).await?;
+    hidden.enable_sm(true, true).await?;
     subscribe(&mut viewer, &mut hidden).await?;
     for request in [
         "<query xmlns='jabber:iq:privacy'><list name='l'>\
@@ -267,7 +267,7 @@ async fn an_active_list_and_invisibility_survive_a_move_and_a_failover() -> Resu
     hidden.barrier().await?;
     cluster.members[2].kill();
     until_cut(&mut hidden).await?;
-    let (mut again, _) = resumed(&cluster.members[1], user, &hidden).await?;
+    let (mut again, _) = resume_session(&cluster.members[1], user, &hidden).await?;
     again.jid.clone_from(&hidden.jid);
     stays_hidden(&mut again, &mut viewer, "failed-over").await
 }

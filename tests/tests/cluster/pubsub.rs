@@ -10,7 +10,7 @@ use eider_tests::scripts::run::PASSWORD;
 use tokio::task::block_in_place;
 
 use super::command;
-use super::homes::{at_home, pin};
+use super::homes::{pin, users_at};
 
 const NOTIFICATIONS: &str = "eider_pubsub_notifications_total";
 const BYTES: &str = "eider_between_homes_bytes_total";
@@ -33,9 +33,9 @@ impl Stage {
                 .wait_until_fault_tolerant()
                 .and_then(|()| cluster.spread())
         })?;
-        let mut users = at_home(&cluster, 0, 2).await?;
+        let mut users = users_at(&cluster, 0, 2).await?;
         for member in [1, 2] {
-            users.extend(at_home(&cluster, member, 1).await?);
+            users.extend(users_at(&cluster, member, 1).await?);
         }
         let first = &cluster.members[0];
         first.add_accounts(&users, PASSWORD).await?;

@@ -1,6 +1,4 @@
 //! Push notifications (XEP-0357) that are due when a single server or an account's home crashes, and `eider push test`.
-//!
-//! The *keeper* is the one member that runs the cluster's singleton services. `Cluster::agreed` returns its index.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -17,12 +15,12 @@ use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 use tokio::task::block_in_place;
 
-use super::homes::at_home;
+use super::homes::users_at;
 
 const CONFIG: &str = "federation.networks = ['127.0.0.0/8']\n[[components]]\nname = 'push.localhost'\nsecret = 'pencil'\n";
 const PUBSUB: &str = "http://jabber.org/protocol/pubsub";
 /// The time for a failover and the notification after it.
-const FAILOVER: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// Each account is named after the event that it gets, and so is its node.
 const ACCOUNTS: [&str; 6] = [
     "call",
@@ -72,7 +70,7 @@ everyone settles
 ";
 
 /// After a crash, Romeo needs a new session in both rooms.
-const RETURN: &str = "
+const REJOIN: &str = "
 romeo/x drops
 romeo/x logs in
 define enters $name
@@ -129,8 +127,8 @@ async fn register<'a>(servers: &'a [&'a Server], mut users: Vec<String>) -> Resu
     let mut run = Run {
         servers,
         remote: None,
-        way: Default::default(),
-        turns: 0,
+        transport: Default::default(),
+        server_cursor: 0,
         values: known
             .map(|(name, value)| (name.to_owned(), value.to_owned()))
             .into(),
@@ -155,15 +153,15 @@ async fn connect_app_server(run: &mut Run<'_>) -> Result<Client> {
 pub(super) async fn until_killed(server: &Server) -> Result<()> {
     let began = Instant::now();
     while !server.is_killed()? {
-        ensure!(began.elapsed() < FAILOVER, "the kill point was not reached");
+        ensure!(began.elapsed() < TIMEOUT, "the kill point was not reached");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     Ok(())
 }
 
 /// The node and the id of the next notification.
-async fn notification(app_server: &mut Client) -> Result<(String, String)> {
-    let iq = match app_server.receive(FAILOVER).await? {
+async fn next_notification(app_server: &mut Client) -> Result<(String, String)> {
+    let iq = match app_server.receive(TIMEOUT).await? {
         Received::Node(iq) => iq,
         other => bail!("expected a notification, got {other:?}"),
     };
@@ -175,26 +173,26 @@ async fn notification(app_server: &mut Client) -> Result<(String, String)> {
 }
 
 /// Waits for a notification for each of these accounts, and answers none of them.
-async fn all_are_woken(app_server: &mut Client, accounts: &[&str]) -> Result<()> {
+async fn expect_notifications(app_server: &mut Client, accounts: &[&str]) -> Result<()> {
     let mut missing: BTreeSet<&str> = accounts.iter().copied().collect();
     let began = Instant::now();
     while !missing.is_empty() {
-        ensure!(began.elapsed() < FAILOVER, "not woken: {missing:?}");
-        let next = notification(app_server).await;
+        ensure!(began.elapsed() < TIMEOUT, "not woken: {missing:?}");
+        let next = next_notification(app_server).await;
         let (node, _) = next.with_context(|| format!("not woken: {missing:?}"))?;
         missing.remove(node.as_str());
     }
     Ok(())
 }
 
-async fn the_command_shows_the_answer(
+async fn check_push_test_command(
     member: &Server,
     account: &str,
     app_server: &mut Client,
 ) -> Result<()> {
     let arguments = ["--json", "push", "test", account].map(str::to_owned);
     let accepting = async {
-        let (_, id) = notification(app_server).await?;
+        let (_, id) = next_notification(app_server).await?;
         let result = format!("<iq type='result' id='{id}' from='push.localhost' to='localhost'/>");
         app_server.send(result.as_bytes()).await
     };
@@ -220,9 +218,9 @@ async fn a_crash_right_after_the_commit_loses_no_notification() -> Result<()> {
         until_killed(&server).await.context(event)?;
         server.kill();
         block_in_place(|| server.run())?;
-        play(&mut run, RETURN).await?;
+        play(&mut run, REJOIN).await?;
     }
-    all_are_woken(&mut connect_app_server(&mut run).await?, &ACCOUNTS).await
+    expect_notifications(&mut connect_app_server(&mut run).await?, &ACCOUNTS).await
 }
 
 /// The home dies right after the commit of the last event. The notifications for the others have not been answered.
@@ -242,17 +240,17 @@ async fn the_next_home_sends_the_notifications_that_were_due() -> Result<()> {
     let keeper = cluster.agreed()?;
     let home = cluster.other_than(keeper);
     let servers = [&*cluster.members[keeper]];
-    let mut run = register(&servers, at_home(&cluster, home, ACCOUNTS.len()).await?).await?;
+    let mut run = register(&servers, users_at(&cluster, home, ACCOUNTS.len()).await?).await?;
     let mut app_server = connect_app_server(&mut run).await?;
-    the_command_shows_the_answer(servers[0], &run.values["message"], &mut app_server).await?;
+    check_push_test_command(servers[0], &run.values["message"], &mut app_server).await?;
     let last = EVENTS.len() - 1;
     for event in &EVENTS[..last] {
         send(&mut run, event).await?;
     }
-    all_are_woken(&mut app_server, &ACCOUNTS[..last]).await?;
+    expect_notifications(&mut app_server, &ACCOUNTS[..last]).await?;
     send(&mut run, EVENTS[last]).await?;
     until_killed(&cluster.members[home]).await?;
-    all_are_woken(&mut app_server, &ACCOUNTS).await
+    expect_notifications(&mut app_server, &ACCOUNTS).await
 }
 
 /// Two accounts with different homes register the same token. The second one's home dies right after it has stored a message.
@@ -285,8 +283,8 @@ async fn a_direct_notification_keeps_its_text_and_its_owner_in_a_failover() -> R
     let keeper = cluster.agreed()?;
     ensure!(keeper != home, "the last member to join became the keeper");
     let servers = [&*cluster.members[keeper]];
-    let mut users = at_home(&cluster, keeper, ACCOUNTS.len() - 1).await?;
-    users.extend(at_home(&cluster, home, 1).await?);
+    let mut users = users_at(&cluster, keeper, ACCOUNTS.len() - 1).await?;
+    users.extend(users_at(&cluster, home, 1).await?);
     let mut run = register(&servers, users).await?;
     play(&mut run, SAME_TOKEN).await?;
     let test = ["--json", "push", "test", run.values["call"].as_str()].map(str::to_owned);
@@ -298,7 +296,7 @@ async fn a_direct_notification_keeps_its_text_and_its_owner_in_a_failover() -> R
 
     send(&mut run, EVENTS[EVENTS.len() - 1]).await?;
     until_killed(&cluster.members[home]).await?;
-    let request = tokio::time::timeout(FAILOVER, requests.recv()).await?;
+    let request = tokio::time::timeout(TIMEOUT, requests.recv()).await?;
     let request: serde_json::Value = serde_json::from_str(&request.context("no request")?)?;
     ensure!(request["notification"]["body"] == "Good night", "{request}");
     Ok(())

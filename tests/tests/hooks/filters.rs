@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{JOIN, fails, listed, online, say, start};
 use crate::commands::run;
-use crate::web::says;
+use crate::web::web_reply;
 
 const PASSWORD: &str = "long-enough-password";
 const ALLOW: &str = r#"{"allow": true}"#;
@@ -136,7 +136,7 @@ async fn is_refused(server: &Server, way: &str, token: &str) -> Result<bool> {
             "POST /invite/{token} HTTP/1.0\r\nContent-Length: {}\r\n\r\n{form}",
             form.len()
         );
-        return Ok(says(server, &[], &request, "")
+        return Ok(web_reply(server, &[], &request, "")
             .await?
             .contains("not &lt;here"));
     }

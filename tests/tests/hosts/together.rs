@@ -90,7 +90,7 @@ async fn slots(cluster: &Cluster, host: &str) -> Result<BTreeSet<u64>> {
 }
 
 /// Logs in two new accounts at different members, and has them enter one room.
-async fn meet(cluster: &Cluster, accounts: [&str; 2]) -> Result<Vec<Client>> {
+async fn join_room(cluster: &Cluster, accounts: [&str; 2]) -> Result<Vec<Client>> {
     let mut clients = Vec::new();
     for (member, account) in cluster.members.iter().zip(accounts) {
         let (user, host) = account.split_once('@').context("not an account")?;
@@ -127,7 +127,7 @@ async fn check_traffic(cluster: &Cluster) -> Result<()> {
     let names: Vec<_> = (0..40).map(|n| format!("user{n}@localhost")).collect();
     let homes = cluster.homes_of(&names).await?;
     let apart = homes.iter().position(|home| *home != homes[0]);
-    let mut clients = meet(cluster, [&names[0], &names[apart.context("one home")?]]).await?;
+    let mut clients = join_room(cluster, [&names[0], &names[apart.context("one home")?]]).await?;
     talk(&mut clients, "spread").await?;
     let member = &cluster.members[2];
     let traffic = eider_json(member, "cluster traffic").await?;
@@ -186,7 +186,7 @@ async fn all_members_give_the_host_one_slot_however_they_learn_of_it() -> Result
     ensure!(slots(&cluster, "localhost").await?.len() > 30);
     reload(third, WITHOUT_SHOP).await?;
 
-    let mut clients = meet(&cluster, ["anna@shop.test", "bert@shop.test"]).await?;
+    let mut clients = join_room(&cluster, ["anna@shop.test", "bert@shop.test"]).await?;
     talk(&mut clients, "before").await?;
     check_traffic(&cluster).await?;
     let home = cluster.homes_of(&["shop.test".to_owned()]).await?;

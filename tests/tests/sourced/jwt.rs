@@ -41,13 +41,13 @@ async fn refused(
     condition: &str,
     reason: &str,
 ) -> Result<()> {
-    for told in [
+    for answer in [
         failure(server, user, token).await?,
         with_bearer(server, token).await?.1,
     ] {
         ensure!(
-            told.contains(condition) && told.contains(reason),
-            "{told} instead of {condition}: {reason}"
+            answer.contains(condition) && answer.contains(reason),
+            "{answer} instead of {condition}: {reason}"
         );
     }
     Ok(())

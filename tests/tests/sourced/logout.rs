@@ -8,12 +8,12 @@ use super::{
     config, directory, ended, gets, is_disabled, online, say, token_login, until, with_token,
 };
 use crate::commands::run;
-use crate::web::says;
+use crate::web::web_reply;
 
 async fn account_page(server: &Server, form: &str) -> Result<String> {
     let length = form.len();
     let request = format!("POST /account HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{form}");
-    says(server, &[], &request, "").await
+    web_reply(server, &[], &request, "").await
 }
 
 /// The entry keeps its permanent id.

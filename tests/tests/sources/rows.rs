@@ -64,7 +64,7 @@ pub async fn all() -> Result<Vec<Box<dyn Row>>> {
     Ok(rows)
 }
 
-/// It is removed when it is dropped.
+/// A directory that is removed when dropped.
 struct Directory(PathBuf);
 
 impl Drop for Directory {

@@ -184,11 +184,11 @@ pub async fn slot(client: &mut Client, name: &str, size: usize, kind: &str) -> R
 pub async fn until_not_served(member: &Server) -> Result<()> {
     let began = Instant::now();
     loop {
-        let said = member.fetch("/readyz").await.unwrap_or_default();
-        if said.contains(" 503 ") && said.contains("files are not served") {
+        let response = member.fetch("/readyz").await.unwrap_or_default();
+        if response.contains(" 503 ") && response.contains("files are not served") {
             return Ok(());
         }
-        ensure!(began.elapsed() < TIMEOUT, "{said}");
+        ensure!(began.elapsed() < TIMEOUT, "{response}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
@@ -201,8 +201,8 @@ fn files(folder: &Path) -> Vec<PathBuf> {
         path if path.is_dir() => files(&path),
         path => vec![path],
     });
-    let is_mark = |path: &PathBuf| path.display().to_string().contains("mark-");
-    below.filter(|path| !is_mark(path)).collect()
+    let is_marker = |path: &PathBuf| path.display().to_string().contains("mark-");
+    below.filter(|path| !is_marker(path)).collect()
 }
 
 pub fn picture() -> Vec<u8> {

@@ -1,7 +1,7 @@
 //! Plays one case against the user's server, with its accounts and services in place of those that the script names.
 
 use super::page::{Case, Outcome};
-use super::remote::{Remote, Stage, request, tag};
+use super::remote::{RecordedRemote, Remote, request, tag};
 use super::rules::{Rules, is_sending};
 use super::{expect, reset};
 use crate::scripts::client::Transport;
@@ -62,25 +62,25 @@ async fn play_and_reset(
     }
     let passwords = remote.accounts.iter().map(|(_, password)| password.clone());
     let recorder = Recorder::new(passwords.collect());
-    let stage = Stage { remote, recorder };
+    let recorded = RecordedRemote { remote, recorder };
     let mut run = Run {
         servers: &[],
-        remote: Some(&stage),
-        way: Transport::Starttls,
-        turns: 0,
+        remote: Some(&recorded),
+        transport: Transport::Starttls,
+        server_cursor: 0,
         values,
         clients: BTreeMap::new(),
         exchange: Exchange::default(),
     };
     let began = Instant::now();
-    let played = tokio::time::timeout(CASE_TIMEOUT, play(&mut run, &steps, &stage, rules)).await;
+    let played = tokio::time::timeout(CASE_TIMEOUT, play(&mut run, &steps, &recorded, rules)).await;
     case.milliseconds = began.elapsed().as_millis() as u64;
-    case.exchange = stage.recorder.take();
+    case.exchange = recorded.recorder.take();
     if let Err(why) = played
         .context("the case took too long")
         .and_then(|played| played)
     {
-        let difference = stage.recorder.redact(&format!("{why:#}"));
+        let difference = recorded.recorder.redact(&format!("{why:#}"));
         (case.outcome, case.reason) = match rules.excuses(&script.name, &difference) {
             Some(reason) => (Outcome::NotApplicable, format!("{reason}\n{difference}")),
             None => (Outcome::Failed, difference),
@@ -90,13 +90,18 @@ async fn play_and_reset(
     reset::accounts(remote, rules, &users, &rooms).await
 }
 
-async fn play(run: &mut Run<'_>, steps: &[Step], stage: &Stage<'_>, rules: &Rules) -> Result<()> {
+async fn play(
+    run: &mut Run<'_>,
+    steps: &[Step],
+    recorded: &RecordedRemote<'_>,
+    rules: &Rules,
+) -> Result<()> {
     for step in steps {
         let heading = format!("line {}: {}", step.line, step.words.join(" "));
-        stage.recorder.step(&heading);
+        recorded.recorder.step(&heading);
         expect::step(run, step, rules).await.context(heading)?;
     }
-    stage.recorder.step("at the end");
+    recorded.recorder.step("at the end");
     let names: Vec<String> = run.clients.keys().cloned().collect();
     expect::nothing(run, &names, rules)
         .await

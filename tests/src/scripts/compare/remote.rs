@@ -17,7 +17,7 @@ pub(super) const ITEMS: &str = "http://jabber.org/protocol/disco#items";
 pub(super) const MUC: &str = "http://jabber.org/protocol/muc";
 pub(super) const PUBSUB: &str = "http://jabber.org/protocol/pubsub";
 /// The most items of the host that are examined.
-const MOST_SERVICES: usize = 30;
+const SERVICES_MAX: usize = 30;
 /// The services that scripts use: Eider's subdomain for each, and its identity in service discovery.
 const SERVICES: [(&str, &str); 3] = [
     ("conference", "conference/text"),
@@ -41,12 +41,12 @@ pub struct Remote {
 }
 
 /// The server as the clients of one case reach it.
-pub struct Stage<'a> {
+pub struct RecordedRemote<'a> {
     pub(super) remote: &'a Remote,
     pub(super) recorder: Recorder,
 }
 
-impl Stage<'_> {
+impl RecordedRemote<'_> {
     /// Connects as `user`, and records the exchange under the name `who`.
     pub async fn connect(&self, who: &str, user: &str) -> Result<Client> {
         let mut client = self.remote.connect(user).await?;
@@ -103,18 +103,20 @@ impl Remote {
         let domains: Vec<&str> = named
             .iter()
             .map(String::as_str)
-            .chain(listed.take(MOST_SERVICES))
+            .chain(listed.take(SERVICES_MAX))
             .collect();
         for domain in domains {
-            let found = features(client, domain).await?;
-            let is_gateway = found.iter().any(|one| one.starts_with("gateway/"));
+            let offered = features(client, domain).await?;
+            let is_gateway = offered
+                .iter()
+                .any(|feature| feature.starts_with("gateway/"));
             for (name, identity) in SERVICES {
                 if !is_gateway
-                    && found.iter().any(|one| one == identity)
+                    && offered.iter().any(|feature| feature == identity)
                     && !self.services.contains_key(name)
                 {
                     self.services.insert(name, domain.to_owned());
-                    self.add_features(name, &found);
+                    self.add_features(name, &offered);
                 }
             }
         }
@@ -142,9 +144,9 @@ impl Remote {
                     "<query xmlns='{MUC}#owner'><x xmlns='jabber:x:data' type='submit'/></query>"
                 );
                 request(client, "set", &room, &unlock).await?;
-                let found = features(client, &room).await?;
+                let offered = features(client, &room).await?;
                 destroy(client, &room).await?;
-                self.add_features("conference", &found);
+                self.add_features("conference", &offered);
                 self.features.insert("conference creation".to_owned());
             }
         }
@@ -161,9 +163,9 @@ impl Remote {
         Ok(())
     }
 
-    fn add_features(&mut self, service: &str, found: &[String]) {
+    fn add_features(&mut self, service: &str, offered: &[String]) {
         self.features
-            .extend(found.iter().map(|one| format!("{service} {one}")));
+            .extend(offered.iter().map(|feature| format!("{service} {feature}")));
     }
 
     pub(super) fn jid(&self, user: &str) -> String {
@@ -171,12 +173,12 @@ impl Remote {
     }
 
     async fn connect(&self, user: &str) -> Result<Client> {
-        let complaint = || format!("cannot connect to {}", self.address);
+        let cannot_connect = || format!("cannot connect to {}", self.address);
         let connecting = tokio::time::timeout(TIMEOUT, TcpStream::connect(self.address.as_str()));
         let tcp = connecting
             .await
-            .with_context(complaint)?
-            .with_context(complaint)?;
+            .with_context(cannot_connect)?
+            .with_context(cannot_connect)?;
         tcp.set_nodelay(true)?;
         let mut client = Client::new(tcp, self.tls.clone(), &self.host);
         let account = self.accounts.iter().find(|(name, _)| name == user);
@@ -289,8 +291,8 @@ pub(super) async fn request(
 /// The children of the `<query/>` that `to` returns. An error has none.
 pub(super) async fn query(client: &mut Client, to: &str, ns: &str) -> Result<Vec<Node>> {
     let answer = request(client, "get", to, &format!("<query xmlns='{ns}'/>")).await?;
-    let found = answer.child("query", ns).into_iter();
-    Ok(found.flat_map(Node::children).cloned().collect())
+    let query = answer.child("query", ns).into_iter();
+    Ok(query.flat_map(Node::children).cloned().collect())
 }
 
 /// The features of an entity, and its identities as `category/type`.

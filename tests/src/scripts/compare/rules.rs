@@ -12,8 +12,8 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 
 /// The most stanzas that a step may repeat, and the most repetitions within a stanza.
-const MOST_TIMES: u32 = 20;
-const MOST_REPEATS: u32 = 5000;
+const STANZAS_MAX: u32 = 20;
+const REPEATS_MAX: u32 = 5000;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -57,7 +57,7 @@ impl Rules {
     /// Why a case is not played against any server.
     pub fn excludes(&self, script: &Script) -> Option<(Outcome, String)> {
         let mut reasons = self.left_out.iter();
-        if let Some((reason, _)) = reasons.find(|(_, names)| is_among(names, &script.name)) {
+        if let Some((reason, _)) = reasons.find(|(_, names)| has_any_prefix(names, &script.name)) {
             return Some((Outcome::LeftOut, reason.clone()));
         }
         if let Some(what) = needs_harness(script) {
@@ -88,7 +88,7 @@ impl Rules {
         let text = format!("{}\n{}", script.name, steps.collect::<String>());
         let mut needs = self.needs.iter();
         let (_, feature) = needs
-            .find(|(sign, feature)| text.contains(*sign) && !remote.features.contains(*feature))?;
+            .find(|(hint, feature)| text.contains(*hint) && !remote.features.contains(*feature))?;
         let reason = match feature.split_once(' ') {
             None => format!("The server does not advertise {feature}."),
             Some((service, _)) if !remote.services.contains_key(service) => {
@@ -109,7 +109,7 @@ impl Rules {
         let mut choices = self
             .choices
             .iter()
-            .filter(|choice| is_among(&choice.cases, case));
+            .filter(|choice| has_any_prefix(&choice.cases, case));
         let choice = choices.find(|choice| {
             choice
                 .differences
@@ -120,10 +120,8 @@ impl Rules {
     }
 }
 
-fn is_among(beginnings: &[String], name: &str) -> bool {
-    beginnings
-        .iter()
-        .any(|beginning| name.starts_with(beginning))
+fn has_any_prefix(prefixes: &[String], name: &str) -> bool {
+    prefixes.iter().any(|prefix| name.starts_with(prefix))
 }
 
 pub(super) fn is_sending(step: &Step) -> bool {
@@ -182,7 +180,7 @@ fn risk(step: &Step) -> Option<&'static str> {
     match words.as_slice() {
         _ if is_about_invalid_input(step) => Some("Sends bad input."),
         [_, "sends"] => risk_in(&step.body),
-        [_, "sends", times, "times"] if is_at_most(times, MOST_TIMES) => risk_in(&step.body),
+        [_, "sends", times, "times"] if is_at_most(times, STANZAS_MAX) => risk_in(&step.body),
         [_, "sends", ..] => Some("Floods the server."),
         ["account" | "friends" | "everyone" | "wait", ..] => None,
         [
@@ -204,7 +202,7 @@ fn risk(step: &Step) -> Option<&'static str> {
 
 fn risk_in(body: &str) -> Option<&'static str> {
     let body = body.replace('"', "'");
-    let after = |sign: &'static str| body.split(sign).skip(1);
+    let after = |hint: &'static str| body.split(hint).skip(1);
     if body.contains("sasl") {
         return Some("Tests authentication, and failed logins can get an address banned.");
     }
@@ -217,7 +215,7 @@ fn risk_in(body: &str) -> Option<&'static str> {
         return Some("Changes a password or removes an account.");
     }
     let is_large = after("{repeat ")
-        .any(|rest| !is_at_most(rest.split(' ').next().unwrap_or_default(), MOST_REPEATS));
+        .any(|rest| !is_at_most(rest.split(' ').next().unwrap_or_default(), REPEATS_MAX));
     let has_bytes = after("{hex ").any(|rest| !rest.starts_with("7b}") && !rest.starts_with("7d}"));
     if is_large || has_bytes || body.contains("<stream:") || xml::parse_all(&body).is_err() {
         return Some("Sends bad input.");
