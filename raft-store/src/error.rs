@@ -61,7 +61,8 @@ pub enum Error {
     /// The proposal belongs to another run. While that run is alive, no other can resolve it.
     #[error("proposal {0} belongs to another process")]
     Foreign(ProposalId),
-    /// The founding record names another cluster, and an operator must resolve the conflict. See [`crate::Store::belonging`].
+    /// The founding record names another cluster, and an operator must resolve the conflict.
+    /// See [`crate::Store::founding_status`].
     #[error("the founding record names another cluster, {0}")]
     OtherCluster(ClusterId),
     #[error("the store is closed")]

@@ -7,7 +7,7 @@ use crate::log::{Entry, LogId, Vote};
 
 /// An event inside a member.
 #[derive(Debug)]
-pub enum Seen<'a> {
+pub enum MemberEvent<'a> {
     /// A process start: what was recovered, before anything runs.
     Opened {
         vote: Option<Vote>,
@@ -38,7 +38,7 @@ pub enum Seen<'a> {
 
 /// Receives every event. It must not call the store.
 pub trait Observe: Send + Sync {
-    fn seen(&self, what: Seen<'_>);
+    fn seen(&self, what: MemberEvent<'_>);
 }
 
 /// An optional event receiver.
@@ -51,7 +51,7 @@ impl Observer {
     }
 
     /// Builds and reports the event only if there is an observer.
-    pub(crate) fn see<'a>(&self, what: impl FnOnce() -> Seen<'a>) {
+    pub(crate) fn see<'a>(&self, what: impl FnOnce() -> MemberEvent<'a>) {
         if let Some(observe) = &self.0 {
             observe.seen(what());
         }

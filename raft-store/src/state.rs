@@ -16,7 +16,7 @@ pub(crate) mod test_random;
 pub(crate) mod test_world;
 mod window;
 
-pub use apply::{Answer, Applied, CommandResult, Event, Fate};
+pub use apply::{Answer, Applied, CommandResult, Event, ProposalFate};
 pub use members::{Member, Members, Registered};
 pub use window::{Outcome, Window, WriteOutcome, WriteRefusal};
 

@@ -30,7 +30,7 @@ use crate::snapshot::file::Error as SaveError;
 use crate::snapshot::file::Error::Content;
 use crate::snapshot::save::{Save, Saved};
 use crate::spawner::Spawner;
-use crate::state::{self, Fate, Item, Outcome, Registered, State, Versioned};
+use crate::state::{self, Item, Outcome, ProposalFate, Registered, State, Versioned};
 use crate::transport::registry::RESERVED_PREFIX;
 use crate::waiters::{Notice, Ticket, Waiters};
 use crate::watch::{self, Watch};
@@ -135,7 +135,7 @@ impl Store {
         match outcome.map_err(|_| Error::NoQuorum)? {
             Some(Registered::As(incarnation)) => {
                 let disputed = timeout_at(deadline, self.0.tracker.wait_no_conflict()).await;
-                match disputed.err().and(self.belonging().other) {
+                match disputed.err().and(self.founding_status().other) {
                     Some(other) => Err(Error::OtherCluster(other)),
                     None => Ok(incarnation),
                 }
@@ -293,16 +293,18 @@ impl Store {
             None => return Err(Error::Unknown(id)),
         };
         Ok(match fate {
-            Fate::Known(Outcome::Nop | Outcome::TooLarge) => Resolution::Never,
-            Fate::Known(Outcome::Write(outcome)) => Resolution::Applied(vec![outcome_of(outcome)]),
-            Fate::Known(Outcome::Batch(outcomes)) => Resolution::Applied(
+            ProposalFate::Known(Outcome::Nop | Outcome::TooLarge) => Resolution::Never,
+            ProposalFate::Known(Outcome::Write(outcome)) => {
+                Resolution::Applied(vec![outcome_of(outcome)])
+            }
+            ProposalFate::Known(Outcome::Batch(outcomes)) => Resolution::Applied(
                 outcomes
                     .iter()
                     .map(|outcome| outcome_of(*outcome))
                     .collect(),
             ),
-            Fate::Stale => Resolution::Stale,
-            Fate::Dead => Resolution::Dead,
+            ProposalFate::Stale => Resolution::Stale,
+            ProposalFate::Dead => Resolution::Dead,
         })
     }
 
@@ -335,7 +337,7 @@ impl Store {
     }
 
     /// Which cluster this member belongs to, what it waits for, and whether the founding record names another.
-    pub fn belonging(&self) -> FoundingStatus {
+    pub fn founding_status(&self) -> FoundingStatus {
         self.0.tracker.now()
     }
 
@@ -457,9 +459,9 @@ impl Store {
             }
         };
         match timeout_at(deadline, ticket.fate()).await {
-            Ok(Some(Notice::Fate(Fate::Known(outcome)))) => Ok((id, outcome)),
-            Ok(Some(Notice::Fate(Fate::Stale))) => Err(Error::Stale),
-            Ok(Some(Notice::Fate(Fate::Dead))) => Err(Error::Dead),
+            Ok(Some(Notice::Fate(ProposalFate::Known(outcome)))) => Ok((id, outcome)),
+            Ok(Some(Notice::Fate(ProposalFate::Stale))) => Err(Error::Stale),
+            Ok(Some(Notice::Fate(ProposalFate::Dead))) => Err(Error::Dead),
             Ok(Some(Notice::NoQuorum)) => Err(Error::NoQuorum),
             Ok(None) => Err(unanswered_error(ticket, queue_guard, Error::Closed)),
             Err(_) => Err(unanswered_error(ticket, queue_guard, Error::NoQuorum)),

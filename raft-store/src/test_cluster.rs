@@ -27,7 +27,7 @@ use crate::raft::inbox::Inbox;
 use crate::random::{Random, Seeded};
 use crate::read_barrier::Rounds;
 use crate::serve::{LocalMember, Running, Server};
-use crate::state::{Fate, Outcome};
+use crate::state::{Outcome, ProposalFate};
 use crate::tasks::{Gate, Tasks};
 use crate::transport::BoxFuture;
 use crate::waiters::{Notice, Waiters};
@@ -385,8 +385,8 @@ impl Member {
         let _queue_guard = self.queue.push(ticket.id, op)?;
         let deadline = Instant::now() + limit;
         match tokio::time::timeout_at(deadline, ticket.fate()).await {
-            Ok(Some(Notice::Fate(Fate::Known(Outcome::Write(_))))) => Ok(()),
-            Ok(Some(Notice::Fate(Fate::Dead))) => Err(Error::Dead),
+            Ok(Some(Notice::Fate(ProposalFate::Known(Outcome::Write(_))))) => Ok(()),
+            Ok(Some(Notice::Fate(ProposalFate::Dead))) => Err(Error::Dead),
             Ok(Some(Notice::NoQuorum)) | Err(_) => Err(Error::NoQuorum),
             Ok(other) => panic!("{other:?}"),
         }

@@ -19,7 +19,7 @@ use crate::error::Error;
 use crate::ids::{BootNonce, Incarnation, ProposalId};
 use crate::limits::{Limits, PROPOSALS_IN_FLIGHT};
 use crate::notifier::Notifier;
-use crate::state::{Applied, CommandResult, Event, Fate, Registered, State};
+use crate::state::{Applied, CommandResult, Event, ProposalFate, Registered, State};
 
 mod window_forecast;
 
@@ -62,7 +62,7 @@ pub(crate) struct Ticket {
 /// The notification that a waiting caller receives.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Notice {
-    Fate(Fate),
+    Fate(ProposalFate),
     /// No leader has accepted the proposal, and none will: the leader has no quorum.
     NoQuorum,
 }
@@ -268,9 +268,9 @@ impl Waiters {
         let sequences: Vec<_> = inner.waiting.keys().copied().collect();
         for sequence in sequences {
             let fate = if sequence < window.floor() {
-                Some(Fate::Stale)
+                Some(ProposalFate::Stale)
             } else {
-                window.result(sequence).cloned().map(Fate::Known)
+                window.result(sequence).cloned().map(ProposalFate::Known)
             };
             if let Some(fate) = fate {
                 inner.answer(sequence, &fate);
@@ -315,11 +315,11 @@ impl Inner {
         self.dead = true;
         let sequences: Vec<_> = self.waiting.keys().copied().collect();
         for sequence in sequences {
-            self.answer(sequence, &Fate::Dead);
+            self.answer(sequence, &ProposalFate::Dead);
         }
     }
 
-    fn answer(&mut self, sequence: u64, fate: &Fate) {
+    fn answer(&mut self, sequence: u64, fate: &ProposalFate) {
         self.notify(sequence, &Notice::Fate(fate.clone()));
     }
 

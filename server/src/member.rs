@@ -276,7 +276,7 @@ async fn open_files(setup: &Setup, storage: &Arc<dyn Storage>) -> Option<Arc<Fil
     let files = server::open_files(&setup.reloader.current(), storage, &setup.lifecycle).await;
     match &files {
         Some(files) => drop(tasks::spawn(require_upload_store(
-            files.trouble(),
+            files.problem(),
             setup.lifecycle.clone(),
         ))),
         None => tracing::info!(
@@ -316,16 +316,18 @@ fn exit_on_lease_loss(
 /// Marks the member as not ready while it cannot read files that were uploaded through other members. A store that worked before
 /// and stops answering does not count: a bucket outage affects all members, and clients would find none that is ready.
 async fn require_upload_store(
-    mut trouble: watch::Receiver<Option<StoreProblem>>,
+    mut store_problem: watch::Receiver<Option<StoreProblem>>,
     lifecycle: Lifecycle,
 ) {
     let mut has_worked = false;
     loop {
-        let problem = trouble.borrow_and_update().clone();
+        let problem = store_problem.borrow_and_update().clone();
         has_worked |= problem.is_none();
         let problem = problem.filter(|problem| !(has_worked && problem.is_away));
-        lifecycle.obstruct(problem.map(|p| format!("uploaded files are not served: {}", p.why)));
-        if trouble.changed().await.is_err() {
+        lifecycle.set_degraded_reason(
+            problem.map(|p| format!("uploaded files are not served: {}", p.why)),
+        );
+        if store_problem.changed().await.is_err() {
             return;
         }
     }
@@ -358,8 +360,8 @@ impl Member {
 
     /// Whether the archive writer is making progress.
     fn is_writer_progressing(&self) -> bool {
-        let pulse = self.core().map(|core| core.parts.writer.pulse());
-        pulse.is_none_or(|pulse| pulse.beats(tokio::time::Instant::now()))
+        let heartbeat = self.core().map(|core| core.parts.writer.heartbeat());
+        heartbeat.is_none_or(|heartbeat| heartbeat.is_alive(tokio::time::Instant::now()))
     }
 
     /// Updates readiness until this member becomes the keeper, when `health::watch` takes over. Logins need the database and the
@@ -382,7 +384,7 @@ impl Member {
                 }
                 () = lifecycle.soft_stop().cancelled() => return,
             }
-            if election.found().now_or_never().is_some() {
+            if election.wait_for_keeper().now_or_never().is_some() {
                 keeper_last_seen = Instant::now();
             }
             let has_keeper = keeper_last_seen.elapsed() < KEEPER_TIMEOUT;
@@ -393,14 +395,14 @@ impl Member {
                     tracing::warn!("{KEEPER_UNREACHABLE}: closed the client listeners")
                 }
             }
-            let Some(pulse) = self.core().map(|core| core.parts.writer.pulse()) else {
+            let Some(heartbeat) = self.core().map(|core| core.parts.writer.heartbeat()) else {
                 return;
             };
-            let trouble = health::check(&*self.storage, &pulse, &self.setup.metrics).await;
-            lifecycle.set_readiness(match trouble {
+            let problem = health::check(&*self.storage, &heartbeat, &self.setup.metrics).await;
+            lifecycle.set_readiness(match problem {
                 _ if !has_keeper => Readiness::Closed(KEEPER_UNREACHABLE.to_owned()),
                 None => Readiness::Ready,
-                Some(trouble) => Readiness::Degraded(trouble),
+                Some(problem) => Readiness::Degraded(problem),
             });
         }
     }

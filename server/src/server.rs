@@ -229,8 +229,8 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
 
     lifecycle.set_readiness(Readiness::Ready);
     announce(&config, &listeners, &setup.program, Some(core.clone())).await;
-    let writer = core.parts.writer.pulse();
-    let beats = move || writer.beats(tokio::time::Instant::now());
+    let writer = core.parts.writer.heartbeat();
+    let beats = move || writer.is_alive(tokio::time::Instant::now());
     lifecycle::notify_systemd_ready(lifecycle, "serving", beats);
     tracing::info!(
         ready_ms = setup.started.elapsed().as_millis() as u64,
@@ -252,8 +252,8 @@ pub(crate) async fn follow_hosts(setup: &Setup, storage: &Arc<dyn Storage>) -> R
     let stop = setup.lifecycle.soft_stop().clone();
     tasks::spawn(stop.clone().run_until_cancelled_owned(polling));
     let config = setup.reloader.current();
-    lifecycle::with_extended_timeout(erasure::disable_returned(&**storage, &config)).await;
-    let copying = erasure::keep_copy(storage.clone(), config.data_directory.clone());
+    lifecycle::with_extended_timeout(erasure::disable_restored_accounts(&**storage, &config)).await;
+    let copying = erasure::sync_list(storage.clone(), config.data_directory.clone());
     tasks::spawn(stop.clone().run_until_cancelled_owned(copying));
     let withheld = setup.withheld.clone();
     let polling = withheld.follow(storage.clone(), setup.reloader.watch());
@@ -366,7 +366,7 @@ pub(crate) fn start_maintenance(
     let storage = &core.parts.storage;
     tasks::spawn(health::watch(
         storage.clone(),
-        core.parts.writer.pulse(),
+        core.parts.writer.heartbeat(),
         core.parts.metrics.clone(),
         lifecycle.clone(),
     ));
@@ -422,7 +422,7 @@ pub(crate) async fn open_files(
     lifecycle: &Lifecycle,
 ) -> Option<Arc<Files>> {
     let files = Arc::new(Files::of(config)?);
-    files.look(&**storage).await;
+    files.check(&**storage).await;
     let stop = lifecycle.soft_stop().clone();
     tasks::spawn(files.clone().watch(storage.clone(), stop));
     Some(files)

@@ -31,7 +31,9 @@ pub use environment::isolated;
 pub use front::{ProxyPorts, ReverseProxy};
 pub use oidc::OidcProvider;
 pub use peer::Peer;
-pub use places::{NAMED, eider, is_long, older, repository, require_root, temporary_directory};
+pub use places::{
+    NAMED, eider, is_long, older_binary, repository, require_root, temporary_directory,
+};
 pub use postgres::free_port;
 pub use prometheus::Prometheus;
 pub use relay::Relay;
@@ -331,7 +333,7 @@ impl Server {
     }
 
     /// How often the process has exited to request a restart.
-    pub fn ended_itself(&self) -> u32 {
+    pub fn restart_exits(&self) -> u32 {
         self.process().restart_requests
     }
 
@@ -462,7 +464,7 @@ impl Server {
     /// Switches between the current and the older version, if there is one, at the next start.
     pub fn change_version(&self) {
         let mut process = self.process();
-        process.older = !process.older && older().is_some();
+        process.older = !process.older && older_binary().is_some();
     }
 
     /// Whether the process has exited.
@@ -481,7 +483,7 @@ impl Server {
     }
 
     /// Waits for the process to exit, and returns its exit code.
-    pub fn ended(&self) -> Result<Option<i32>> {
+    pub fn await_exit(&self) -> Result<Option<i32>> {
         let mut child = self.process().child.take().context("no process")?;
         Ok(child.wait()?.code())
     }

@@ -436,7 +436,7 @@ async fn a_crash_at_any_step_costs_no_certificate() -> Result<()> {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
         ensure!(
-            server.ended()?.is_none(),
+            server.await_exit()?.is_none(),
             "{point}: {}",
             server.log_of_run()
         );

@@ -85,7 +85,7 @@ async fn a_proxy_in_front_leaves_answers_as_they_are_as_root() -> Result<()> {
         let certificate = server
             .directory
             .join("data/local-authority/eider.example.pem");
-        let block = ReverseProxy::documented(address, port)?;
+        let block = ReverseProxy::block_from_manual(address, port)?;
         ReverseProxy::nginx(address, HTTPS, &certificate, &format!("{further}\n{block}"))
     };
     let documented = proxy("")?;

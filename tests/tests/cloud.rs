@@ -199,21 +199,21 @@ async fn a_member_leaves_with_its_machine() -> Result<()> {
     cluster.wait_until_fault_tolerant()?;
 
     // Terminate the keeper, which has the most to hand over.
-    let keeper = cluster.agreed()?;
+    let keeper = cluster.await_keeper()?;
     clouds[keeper].terminate_instance();
     let member = &cluster.members[keeper];
     until_within(TIMEOUT, "its process has ended", async || {
         member.has_ended()
     })
     .await?;
-    ensure!(member.ended()? == Some(0), "{}", member.log_of_run());
+    ensure!(member.await_exit()? == Some(0), "{}", member.log_of_run());
     let cloud = &clouds[keeper];
     ensure!(cloud.hook_requests("RecordLifecycleActionHeartbeat", "ends") > 0);
     ensure!(
         cloud.hook_requests("CompleteLifecycleAction", "ends") == 1,
         "the machine may end"
     );
-    let other = &cluster.members[cluster.agreed()?];
+    let other = &cluster.members[cluster.await_keeper()?];
     until_within(
         TIMEOUT,
         "the others are three, who can do without one",

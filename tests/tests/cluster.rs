@@ -129,8 +129,8 @@ fn by_default_members_vote_after_ten_seconds() -> Result<()> {
     cluster.wait_until_fault_tolerant()?;
     let waited = began.elapsed();
     ensure!(waited >= Duration::from_secs(10), "votes after {waited:?}");
-    cluster.members[cluster.agreed()?].kill();
-    cluster.agreed().map(drop)
+    cluster.members[cluster.await_keeper()?].kill();
+    cluster.await_keeper().map(drop)
 }
 
 /// Logs in at a member.
@@ -266,7 +266,7 @@ async fn new_machines_take_a_lost_clusters_place() -> Result<()> {
     for member in &cluster.members {
         block_in_place(|| member.await_readiness())?;
     }
-    block_in_place(|| cluster.agreed())?;
+    block_in_place(|| cluster.await_keeper())?;
     let status = cluster.status(0).await?;
     let members = status["members"].as_array().context("no members")?;
     ensure!(members.len() == 3, "{status}");
@@ -277,7 +277,7 @@ async fn new_machines_take_a_lost_clusters_place() -> Result<()> {
     std::fs::remove_dir_all(cluster_directory(three))?;
     std::fs::rename(&old_directory, cluster_directory(three))?;
     three.begin()?;
-    let code = block_in_place(|| three.ended())?;
+    let code = block_in_place(|| three.await_exit())?;
     let log = three.log_of_run();
     ensure!(log.contains("belongs to another cluster"), "{log}");
     ensure!(code == Some(1), "it ended with {code:?}");

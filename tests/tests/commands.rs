@@ -353,6 +353,6 @@ async fn only_an_administrator_of_all_hosts_restarts_and_shuts_down() -> Result<
     let mut anna = log_in(&server, "anna", "phone").await?;
     ad_hoc(&mut anna, "shutdown", "").await?;
     drop(anna);
-    ensure!(block_in_place(|| server.ended())? == Some(0));
+    ensure!(block_in_place(|| server.await_exit())? == Some(0));
     Ok(())
 }

@@ -331,7 +331,7 @@ fn a_server_ends_whose_database_another_has_taken() -> Result<()> {
         ensure!(began.elapsed() < TIMEOUT, "the server does not exit");
         std::thread::sleep(Duration::from_millis(50));
     }
-    let code = first.ended()?;
+    let code = first.await_exit()?;
     ensure!(code == Some(7), "{code:?}");
     Ok(())
 }
@@ -353,10 +353,11 @@ async fn another_server_is_told_what_is_not_stored_and_keeps_its_stream() -> Res
     server.run()?;
     server.add_accounts(&["anna".to_owned()], "pencil").await?;
     let mut anna = login(&server, "anna").await?;
-    let certificate = elsewhere::shown(&authority, "far.example", Certificate::Server)?;
+    let certificate = elsewhere::issue_certificate(&authority, "far.example", Certificate::Server)?;
     let address = server.server_address().context("it takes no servers")?;
     let mut remote =
-        elsewhere::both_ways(address, certificate, ("far.example", "localhost")).await?;
+        elsewhere::connect_bidirectional(address, certificate, ("far.example", "localhost"))
+            .await?;
     let message = |id: &str| {
         format!(
             "<message type='chat' from='a@far.example' to='anna@localhost/phone' id='{id}'><body>x</body></message>"

@@ -175,7 +175,7 @@ async fn imported_room_messages_are_erased_and_keep_their_ids() -> Result<()> {
 async fn every_member_keeps_the_list() -> Result<()> {
     let cluster = Cluster::start(2, "")?;
     let backup = backup_with_anna(&cluster.members[0]).await?;
-    let keeper = block_in_place(|| cluster.agreed())?;
+    let keeper = block_in_place(|| cluster.await_keeper())?;
     let (keeper, other) = (&*cluster.members[keeper], &*cluster.members[1 - keeper]);
     run(other, "user erase anna@localhost --room-messages", "").await?;
     let began = Instant::now();

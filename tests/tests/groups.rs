@@ -266,7 +266,7 @@ async fn a_change_is_completed_after_a_crash() -> Result<()> {
 async fn a_change_is_completed_after_the_keeper_fails() -> Result<()> {
     let cluster = Cluster::start(3, "")?;
     block_in_place(|| cluster.wait_until_fault_tolerant())?;
-    let keeper = block_in_place(|| cluster.agreed())?;
+    let keeper = block_in_place(|| cluster.await_keeper())?;
     let other = &cluster.members[cluster.other_than(keeper)];
     let names = interrupt(other, &cluster.members[keeper], size()).await?;
     check_complete(other, &names).await

@@ -384,7 +384,7 @@ async fn passes_on_one_server() -> Result<()> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn passes_through_another_member() -> Result<()> {
     let cluster = tokio::task::block_in_place(|| Cluster::start(2, ""))?;
-    tokio::task::block_in_place(|| cluster.spread())?;
+    tokio::task::block_in_place(|| cluster.await_balanced())?;
     let home = cluster.homes_of(&[ANNA.to_owned()]).await?.remove(0);
     let is_home = cluster.status(0).await?["member"] == home;
     passes(&cluster.members[usize::from(is_home)]).await

@@ -184,7 +184,7 @@ async fn a_crash_after_the_registration_still_makes_contacts() -> Result<()> {
     let mut client = admitted(&server, &link).await?;
     let answer = register(&mut client, "bert", PASSWORD).await;
     ensure!(answer.is_err(), "the server has not crashed: {answer:?}");
-    server.ended()?;
+    server.await_exit()?;
     server.kill_at("");
     server.run()?;
     assert_eq!(present(&server, &link).await?.1, INVALID);

@@ -180,7 +180,7 @@ async fn a_full_cluster_alerts_and_takes_over_the_sessions_of_a_failed_member() 
     block_in_place(|| {
         cluster
             .wait_until_fault_tolerant()
-            .and_then(|()| cluster.spread())
+            .and_then(|()| cluster.await_balanced())
     })?;
     cluster.members[0]
         .add_accounts(&["anna".to_owned()], PASSWORD)

@@ -17,7 +17,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(30);
 #[tokio::test]
 async fn nginx() -> Result<()> {
     let (server, _, _nginx) = start(|ports, certificate| {
-        let block = ReverseProxy::documented(Ipv4Addr::LOCALHOST, ports.web)?;
+        let block = ReverseProxy::block_from_manual(Ipv4Addr::LOCALHOST, ports.web)?;
         ReverseProxy::nginx(Ipv4Addr::LOCALHOST, ports.https, certificate, &block)
     })?;
     web_clients_chat(&server).await

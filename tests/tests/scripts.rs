@@ -110,7 +110,8 @@ impl Service {
                 if needs_own_server(&case.script) {
                     // Members reload in this order, the keeper last: it reads a new ban list at once, and members
                     // that do not have the list in their configuration yet ignore its entries.
-                    members.rotate_left(tokio::task::block_in_place(|| cluster.agreed())? + 1);
+                    members
+                        .rotate_left(tokio::task::block_in_place(|| cluster.await_keeper())? + 1);
                 }
                 let number = with_different_homes(case, members[0]).await?;
                 run::run_at(&case.script, &members, number).await

@@ -148,7 +148,7 @@ async fn accounts_are_created_and_logged_out_on_three_members() -> Result<()> {
     let mut slapd = directory(&first_contact::USERS)?;
     let config = config(&slapd, "recheck_seconds = 2");
     let cluster = block_in_place(|| Cluster::start(3, &config))?;
-    block_in_place(|| cluster.spread())?;
+    block_in_place(|| cluster.await_balanced())?;
     let members = [0, 1, 2].map(|number| &*cluster.members[number]);
     first_contact::scenario(members).await?;
     logout::scenario(&slapd, members).await?;

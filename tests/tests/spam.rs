@@ -202,7 +202,7 @@ async fn a_wave_is_bounded_and_cleaned_up_on_one_server() -> Result<()> {
 async fn a_wave_is_bounded_and_cleaned_up_on_three_members() -> Result<()> {
     let wave = Wave::chosen();
     let cluster = Cluster::start(3, &wave.config)?;
-    cluster.spread()?;
+    cluster.await_balanced()?;
     let members: Vec<&Server> = cluster.members.iter().map(|member| &**member).collect();
     run(&wave, &members).await
 }

@@ -13,7 +13,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use super::view::{Rules, Seen, View};
+use super::view::{ObservedMember, Rules, View};
 use crate::ids::MemberId;
 
 #[cfg(test)]
@@ -137,7 +137,7 @@ fn fitness(view: &View, rules: &Rules, id: MemberId) -> Option<Fitness> {
     }
     Some(match () {
         () if seen.removed || seen.barred => Fitness::Removed,
-        () if id != view.leader && seen.silent >= rules.lost => Fitness::Lost,
+        () if id != view.leader && seen.silent >= rules.replace_after => Fitness::Lost,
         () if view.must_not_vote(id, rules) => Fitness::Leaves,
         () => Fitness::Fit,
     })
@@ -158,7 +158,9 @@ pub(super) fn may_vote(view: &View, rules: &Rules, id: MemberId) -> bool {
 /// A learner that may vote and has been steady for long enough. A stopping voter cannot wait, so then it need only be caught up.
 fn is_ready(view: &View, rules: &Rules, id: MemberId) -> bool {
     let is_urgent = has_stopping_voter(view);
-    let steady = |seen: &Seen| seen.steady >= rules.steady || (is_urgent && !seen.steady.is_zero());
+    let steady = |seen: &ObservedMember| {
+        seen.steady >= rules.promote_after || (is_urgent && !seen.steady.is_zero())
+    };
     may_vote(view, rules, id) && view.members.get(&id).is_some_and(steady)
 }
 
@@ -187,10 +189,13 @@ fn target_voter_count(view: &View, rules: &Rules) -> (usize, &'static str) {
         0..=2 if answering >= 3 => (3, "three members are eligible to vote"),
         2 => (1, "the vote is being transferred"),
         4 if answering < 5 => (3, "the number of voters must be odd"),
-        3..=4 if answering >= 5 && view.present(rules.steady, rules) >= MIN_MEMBERS_FOR_FIVE => {
+        3..=4
+            if answering >= 5
+                && view.present(rules.promote_after, rules) >= MIN_MEMBERS_FOR_FIVE =>
+        {
             (5, "there are eight or more members")
         }
-        5.. if view.few >= rules.few => (3, "there are fewer than six members"),
+        5.. if view.small_for >= rules.shrink_after => (3, "there are fewer than six members"),
         5.. if is_leaving && fit_count + ready_soon_count < 5 => {
             (3, "a voter is leaving and no member can replace it")
         }
@@ -275,8 +280,9 @@ fn voter_step(view: &View, rules: &Rules) -> Next {
 /// Permanently removes a barred member, even without a replacement, because the next leader would not know of the bar. The member's
 /// process must be declared dead first, because others then take over what it owns.
 fn barred_step(view: &View) -> Option<(Step, &'static str)> {
-    let barred =
-        |(_, seen): &(&MemberId, &Seen)| seen.barred && !seen.removed && seen.live != Some(true);
+    let barred = |(_, seen): &(&MemberId, &ObservedMember)| {
+        seen.barred && !seen.removed && seen.live != Some(true)
+    };
     let (id, _) = view.members.iter().find(barred)?;
     Some((Step::Remove(*id), LOST_DATA_REASON))
 }

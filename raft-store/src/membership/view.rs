@@ -9,11 +9,11 @@ use crate::ids::MemberId;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rules {
     /// A learner can become a voter after it has been caught up and responding for this long.
-    pub steady: Duration,
+    pub promote_after: Duration,
     /// A voter that has not responded for this long is lost, and a learner may replace it.
-    pub lost: Duration,
+    pub replace_after: Duration,
     /// Five voters return to three after there have been fewer than six members for this long.
-    pub few: Duration,
+    pub shrink_after: Duration,
     /// A dead member is removed permanently after this long.
     pub remove_dead: Duration,
     /// A member without a vote is removed this long after a planned stop, if at least three voters respond.
@@ -31,9 +31,9 @@ pub struct Rules {
 impl Default for Rules {
     fn default() -> Self {
         Self {
-            steady: Duration::from_secs(10),
-            lost: Duration::from_secs(10),
-            few: Duration::from_secs(600),
+            promote_after: Duration::from_secs(10),
+            replace_after: Duration::from_secs(10),
+            shrink_after: Duration::from_secs(600),
             remove_dead: Duration::from_secs(24 * 3600),
             remove_stopped: Duration::from_secs(300),
             dead_kept: 16,
@@ -46,7 +46,7 @@ impl Default for Rules {
 
 /// One member's status, as observed by the leader.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct Seen {
+pub(crate) struct ObservedMember {
     /// Whether its process is live according to the replicated state. `None` if it is not registered.
     pub(crate) live: Option<bool>,
     pub(crate) zone: String,
@@ -79,9 +79,9 @@ pub(crate) struct View {
     /// Whether the latest membership entry is committed.
     pub(crate) committed: bool,
     /// All members that are registered or in the Raft membership.
-    pub(crate) members: BTreeMap<MemberId, Seen>,
+    pub(crate) members: BTreeMap<MemberId, ObservedMember>,
     /// How long fewer than six members have been responding.
-    pub(crate) few: Duration,
+    pub(crate) small_for: Duration,
     /// The current cluster format, and the highest that all registered members and this build support.
     pub(crate) formats: (u16, u16),
 }
@@ -113,7 +113,7 @@ impl View {
 
     /// Counts the members that have been responding and caught up for `steady` and are staying.
     pub(crate) fn present(&self, steady: Duration, rules: &Rules) -> usize {
-        let is_present = |(id, seen): &(&MemberId, &Seen)| {
+        let is_present = |(id, seen): &(&MemberId, &ObservedMember)| {
             let id = **id;
             let is_steady = self.is_in_membership(id) && self.is_alive(id) && seen.steady >= steady;
             is_steady && !self.must_not_vote(id, rules)
@@ -137,7 +137,7 @@ impl View {
     /// Members being removed that have left the Raft membership but whose run is live. The run must end first, or it
     /// would still rely on its lease while others take over what it owns.
     pub(crate) fn runs_to_end(&self, rules: &Rules) -> impl Iterator<Item = MemberId> {
-        let must_end = |(id, seen): &(&MemberId, &Seen)| {
+        let must_end = |(id, seen): &(&MemberId, &ObservedMember)| {
             seen.live == Some(true)
                 && !self.is_in_membership(**id)
                 && self.is_departing(**id, rules)
@@ -162,7 +162,7 @@ impl View {
             return false;
         }
         // Break ties by id, so that exactly `dead_kept` members are kept.
-        let is_dead_longer = |(other, theirs): &(&MemberId, &Seen)| {
+        let is_dead_longer = |(other, theirs): &(&MemberId, &ObservedMember)| {
             theirs.is_dead() && (theirs.silent, *other) >= (seen.silent, &id)
         };
         let dead = self.members.values().filter(|seen| seen.is_dead()).count();
@@ -171,7 +171,7 @@ impl View {
     }
 }
 
-impl Seen {
+impl ObservedMember {
     /// Whether it was declared dead and does not respond.
     pub(crate) fn is_dead(&self) -> bool {
         self.live == Some(false) && !self.answering

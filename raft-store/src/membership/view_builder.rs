@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use super::step::MIN_MEMBERS_TO_KEEP_FIVE;
-use super::view::{Rules, Seen, View};
+use super::view::{ObservedMember, Rules, View};
 use crate::ids::MemberId;
 use crate::raft::members::Membership;
 use crate::state::Members;
@@ -91,18 +91,23 @@ impl ViewBuilder {
             learners: sample.membership.learners.clone(),
             committed: sample.committed,
             members,
-            few: Duration::ZERO,
+            small_for: Duration::ZERO,
             formats: (sample.format, common_format),
         };
         if view.present(Duration::ZERO, rules) >= MIN_MEMBERS_TO_KEEP_FIVE {
             self.last_had_six = sample.now;
         }
-        view.few = sample.now.saturating_sub(self.last_had_six);
+        view.small_for = sample.now.saturating_sub(self.last_had_six);
         view
     }
 
     /// Derives one member's status from an observation.
-    fn member_status(&mut self, id: MemberId, sample: &Observation, rules: &Rules) -> Seen {
+    fn member_status(
+        &mut self,
+        id: MemberId,
+        sample: &Observation,
+        rules: &Rules,
+    ) -> ObservedMember {
         let row = sample.rows.get(id);
         let leads = id == sample.leader;
         let answered = sample.answered.get(&id).copied();
@@ -127,7 +132,7 @@ impl ViewBuilder {
             self.steady_since.remove(&id);
             sample.now
         };
-        Seen {
+        ObservedMember {
             live: row.map(|row| row.live),
             zone: row.map_or_else(String::new, |row| row.info.zone.clone()),
             reads_format: (lowest..=highest).contains(&sample.format),
@@ -217,7 +222,7 @@ mod tests {
         }
     }
 
-    fn observe_member_2(builder: &mut ViewBuilder, sample: &Observation) -> Seen {
+    fn observe_member_2(builder: &mut ViewBuilder, sample: &Observation) -> ObservedMember {
         let view = builder.view(sample, &Rules::default());
         view.members[&MemberId(2)].clone()
     }

@@ -5,7 +5,7 @@ use tokio::time::{Duration, sleep};
 
 use super::ENTRIES_IN_FLIGHT;
 use crate::entry::Op;
-use crate::state::{Fate, Outcome};
+use crate::state::{Outcome, ProposalFate};
 use crate::test_cluster::{Fabric, Member, cluster};
 use crate::waiters::Notice;
 
@@ -93,5 +93,8 @@ async fn a_forward_on_a_refused_connection_may_have_been_applied() {
         "the proposal must count as possibly sent"
     );
     let notice = ticket.fate().await;
-    assert_eq!(notice, Some(Notice::Fate(Fate::Known(Outcome::Nop))));
+    assert_eq!(
+        notice,
+        Some(Notice::Fate(ProposalFate::Known(Outcome::Nop)))
+    );
 }

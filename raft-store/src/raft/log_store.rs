@@ -29,7 +29,7 @@ use super::types::{
     to_logged, to_vote,
 };
 use crate::log::{self, Done, Log};
-use crate::observe::{Observer, Seen};
+use crate::observe::{MemberEvent, Observer};
 
 /// The maximum size of one read for a peer. At least one entry is always read.
 const READ_BYTES: usize = 512 << 10;
@@ -227,7 +227,7 @@ impl RaftLogStorage<Types> for LogStore {
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
         let saved = durable(|done| self.log.save_vote(to_vote(vote), done)).await;
         saved.map_err(StorageIOError::write_vote)?;
-        self.observer.see(|| Seen::Voted(to_vote(vote)));
+        self.observer.see(|| MemberEvent::Voted(to_vote(vote)));
         Ok(())
     }
 
@@ -241,7 +241,7 @@ impl RaftLogStorage<Types> for LogStore {
         if let Some(committed) = committed {
             self.pacing.committed(committed.index);
             let committed = to_log_id(committed);
-            self.observer.see(|| Seen::Committed(committed));
+            self.observer.see(|| MemberEvent::Committed(committed));
         }
         Ok(())
     }
@@ -267,7 +267,7 @@ impl RaftLogStorage<Types> for LogStore {
             .iter()
             .map(|entry| (entry.id.index, entry.body.len()))
             .collect();
-        self.observer.see(|| Seen::Appended(&logged));
+        self.observer.see(|| MemberEvent::Appended(&logged));
         let (observer, last) = (self.observer.clone(), logged.last().map(|entry| entry.id));
         // One request may exceed a local frame. Appends reach the disk in order, so the last callback covers all parts.
         let limit = self.log.append_bytes();
@@ -279,7 +279,7 @@ impl RaftLogStorage<Types> for LogStore {
             let notify: Done = Box::new(move |result| {
                 if let Some(done) = done {
                     if let (Some(last), Ok(())) = (last, &result) {
-                        observer.see(|| Seen::Durable(last));
+                        observer.see(|| MemberEvent::Durable(last));
                     }
                     done.log_io_completed(result);
                 }
@@ -295,7 +295,7 @@ impl RaftLogStorage<Types> for LogStore {
 
     async fn truncate(&mut self, since: LogId) -> Result<(), StorageError> {
         let since = since.index;
-        self.observer.see(|| Seen::Truncated { since });
+        self.observer.see(|| MemberEvent::Truncated { since });
         let truncated = durable(|done| self.log.truncate(since, done)).await;
         truncated.map_err(StorageIOError::write_logs)?;
         self.pacing.truncated(since);
@@ -306,7 +306,7 @@ impl RaftLogStorage<Types> for LogStore {
     /// Deletes nothing yet, because openraft purges before it installs the snapshot that covers the entries.
     async fn purge(&mut self, upto: LogId) -> Result<(), StorageError> {
         let upto = to_log_id(upto);
-        self.observer.see(|| Seen::Purged(upto));
+        self.observer.see(|| MemberEvent::Purged(upto));
         let noted = self.log.purge(upto);
         Ok(noted.map_err(|why| StorageIOError::write_logs(error(why)))?)
     }

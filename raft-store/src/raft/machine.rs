@@ -24,7 +24,7 @@ use crate::limits::DIFFERENCE_CHANGES;
 use crate::log;
 use crate::membership::Hashes;
 use crate::notifier::Notifier;
-use crate::observe::{Observer, Seen};
+use crate::observe::{MemberEvent, Observer};
 use crate::snapshot::publish::{Published, Snapshots};
 use crate::spawner::{Spawner, free};
 use crate::state::{self, Applied, Members, State};
@@ -270,7 +270,7 @@ impl Machine {
             }
         };
         let id = to_log_id(entry.log_id);
-        self.0.observer.see(|| Seen::Applied {
+        self.0.observer.see(|| MemberEvent::Applied {
             id,
             hash: live.state.hash(),
         });
@@ -302,7 +302,7 @@ impl Machine {
         if let Some(last) = meta.last_log_id {
             self.0.pacing.applied(last.index);
             let (id, hash) = (to_log_id(last), state.hash());
-            self.0.observer.see(|| Seen::Installed { id, hash });
+            self.0.observer.see(|| MemberEvent::Installed { id, hash });
         }
         self.0.applied_changed.notify_all();
         self.0.members_changed.notify_all();

@@ -6,7 +6,7 @@ use crate::config::{Parts, Settings};
 use crate::error::OpenError;
 use crate::ids::MemberId;
 use crate::log::{self, Log};
-use crate::observe::{Observer, Seen};
+use crate::observe::{MemberEvent, Observer};
 use crate::snapshot::publish::Snapshots;
 use crate::state::State;
 
@@ -36,7 +36,7 @@ impl Recovered {
         let mut entries = Vec::new();
         observer.see(|| {
             entries = log.read(0..u64::MAX, usize::MAX).unwrap_or_default();
-            Seen::Opened {
+            MemberEvent::Opened {
                 vote: log.vote(),
                 purged: log.log_state().purged,
                 entries: &entries,

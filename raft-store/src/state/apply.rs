@@ -30,12 +30,12 @@ pub struct Applied {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Answer {
     pub id: ProposalId,
-    pub fate: Fate,
+    pub fate: ProposalFate,
 }
 
 /// Whether a proposal has been applied, now or before.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Fate {
+pub enum ProposalFate {
     /// Applied now, or earlier under the same id.
     Known(Outcome),
     /// Not applied now. It is older than the remembered results, so it is unknown whether it was applied earlier.
@@ -135,26 +135,26 @@ impl State {
     }
 
     /// Applies a proposal and stores its result. If the proposal was applied before, returns the stored result instead.
-    fn apply_at_most_once(&mut self, proposal: &Proposal, events: &mut Vec<Event>) -> Fate {
+    fn apply_at_most_once(&mut self, proposal: &Proposal, events: &mut Vec<Event>) -> ProposalFate {
         let ProposalId {
             incarnation,
             sequence,
         } = proposal.id;
         let Some(window) = self.windows.get_mut(&incarnation) else {
-            return Fate::Dead;
+            return ProposalFate::Dead;
         };
         let window = Arc::make_mut(window);
         window.raise(incarnation, proposal.lowest_unanswered);
         match window.known(sequence) {
-            Known::Stored(outcome) => return Fate::Known(outcome.clone()),
-            Known::Stale => return Fate::Stale,
+            Known::Stored(outcome) => return ProposalFate::Known(outcome.clone()),
+            Known::Stale => return ProposalFate::Stale,
             Known::New => {}
         }
         let outcome = self.apply_op(&proposal.op, events);
         let window = self.windows.get_mut(&incarnation);
         let window = Arc::make_mut(window.expect("no proposal ends an incarnation"));
         window.insert(incarnation, sequence, outcome.clone(), &self.limits);
-        Fate::Known(outcome)
+        ProposalFate::Known(outcome)
     }
 
     fn apply_op(&mut self, op: &Op, events: &mut Vec<Event>) -> Outcome {

@@ -99,7 +99,7 @@ fn apply(state: &mut State, index: u64, proposals: Vec<Proposal>) -> Applied {
     state.apply(index, &body).expect("in order")
 }
 
-fn fates(applied: &Applied) -> Vec<Fate> {
+fn fates(applied: &Applied) -> Vec<ProposalFate> {
     applied
         .answers
         .iter()
@@ -107,8 +107,8 @@ fn fates(applied: &Applied) -> Vec<Fate> {
         .collect()
 }
 
-fn wrote(revision: u64) -> Fate {
-    Fate::Known(Outcome::Write(WriteOutcome::Written(Revision(revision))))
+fn wrote(revision: u64) -> ProposalFate {
+    ProposalFate::Known(Outcome::Write(WriteOutcome::Written(Revision(revision))))
 }
 
 /// One member, 1, registered by entry 1.
@@ -120,7 +120,7 @@ fn one_member_state() -> State {
 
 #[test]
 fn the_state_matches_the_model() {
-    let mut seen = model::Seen::default();
+    let mut seen = model::OutcomeCounts::default();
     for seed in 0..60 {
         let mut world = World::new(seed, small_limits());
         let mut model = model::Model::new(small_limits());
@@ -149,7 +149,10 @@ fn two_proposals_of_one_entry_have_two_revisions() {
         ],
     );
     let conflict = Outcome::Write(WriteOutcome::Conflict(Some(Revision(2))));
-    assert_eq!(fates(&applied), [wrote(1), wrote(2), Fate::Known(conflict)]);
+    assert_eq!(
+        fates(&applied),
+        [wrote(1), wrote(2), ProposalFate::Known(conflict)]
+    );
     let reported: Vec<_> = applied
         .events
         .iter()
@@ -180,7 +183,10 @@ fn a_proposal_is_applied_once_and_answered_alike() {
     assert_eq!(state.get(b"k").expect("it exists").value, "b");
     // Once its result is dropped, a repeated proposal is `Stale` and has no effect.
     let stale = apply(&mut state, 5, vec![proposal(1, 3, 2, Op::Nop), one]);
-    assert_eq!(fates(&stale), [Fate::Known(Outcome::Nop), Fate::Stale]);
+    assert_eq!(
+        fates(&stale),
+        [ProposalFate::Known(Outcome::Nop), ProposalFate::Stale]
+    );
     assert!(stale.events.is_empty());
 }
 
@@ -192,7 +198,10 @@ fn a_nop_prevents_a_late_proposal_with_its_id() {
     let fate = apply(&mut state, 2, vec![nop.clone(), lost]);
     assert_eq!(
         fates(&fate),
-        [Fate::Known(Outcome::Nop), Fate::Known(Outcome::Nop)]
+        [
+            ProposalFate::Known(Outcome::Nop),
+            ProposalFate::Known(Outcome::Nop)
+        ]
     );
     assert!(state.get(b"k").is_none() && fate.events.is_empty());
     let applied = proposal(1, 2, 1, Op::Write(put("k", "a", Expect::Any, None)));
@@ -215,12 +224,12 @@ fn dead_and_unknown_incarnations_cannot_write() {
             Op::Write(put("k", "a", Expect::Any, None)),
         )]
     };
-    assert_eq!(fates(&apply(&mut state, 3, write(3))), [Fate::Dead]);
+    assert_eq!(fates(&apply(&mut state, 3, write(3))), [ProposalFate::Dead]);
     assert_eq!(
         apply_command(&mut state, 4, InternalCommand::Dead(Incarnation(2))).command_result,
         Some(CommandResult::Dead(true))
     );
-    assert_eq!(fates(&apply(&mut state, 5, write(2))), [Fate::Dead]);
+    assert_eq!(fates(&apply(&mut state, 5, write(2))), [ProposalFate::Dead]);
     let second_death = apply_command(&mut state, 6, InternalCommand::Dead(Incarnation(2)));
     assert_eq!(
         (second_death.command_result, second_death.events.len()),
@@ -230,7 +239,10 @@ fn dead_and_unknown_incarnations_cannot_write() {
     let owned = Op::Write(put("k", "a", Expect::Any, Some(2)));
     let refused = apply(&mut state, 7, vec![proposal(1, 1, 1, owned)]);
     let refusal = WriteOutcome::Refused(WriteRefusal::OwnerDead);
-    assert_eq!(fates(&refused), [Fate::Known(Outcome::Write(refusal))]);
+    assert_eq!(
+        fates(&refused),
+        [ProposalFate::Known(Outcome::Write(refusal))]
+    );
     assert!(state.map().is_empty());
 }
 
@@ -348,8 +360,8 @@ fn limits_hold_at_their_edges() {
         let write = Op::Write(put(key, &"v".repeat(value), Expect::Any, None));
         let applied = apply(&mut state, index, vec![proposal(1, index, index, write)]);
         match &applied.answers[0].fate {
-            Fate::Known(Outcome::Write(WriteOutcome::Written(_))) => None,
-            Fate::Known(Outcome::Write(WriteOutcome::Refused(refusal))) => Some(*refusal),
+            ProposalFate::Known(Outcome::Write(WriteOutcome::Written(_))) => None,
+            ProposalFate::Known(Outcome::Write(WriteOutcome::Refused(refusal))) => Some(*refusal),
             other => panic!("{other:?}"),
         }
     };
@@ -369,7 +381,7 @@ fn limits_hold_at_their_edges() {
         let write = put("a", &"v".repeat(value), Expect::Any, None);
         Op::Batch(vec![write; writes])
     };
-    let too_large = Fate::Known(Outcome::TooLarge);
+    let too_large = ProposalFate::Known(Outcome::TooLarge);
     let over = vec![
         proposal(1, 100, 1, batch(5, 0)),
         proposal(1, 101, 1, batch(4, 50)),

@@ -28,7 +28,8 @@ use crate::waiters::Waiters;
 
 /// Opens the store in `settings.dir`. It recovers existing data, or else founds or joins a cluster according to the founding
 /// record. Blocks the thread while it reads files. The store is usable once [`Store::ready`] returns; until then
-/// [`Store::belonging`] reports what it is waiting for. Its tasks run on the calling runtime, which should be dedicated to it.
+/// [`Store::founding_status`] reports what it is waiting for. Its tasks run on the calling runtime, which should be
+/// dedicated to it.
 pub fn open(
     settings: Settings,
     parts: Parts,

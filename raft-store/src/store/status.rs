@@ -21,7 +21,7 @@ pub struct Status {
     pub member: MemberId,
     pub incarnation: Option<Incarnation>,
     pub lease: Lease,
-    pub belonging: FoundingStatus,
+    pub founding_status: FoundingStatus,
     pub leading: bool,
     pub term: u64,
     /// The leader, as far as this member knows.
@@ -141,7 +141,7 @@ impl Store {
             member: self.0.member,
             incarnation: self.incarnation(),
             lease,
-            belonging: self.belonging(),
+            founding_status: self.founding_status(),
             leading: leadership.leading,
             term: leadership.term,
             leader: leadership.leader,

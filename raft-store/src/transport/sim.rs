@@ -20,7 +20,7 @@ pub use stream::SimTransport;
 
 /// Events passed to the observer, in order. The observer must not call the network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Seen<'a> {
+pub enum NetworkEvent<'a> {
     /// `from` tries to open a stream. `to` owns the dialled address, but may not answer.
     Dialled { from: MemberId, to: MemberId },
     Opened {
@@ -40,7 +40,7 @@ pub enum Seen<'a> {
 }
 
 /// Receives every network event.
-pub type Observer = Box<dyn FnMut(&Seen<'_>) + Send>;
+pub type Observer = Box<dyn FnMut(&NetworkEvent<'_>) + Send>;
 
 /// A shared handle to the network. All methods must be called within a Tokio runtime.
 #[derive(Clone)]

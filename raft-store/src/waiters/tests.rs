@@ -1,7 +1,7 @@
 //! Each waiter gets the right answer, and no awaited result is lost.
 //!
-//! A caller waits for the result (`Fate`) of a proposal with a *ticket*, from `begin(number of writes)`. The state keeps recent
-//! results in a limited *window*, and may drop those below `lowest_unanswered`. A dropped result is reported as `Stale`.
+//! A caller waits for the result (`ProposalFate`) of a proposal with a *ticket*, from `begin(number of writes)`. The state keeps
+//! recent results in a limited *window*, and may drop those below `lowest_unanswered`. A dropped result is reported as `Stale`.
 
 use super::*;
 use crate::entry::{Action, Expect, MemberInfo, Op, Proposal, Registration, Write};
@@ -36,7 +36,7 @@ fn registered_with(limits: Limits) -> (Waiters, State) {
 }
 
 fn answer(waiters: &Waiters, id: ProposalId) {
-    let fate = Fate::Known(Outcome::Nop);
+    let fate = ProposalFate::Known(Outcome::Nop);
     let applied = Applied {
         answers: vec![Answer { id, fate }],
         ..Applied::default()
@@ -53,7 +53,7 @@ async fn each_is_answered_once_and_the_lowest_is_known() {
     let id = first.id;
     let mut other = waiters.wait_again(id).expect("a ticket");
     answer(&waiters, id);
-    let nop = Some(Notice::Fate(Fate::Known(Outcome::Nop)));
+    let nop = Some(Notice::Fate(ProposalFate::Known(Outcome::Nop)));
     assert_eq!(first.fate().await, nop);
     assert_eq!(other.fate().await, nop);
     assert_eq!(waiters.lowest_unanswered(), 2);
@@ -128,18 +128,24 @@ async fn installing_a_snapshot_delivers_its_stored_results() {
         state.clone()
     };
     let notice = |ticket: &mut Ticket| ticket.receiver.try_recv().ok();
-    let nop = Some(Notice::Fate(Fate::Known(Outcome::Nop)));
+    let nop = Some(Notice::Fate(ProposalFate::Known(Outcome::Nop)));
     waiters.installed(&apply(5, 1, 1, None));
     assert_eq!(notice(&mut tickets[0]), nop);
     assert_eq!(notice(&mut tickets[1]), None);
     waiters.installed(&apply(6, 3, 3, None));
-    assert_eq!(notice(&mut tickets[1]), Some(Notice::Fate(Fate::Stale)));
+    assert_eq!(
+        notice(&mut tickets[1]),
+        Some(Notice::Fate(ProposalFate::Stale))
+    );
     assert_eq!(notice(&mut tickets[2]), nop);
     assert!(!waiters.is_dead() && notice(&mut tickets[3]).is_none());
     let dead = Some(InternalCommand::Dead(Incarnation(4)));
     waiters.installed(&apply(7, 9, 3, dead));
     assert!(waiters.is_dead());
-    assert_eq!(notice(&mut tickets[3]), Some(Notice::Fate(Fate::Dead)));
+    assert_eq!(
+        notice(&mut tickets[3]),
+        Some(Notice::Fate(ProposalFate::Dead))
+    );
 }
 
 #[test]
@@ -292,8 +298,8 @@ impl Calls {
     fn check_notices(&mut self) {
         for (mut ticket, must_be_kept) in std::mem::take(&mut self.waiting) {
             match ticket.receiver.try_recv() {
-                Ok(Notice::Fate(Fate::Known(_))) => self.known += 1,
-                Ok(Notice::Fate(Fate::Stale)) => {
+                Ok(Notice::Fate(ProposalFate::Known(_))) => self.known += 1,
+                Ok(Notice::Fate(ProposalFate::Stale)) => {
                     assert!(
                         !must_be_kept,
                         "the awaited result of {} was dropped",

@@ -1,7 +1,7 @@
 //! Tests a single member with an external founding record.
 //!
 //! The *founding record* is one row outside the store that names the cluster, so that only one member founds it.
-//! `belonging()` reports a member's cluster, what it waits for, and the `other` cluster if the record names a different
+//! `founding_status()` reports a member's cluster, what it waits for, and the `other` cluster if the record names a different
 //! one.
 //!
 //! The row's founder becomes `NOBODY` when founding is complete. The leader checks the row once a minute, hence the waits of
@@ -72,9 +72,9 @@ async fn an_empty_disk_waits_while_the_record_is_down_and_says_so() {
     let member = member.expect("it opens");
     let ready = member.store.ready(deadline_in(600)).await;
     assert!(matches!(ready, Err(Error::NoQuorum)), "{ready:?}");
-    let belonging = member.store.belonging();
-    assert_eq!((belonging.cluster, record.row()), (None, None));
-    let waiting = belonging.waiting.expect("a reason for waiting");
+    let founding_status = member.store.founding_status();
+    assert_eq!((founding_status.cluster, record.row()), (None, None));
+    let waiting = founding_status.waiting.expect("a reason for waiting");
     assert!(waiting.what.contains("record"), "{waiting:?}");
     assert!(waiting.time >= Duration::from_secs(590), "{waiting:?}");
     record.set_down(false);
@@ -83,7 +83,7 @@ async fn an_empty_disk_waits_while_the_record_is_down_and_says_so() {
         .ready(deadline_in(10))
         .await
         .expect("it founds");
-    assert_eq!(member.store.belonging().waiting, None);
+    assert_eq!(member.store.founding_status().waiting, None);
 }
 
 #[tokio::test(start_paused = true)]
@@ -112,7 +112,7 @@ async fn a_row_that_is_missing_is_put_again_within_a_minute() {
         record.set(None);
         sleep(Duration::from_secs(61)).await;
         assert_eq!(record.row(), row(member.cluster()));
-        assert_eq!(member.store.belonging().other, None);
+        assert_eq!(member.store.founding_status().other, None);
     }
 }
 
@@ -123,9 +123,9 @@ async fn another_uuid_in_the_record_is_an_alarm_and_never_a_change() {
     let own = member.cluster();
     record.set(row(OTHER));
     sleep(Duration::from_secs(61)).await;
-    let belonging = member.store.belonging();
+    let founding_status = member.store.founding_status();
     assert_eq!(
-        (belonging.cluster, belonging.other),
+        (founding_status.cluster, founding_status.other),
         (Some(own), Some(OTHER))
     );
     let ready = member.store.ready(deadline_in(5)).await;
@@ -164,7 +164,7 @@ async fn one_old_reading_is_no_alarm() {
     for _ in 0..20 {
         record.serve_stale_reads(1);
         sleep(Duration::from_secs(59)).await;
-        assert_eq!(member.store.belonging().other, None);
+        assert_eq!(member.store.founding_status().other, None);
     }
     // A stale read at startup, before this member is the leader, raises no alarm either.
     record.serve_stale_reads(1);
@@ -172,7 +172,7 @@ async fn one_old_reading_is_no_alarm() {
     let member = Member::open(&disk, &record, "member", 2).await;
     let member = member.expect("it opens");
     for _ in 0..1000 {
-        assert_eq!(member.store.belonging().other, None);
+        assert_eq!(member.store.founding_status().other, None);
         sleep(Duration::from_millis(10)).await;
     }
     member
@@ -195,7 +195,7 @@ async fn the_disk_of_a_lone_founder_is_lost() {
     assert!(matches!(ready, Err(Error::NoQuorum)), "{ready:?}");
     let waiting = member
         .store
-        .belonging()
+        .founding_status()
         .waiting
         .expect("a reason for waiting");
     assert!(waiting.what.contains(&old.to_string()), "{waiting:?}");
@@ -246,5 +246,5 @@ async fn a_founder_set_back_to_an_empty_log_founds_nothing_again() {
     let restored = restored.expect("it opens");
     let ready = restored.store.ready(deadline_in(600)).await;
     assert!(matches!(ready, Err(Error::NoQuorum)), "{ready:?}");
-    assert_eq!(restored.store.belonging().cluster, None);
+    assert_eq!(restored.store.founding_status().cluster, None);
 }

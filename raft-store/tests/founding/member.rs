@@ -110,7 +110,7 @@ impl Member {
     }
 
     pub fn cluster(&self) -> ClusterId {
-        self.store.belonging().cluster.expect("settled")
+        self.store.founding_status().cluster.expect("settled")
     }
 
     pub fn incarnation(&self) -> Incarnation {

@@ -1,7 +1,7 @@
 //! Tests members on a simulated network: concurrent first starts, lost disks and restored disks.
 //!
 //! The *founding record* is one row outside the store that names the cluster, so that only one member founds it.
-//! `belonging()` reports a member's cluster, what it waits for, and the `other` cluster if the record names a different
+//! `founding_status()` reports a member's cluster, what it waits for, and the `other` cluster if the record names a different
 //! one.
 //!
 //! The numbers passed to `start_three_voters`, `all_ready`, `id` and, first, to `World::new` are random seeds. A *run*
@@ -125,14 +125,17 @@ impl Machine {
 async fn all_ready(members: &[Member], seed: u64) {
     for (index, member) in members.iter().enumerate() {
         let ready = member.store.ready(deadline_in(120)).await;
-        let belonging = member.store.belonging();
-        ready.unwrap_or_else(|error| panic!("seed {seed}, member {index}: {error}, {belonging:?}"));
+        let founding_status = member.store.founding_status();
+        ready.unwrap_or_else(|error| {
+            panic!("seed {seed}, member {index}: {error}, {founding_status:?}")
+        });
     }
 }
 
 fn clusters(members: &[Member]) -> BTreeSet<Option<ClusterId>> {
     let all = members.iter();
-    all.map(|member| member.store.belonging().cluster).collect()
+    all.map(|member| member.store.founding_status().cluster)
+        .collect()
 }
 
 async fn ten_found_one(seed: u64, prepare: impl Fn(&Record)) {
@@ -252,7 +255,7 @@ async fn an_old_backup_is_found_out() {
         assert!(ready.is_err(), "seed {seed}: {ready:?}");
         let waiting = restored
             .store
-            .belonging()
+            .founding_status()
             .waiting
             .expect("a reason for waiting");
         assert!(
@@ -358,7 +361,7 @@ async fn the_address_of_another_cluster_leads_nobody_astray() {
         assert_eq!(clusters(&restarted), before);
         restarted[1].put("key", "value").await;
         for member in restarted {
-            assert_eq!(member.store.belonging().other, None);
+            assert_eq!(member.store.founding_status().other, None);
         }
     }
 }
@@ -378,11 +381,11 @@ async fn a_second_cluster_behind_a_partition_is_noticed() {
     let other = second.cluster();
     assert_ne!(own, other, "the partition causes a second cluster");
     sleep(Duration::from_secs(70)).await;
-    assert_eq!(first.store.belonging().other, Some(other));
+    assert_eq!(first.store.founding_status().other, Some(other));
     let ready = first.store.ready(deadline_in(1)).await;
     assert!(matches!(ready, Err(Error::OtherCluster(_))), "{ready:?}");
     assert_eq!(first.cluster(), own);
-    assert_eq!(second.store.belonging().other, None);
+    assert_eq!(second.store.founding_status().other, None);
     world.network.heal_all();
     sleep(Duration::from_secs(70)).await;
     assert_eq!((first.cluster(), second.cluster()), (own, other));

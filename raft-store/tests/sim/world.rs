@@ -14,7 +14,7 @@ use raft_store::clock::RuntimeClock;
 use raft_store::discovery::Fixed;
 use raft_store::disk::{Keep, SimDisk};
 use raft_store::ids::MemberId;
-use raft_store::observe::{Observe, Observer, Seen};
+use raft_store::observe::{MemberEvent, Observe, Observer};
 use raft_store::random::{Random, Seeded};
 use raft_store::simulation::Trace;
 use raft_store::tasks::{Gate, Tasks};
@@ -136,10 +136,10 @@ struct MemberObserver {
 }
 
 impl Observe for MemberObserver {
-    fn seen(&self, what: Seen<'_>) {
+    fn seen(&self, what: MemberEvent<'_>) {
         let number = self.number;
         match &what {
-            Seen::Appended(entries) => {
+            MemberEvent::Appended(entries) => {
                 let (first, last) = (entries.first(), entries.last());
                 let index_of =
                     |entry: Option<&raft_store::log::Entry>| entry.map(|entry| entry.id.index);
@@ -149,7 +149,7 @@ impl Observe for MemberObserver {
                     "{number} appends {first:?}..={last:?} of {term:?}"
                 ));
             }
-            Seen::Opened { vote, entries, .. } => {
+            MemberEvent::Opened { vote, entries, .. } => {
                 let count = entries.len();
                 self.trace.note(format_args!(
                     "{number} opens with {vote:?} and {count} entries"
@@ -165,7 +165,7 @@ impl Observe for MemberObserver {
             return;
         };
         world.stepped.notify_one();
-        if matches!(what, Seen::Committed(_)) {
+        if matches!(what, MemberEvent::Committed(_)) {
             // Check immediately, because other members may act on the commit from now on.
             world.check_dead_runs_hold_no_lease();
         }
@@ -177,19 +177,19 @@ fn trace_network(network: &Network, trace: &Trace, ids: Vec<MemberId>) {
     let trace = trace.clone();
     let number = move |id: &MemberId| ids.iter().position(|known| known == id);
     network.observe(Box::new(move |seen| match seen {
-        sim::Seen::Delivered { stream, bytes, .. } => {
+        sim::NetworkEvent::Delivered { stream, bytes, .. } => {
             trace.bytes(&stream.to_le_bytes());
             trace.bytes(bytes);
         }
-        sim::Seen::Dialled { from, to } => {
+        sim::NetworkEvent::Dialled { from, to } => {
             let (from, to) = (number(from), number(to));
             trace.note(format_args!("net {from:?} dials {to:?}"));
         }
-        sim::Seen::Opened { from, to, stream } => {
+        sim::NetworkEvent::Opened { from, to, stream } => {
             let (from, to) = (number(from), number(to));
             trace.note(format_args!("net {from:?} to {to:?} opens {stream}"));
         }
-        sim::Seen::Reset { at, stream } => {
+        sim::NetworkEvent::Reset { at, stream } => {
             let at = number(at);
             trace.note(format_args!("net {at:?} is told of the reset of {stream}"));
         }
@@ -292,8 +292,8 @@ impl World {
         settings.snapshot_check = Duration::from_millis(150);
         settings.log_keep_entries = self.shape.keep_entries;
         settings.log_keep_bytes = self.shape.keep_bytes;
-        settings.rules.steady = Duration::from_secs(1);
-        settings.rules.lost = Duration::from_secs(3);
+        settings.rules.promote_after = Duration::from_secs(1);
+        settings.rules.replace_after = Duration::from_secs(3);
         settings.observer = Observer::new(Arc::new(MemberObserver {
             number,
             world: Arc::downgrade(&self.0),

@@ -232,7 +232,7 @@ async fn the_key_of_a_removed_member_is_forgotten() {
 }
 
 fn waits_for(store: &Store, what: &str) -> bool {
-    let waiting = store.belonging().waiting;
+    let waiting = store.founding_status().waiting;
     waiting.is_some_and(|waiting| waiting.what.contains(what))
 }
 
@@ -360,7 +360,7 @@ async fn a_directory_that_was_joining_another_cluster_says_what_to_do() {
     let peers = [port.local_address().to_string()];
     let (joiner, _port) = world.open(&disk, &peers).await;
     let gives_advice = || {
-        let waiting = joiner.belonging().waiting.map(|waiting| waiting.what);
+        let waiting = joiner.founding_status().waiting.map(|waiting| waiting.what);
         waiting.is_some_and(|what| {
             what.contains(&peers[0]) && what.contains("start with an empty directory")
         })

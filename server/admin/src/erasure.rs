@@ -238,8 +238,8 @@ pub(crate) async fn has_restored_accounts(
 
 /// Disables the accounts that a restore has brought back. A server calls this before it accepts connections, because erasing them
 /// needs the keeper and the rooms, and can take long.
-pub async fn disable_returned(storage: &dyn Storage, config: &Config) {
-    // If the file is damaged, `keep_copy` reports that, and the database's entries still apply.
+pub async fn disable_restored_accounts(storage: &dyn Storage, config: &Config) {
+    // If the file is damaged, `sync_list` reports that, and the database's entries still apply.
     let _ = list::merge(storage, &config.data_directory).await;
     if let Err(failure) = disable_due(storage, config).await {
         tracing::warn!("cannot disable the accounts that a restore has brought back: {failure}");
@@ -255,7 +255,7 @@ async fn disable_due(storage: &dyn Storage, config: &Config) -> Result<(), Failu
 }
 
 /// Keeps the list in the data directory and the list in the database in sync, until this future is dropped.
-pub async fn keep_copy(storage: Arc<dyn Storage>, directory: PathBuf) {
+pub async fn sync_list(storage: Arc<dyn Storage>, directory: PathBuf) {
     let (mut changes, mut has_failed) = (ListWatcher::default(), false);
     loop {
         changes.next(&*storage).await;

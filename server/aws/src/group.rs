@@ -53,7 +53,7 @@ impl Group {
     ///
     /// # Errors
     /// If the metadata cannot be read.
-    pub fn ends(&self) -> BoxFuture<'_, Result<bool, String>> {
+    pub fn is_terminating(&self) -> BoxFuture<'_, Result<bool, String>> {
         Box::pin(async move {
             let target_state =
                 read(&self.metadata_client, "autoscaling/target-lifecycle-state").await?;

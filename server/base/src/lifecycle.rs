@@ -142,7 +142,7 @@ impl Lifecycle {
     }
 
     /// Sets or clears a reason for which an otherwise ready server is degraded.
-    pub fn obstruct(&self, degraded_reason: Option<String>) {
+    pub fn set_degraded_reason(&self, degraded_reason: Option<String>) {
         let before = std::mem::replace(&mut *self.degraded_reason.lock(), degraded_reason);
         let now = self.readiness.borrow().clone();
         if now == Readiness::Ready || before.is_some_and(|why| now == Readiness::Degraded(why)) {

@@ -30,6 +30,6 @@ pub fn bytes<const N: usize>() -> [u8; N] {
 }
 
 /// A random fraction from 0 up to 1, for jitter.
-pub fn chance() -> f64 {
+pub fn random_fraction() -> f64 {
     f64::from(u32::from_ne_bytes(bytes())) / (f64::from(u32::MAX) + 1.0)
 }

@@ -88,17 +88,17 @@ impl Slot {
 
 fn hashed(key: u64, name: &str) -> u64 {
     let step = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-    mixed(name.bytes().fold(key, step) ^ key)
+    mix_bits(name.bytes().fold(key, step) ^ key)
 }
 
 /// Derives the hash key for a cluster's slots from its UUID.
 pub fn key(cluster: [u8; 16]) -> u64 {
     let whole = u128::from_be_bytes(cluster);
-    mixed(whole as u64) ^ (whole >> 64) as u64
+    mix_bits(whole as u64) ^ (whole >> 64) as u64
 }
 
 /// Mixes a number so that every output bit depends on every input bit. All versions must compute the same result.
-pub fn mixed(mut number: u64) -> u64 {
+pub fn mix_bits(mut number: u64) -> u64 {
     number = (number ^ (number >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     number = (number ^ (number >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     number ^ (number >> 31)

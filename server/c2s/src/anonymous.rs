@@ -28,7 +28,7 @@ pub struct Anonymous(Mutex<HashMap<Slot, MovedSessions>>);
 
 impl Anonymous {
     /// Keeps a session whose slot is being handed over by `run`, the process of its old home.
-    pub fn keep(&self, run: Run, session: MovingSession) {
+    pub fn hold_moving(&self, run: Run, session: MovingSession) {
         let (mut all, now) = (self.0.lock(), Instant::now());
         let (slot, epoch) = (session.slot, session.epoch);
         if all.get(&slot).is_none_or(|known| known.epoch < epoch) {

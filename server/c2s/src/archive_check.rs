@@ -111,6 +111,6 @@ fn reserve(parts: &SessionParts, handle: &SessionHandle, position: i64) -> bool 
         };
         entry.ledger.add(position, Holders::new());
         let _ = handle.mailbox.control(Control::CatchUp);
-        entry.ledger.spares(position, handle.key) || entry.ledger.leave(position, handle.key)
+        entry.ledger.can_skip_live(position, handle.key) || entry.ledger.leave(position, handle.key)
     })
 }

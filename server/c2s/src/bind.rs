@@ -278,8 +278,8 @@ impl Binding {
             .map(|login| acknowledged(&login.watermark))
             .unwrap_or_default();
         let tls = (authenticated.tls.version, authenticated.tls.suite);
-        let login_basis = std::mem::take(&mut authenticated.grounds);
-        let transfer = authenticated.goes_on.take();
+        let login_basis = std::mem::take(&mut authenticated.login_basis);
+        let transfer = authenticated.moved_session.take();
         let inline = authenticated.inline.take();
         let stream = Some(client_stream(authenticated));
         Binding {

@@ -400,7 +400,7 @@ impl Router {
 
     /// The error for a message that exceeds its recipient's offline limit, or `None` if it is within it. Also counts the refusal.
     fn offline_limit_error(&self, message: &Message) -> Option<StanzaError> {
-        message.over_bound.then(|| {
+        message.over_offline_limit.then(|| {
             let archived = message.rows.iter().any(|row| row.debt && row.archived);
             self.metrics.refused(if archived {
                 "offline_archived_messages"

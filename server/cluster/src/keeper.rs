@@ -127,7 +127,7 @@ impl KeeperElection {
     }
 
     /// Waits until there is a keeper, and returns its location.
-    pub async fn found(&self) -> KeeperLocation {
+    pub async fn wait_for_keeper(&self) -> KeeperLocation {
         let mut location = self.location.subscribe();
         loop {
             let current = location.borrow_and_update().clone();
@@ -160,7 +160,7 @@ impl KeeperElection {
     }
 
     /// Whether `run` is the keeper and is saving its sessions to shut down. New logins then wait for the next keeper.
-    pub fn ends(&self, run: u64) -> bool {
+    pub fn is_stopping_keeper(&self, run: u64) -> bool {
         let record = self.record().and_then(|(record, _)| record);
         record.is_some_and(|record| record.run.0 == run && record.state == State::Ends)
     }

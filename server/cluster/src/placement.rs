@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use eider_base::slots::{NOBODY, Run, Slot, View, mixed};
+use eider_base::slots::{NOBODY, Run, Slot, View, mix_bits};
 
 use crate::keeper::Version;
 use crate::slot_table::{KEEPERS, Table};
@@ -43,20 +43,20 @@ pub struct ClusterSnapshot {
     /// The keeper's run, or [`NOBODY`] while there is none.
     pub keeper: Run,
     /// Runs that have not been declared dead.
-    pub living: BTreeMap<Run, LiveRun>,
+    pub live_runs: BTreeMap<Run, LiveRun>,
 }
 
 impl ClusterSnapshot {
     /// Whether slots are spread, which requires that no member has it turned off.
     pub fn is_spread(&self) -> bool {
         let has_spread_off = |live: &LiveRun| live.readiness == SlotReadiness::SpreadOff;
-        !self.living.values().any(has_spread_off)
+        !self.live_runs.values().any(has_spread_off)
     }
 
     /// The run that serves a slot.
     pub fn home(&self, slot: Slot) -> Run {
         match self.table.entry(slot) {
-            run if self.living.contains_key(&run) => run,
+            run if self.live_runs.contains_key(&run) => run,
             KEEPERS => self.keeper,
             _ => NOBODY,
         }
@@ -71,7 +71,7 @@ impl ClusterSnapshot {
             );
             is_willing && !self.table.leaving.contains(run)
         };
-        let willing = self.living.iter().filter(is_eligible);
+        let willing = self.live_runs.iter().filter(is_eligible);
         let willing = willing.map(|(run, live)| (*run, live.member, live.readiness));
         Candidates {
             snapshot: self,
@@ -82,12 +82,15 @@ impl ClusterSnapshot {
 
     /// Computes the view that the rest of the server routes by: each slot's home and successor. `own` is this member's run.
     pub fn view(&self, own: Run) -> View {
-        let others = self.living.iter().filter(|(run, _)| **run != self.keeper);
+        let others = self
+            .live_runs
+            .iter()
+            .filter(|(run, _)| **run != self.keeper);
         // The next keeper, in the same order as in `keeper/order.rs`.
         let next_keeper = others.max_by_key(|(run, live)| (&live.version, **run));
         let next_keeper = next_keeper.map_or(NOBODY, |(run, _)| *run);
         let has_record = |live: &LiveRun| live.readiness != SlotReadiness::Unknown;
-        let runs = self.living.iter().filter(|(_, live)| has_record(live));
+        let runs = self.live_runs.iter().filter(|(_, live)| has_record(live));
         let candidates = self.candidates();
         View {
             revision: self.revision,
@@ -128,13 +131,13 @@ impl Candidates<'_> {
             .pins
             .get(&slot)
             .map(|(member, _)| *member);
-        let slot_hash = mixed(slot.index() as u64 + 1);
+        let slot_hash = mix_bits(slot.index() as u64 + 1);
         let others = self.willing.iter().filter(move |(run, ..)| *run != except);
         others.map(move |&(run, member, readiness)| Rank {
             is_connected: readiness != SlotReadiness::Partitioned,
             is_pinned: pinned == Some(member),
             is_ready: readiness == SlotReadiness::Ready,
-            hash: mixed(member ^ slot_hash),
+            hash: mix_bits(member ^ slot_hash),
             run,
         })
     }
@@ -158,7 +161,7 @@ impl Candidates<'_> {
         }
         let table = &self.snapshot.table;
         let is_partitioned = || {
-            let home = self.snapshot.living.get(&self.snapshot.home(slot));
+            let home = self.snapshot.live_runs.get(&self.snapshot.home(slot));
             home.is_some_and(|home| home.readiness == SlotReadiness::Partitioned)
         };
         let moves = |best: &Rank| {
@@ -190,19 +193,19 @@ mod tests {
 
     /// A cluster of runs 1, 2, … with run 1 as the keeper, and every slot at its desired home.
     fn settled(readinesses: &[SlotReadiness]) -> ClusterSnapshot {
-        let living = readinesses.iter().zip(1..).map(|(readiness, run)| {
-            let living = LiveRun {
-                member: mixed(run),
+        let live_runs = readinesses.iter().zip(1..).map(|(readiness, run)| {
+            let live_run = LiveRun {
+                member: mix_bits(run),
                 readiness: *readiness,
                 version: Version::default(),
             };
-            (run, living)
+            (run, live_run)
         });
         let mut snapshot = ClusterSnapshot {
             revision: 1,
             table: Table::default(),
             keeper: 1,
-            living: living.collect(),
+            live_runs: live_runs.collect(),
         };
         for slot in Slot::movable() {
             snapshot.table.homes[slot.index()] = snapshot.candidates().wanted(slot);
@@ -243,15 +246,18 @@ mod tests {
     fn all_slots_leave_partitioned_members_if_another_is_connected() {
         let mut snapshot = settled(&[SlotReadiness::Ready; 3]);
         let hot = Slot::of(1, "hot@example.org");
-        snapshot.table.pins.insert(hot, (mixed(2), String::new()));
+        snapshot
+            .table
+            .pins
+            .insert(hot, (mix_bits(2), String::new()));
         snapshot.table.homes[hot.index()] = 2;
-        for live in snapshot.living.values_mut() {
+        for live in snapshot.live_runs.values_mut() {
             live.readiness = SlotReadiness::Partitioned;
         }
         assert!(
             Slot::movable().all(|slot| snapshot.candidates().wanted(slot) == snapshot.home(slot))
         );
-        snapshot.living.get_mut(&1).expect("it lives").readiness = SlotReadiness::NotReady;
+        snapshot.live_runs.get_mut(&1).expect("it lives").readiness = SlotReadiness::NotReady;
         assert!(Slot::movable().all(|slot| snapshot.candidates().wanted(slot) == 1));
     }
 
@@ -260,7 +266,10 @@ mod tests {
         let mut snapshot = settled(&[SlotReadiness::Ready, SlotReadiness::NotReady]);
         assert!(Slot::of_names().all(|slot| snapshot.home(slot) == 1));
         let hot = Slot::of(1, "hot@example.org");
-        snapshot.table.pins.insert(hot, (mixed(2), String::new()));
+        snapshot
+            .table
+            .pins
+            .insert(hot, (mix_bits(2), String::new()));
         let moved = Slot::of_names().filter(|slot| snapshot.candidates().wanted(*slot) == 2);
         assert_eq!(moved.collect::<Vec<_>>(), [hot]);
         snapshot.table.leaving.insert(1);

@@ -39,7 +39,7 @@ const SUCCESSOR_TURNS: usize = 3;
 /// The callbacks through which the rebalancer opens and closes a member's slots. `member/` implements them.
 pub trait Serving: Home {
     /// Whether a member can take slots, according to the record that it has published.
-    fn standing(&self, member: MemberId) -> SlotReadiness;
+    fn slot_readiness(&self, member: MemberId) -> SlotReadiness;
 
     /// Prepares to serve these slots, whose previous homes can no longer write. `runs` are the live runs. Returns false if this
     /// member is shutting down instead.
@@ -142,15 +142,15 @@ impl Rebalancer {
         }
         let former = keepers.split_last().map_or(&[][..], |(_, former)| former);
         let is_alive = |run: &Run| !table.fenced.contains(run) && !former.contains(run);
-        let living = up.into_iter().filter(|(_, run)| is_alive(&run.0));
-        let living: BTreeMap<_, _> = living.map(|entry| self.live_run(entry)).collect();
+        let live_runs = up.into_iter().filter(|(_, run)| is_alive(&run.0));
+        let live_runs: BTreeMap<_, _> = live_runs.map(|entry| self.live_run(entry)).collect();
         let keeper = record.filter(|record| record.state != State::Over);
         let keeper = keeper.map(|record| record.run.0);
         let snapshot = ClusterSnapshot {
             revision: revision.0.max(record_revision.0),
-            keeper: (keeper.filter(|run| living.contains_key(run))).unwrap_or(NOBODY),
+            keeper: (keeper.filter(|run| live_runs.contains_key(run))).unwrap_or(NOBODY),
             table,
-            living,
+            live_runs,
         };
         Some((snapshot, revision))
     }
@@ -158,7 +158,7 @@ impl Rebalancer {
     fn live_run(&self, (member, run): (MemberId, Incarnation)) -> (Run, LiveRun) {
         let live_run = LiveRun {
             member: member.0,
-            readiness: self.serving.standing(member),
+            readiness: self.serving.slot_readiness(member),
             version: self.serving.version(member),
         };
         (run.0, live_run)
@@ -242,7 +242,7 @@ impl Rebalancer {
         let Some(snapshot) = self.snapshot() else {
             return;
         };
-        if !snapshot.living.contains_key(&self.run) {
+        if !snapshot.live_runs.contains_key(&self.run) {
             if !local.served.is_empty() && !self.election.is_leaving() {
                 let why = "other members declared it dead and took over its slots";
                 self.serving.end(why);
@@ -260,7 +260,7 @@ impl Rebalancer {
         }
         let mut view = snapshot.view(self.run);
         // A member's record can be missing for a moment. Only the death of its run may close its channel.
-        let is_alive = |run: &&Run| snapshot.living.contains_key(run);
+        let is_alive = |run: &&Run| snapshot.live_runs.contains_key(run);
         view.runs.extend(local.view.runs.iter().filter(is_alive));
         self.record_successors(&view);
         let is_new = |slot: &Slot| view.home(*slot) == self.run && !local.served.contains(slot);
@@ -315,7 +315,7 @@ impl Rebalancer {
     /// `Some(true)` if a run has failed, `Some(false)` if it is unreachable or cut off but may be alive, and `None` if it is
     /// healthy.
     async fn has_ended(&self, snapshot: &ClusterSnapshot, run: Run) -> Option<bool> {
-        if !snapshot.living.contains_key(&run) {
+        if !snapshot.live_runs.contains_key(&run) {
             return Some(true);
         }
         let run = Incarnation(run);
@@ -396,7 +396,7 @@ impl Rebalancer {
         let successors = self.successors.lock();
         // False if every home in the table is dead, for example after a restart of the whole cluster.
         let has_survivors =
-            (snapshot.table.runs().iter()).any(|home| snapshot.living.contains_key(home));
+            (snapshot.table.runs().iter()).any(|home| snapshot.live_runs.contains_key(home));
         let candidates = snapshot.candidates();
         let is_claimable = |slot: &Slot| {
             let successor = successors[slot.index()];
@@ -441,7 +441,7 @@ impl Rebalancer {
             let giving_away = async {
                 let snapshot = self.snapshot().filter(ClusterSnapshot::is_spread);
                 let mark_leaving = |table: &mut Table| _ = table.leaving.insert(self.run);
-                if snapshot.is_some_and(|snapshot| snapshot.living.len() > 1)
+                if snapshot.is_some_and(|snapshot| snapshot.live_runs.len() > 1)
                     && self.change(STORE_TIMEOUT, mark_leaving).await
                 {
                     while Instant::now() < deadline && self.give_batch().await.is_some() {}
@@ -464,7 +464,7 @@ impl Rebalancer {
             return Vec::new();
         };
         let stays = |run: &Run| *run != self.run && !snapshot.table.leaving.contains(run);
-        let staying = snapshot.living.iter().filter(|(run, _)| stays(run));
+        let staying = snapshot.live_runs.iter().filter(|(run, _)| stays(run));
         staying.map(|(_, live)| MemberId(live.member)).collect()
     }
 
@@ -535,7 +535,7 @@ impl Rebalancer {
             run => run,
         };
         let is_reached = target == self.run || self.election.link(target).is_some();
-        (is_reached && snapshot.living.contains_key(&target)).then_some(target)
+        (is_reached && snapshot.live_runs.contains_key(&target)).then_some(target)
     }
 
     /// This run's slots whose table entry should change, each with the desired entry.

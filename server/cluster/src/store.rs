@@ -153,7 +153,7 @@ impl LocalStateProbe {
 
     /// The current state.
     pub fn state(&self) -> LocalState {
-        match self.store.belonging().cluster {
+        match self.store.founding_status().cluster {
             _ if self.store.incarnation().is_some() => LocalState::Registered,
             Some(cluster) => LocalState::Waiting(cluster),
             None if self.port.has_certificate() => LocalState::Certified,
@@ -196,9 +196,9 @@ impl Opened {
     /// If joining fails for a reason that waiting cannot fix.
     pub async fn join(self, config: &Config, report: impl Fn(String)) -> Result<Joined, Error> {
         let incarnation = self.registered(config, &report).await?;
-        let belonging = self.store.belonging();
+        let founding_status = self.store.founding_status();
         let run = Run {
-            cluster: belonging.cluster.map_or([0; 16], |cluster| cluster.0),
+            cluster: founding_status.cluster.map_or([0; 16], |cluster| cluster.0),
             incarnation: incarnation.0,
         };
         report("checking that the other members use the same database".to_owned());
@@ -233,11 +233,11 @@ impl Opened {
             match store.ready(Instant::now() + READY_POLL_INTERVAL).await {
                 Ok(incarnation) => return Ok(incarnation),
                 Err(raft_store::Error::NoQuorum) => {
-                    let belonging = store.belonging();
-                    if let Some(other) = belonging.other {
+                    let founding_status = store.founding_status();
+                    if let Some(other) = founding_status.other {
                         return Err(other_cluster(config, other));
                     }
-                    let waiting = belonging.waiting;
+                    let waiting = founding_status.waiting;
                     let what = waiting.map_or("other members".to_owned(), |waiting| waiting.what);
                     let addresses = unreachable_members(members).await;
                     if !addresses.is_empty() && addresses != last_unreachable {
@@ -329,7 +329,7 @@ async fn open_store(
     // Wait at least a second. Otherwise a learner that is still catching up, and so has been steady for zero seconds, would qualify
     // as a voter.
     let settle = Duration::from_secs(cluster.settle_seconds.max(1).into());
-    settings.rules.steady = settings.rules.steady.min(settle);
+    settings.rules.promote_after = settings.rules.promote_after.min(settle);
     settings.rules.remove_stopped = Duration::from_secs(cluster.remove_stopped_seconds.into());
     settings.failure_timeout = Duration::from_secs(cluster.failure_timeout_seconds.into());
     settings.info.zone.clone_from(&cluster.zone);
@@ -449,7 +449,7 @@ async fn unreachable_members(members: &Members) -> Vec<String> {
 /// Writes this member's address to the database periodically.
 async fn announce(members: Arc<Members>, store: Store, member: MemberId, address: String) {
     loop {
-        let cluster = store.belonging().cluster.map(|cluster| cluster.0);
+        let cluster = store.founding_status().cluster.map(|cluster| cluster.0);
         if let Err(error) = members.announce(member.0, &address, cluster).await {
             tracing::debug!("the database does not know where this member is: {error}");
         }

@@ -152,7 +152,7 @@ section! {
 
 impl Limits {
     /// The maximum number of one sender's stanzas in progress.
-    pub fn under_way(&self) -> usize {
+    pub fn stanzas_in_progress_max(&self) -> usize {
         (self.session_inbox_stanzas as usize).max(256)
     }
 
@@ -160,6 +160,6 @@ impl Limits {
     /// cluster member). It covers those in progress, as many that are not reported yet, and a margin for reports in transit. It
     /// therefore also bounds the stored stanzas that a client resends after a failover.
     pub fn uncounted(&self) -> usize {
-        4 * self.under_way()
+        4 * self.stanzas_in_progress_max()
     }
 }

@@ -199,7 +199,7 @@ impl BanLists {
 
     /// Sets the lists that are in use. A new list starts with its hashes from `wanted`, and `follow` is called with the receiver
     /// of its notifications.
-    pub fn keep(
+    pub fn set_lists(
         &self,
         wanted: HashMap<Source, Hashes>,
         notices_max: usize,
@@ -276,7 +276,7 @@ mod tests {
         let jid = |text| BareJid::parse(text).expect("a JID");
         let source = Source::new("conference.x", "pubsub.x/bans").expect("a list");
         let lists = BanLists::default();
-        lists.keep(
+        lists.set_lists(
             [(source.clone(), Hashes::default())].into(),
             1,
             |_, _, _| {},
@@ -304,7 +304,7 @@ mod tests {
             ..BanListUpdate::default()
         };
         assert_eq!((change(gone), listed("a@x")), (entries(&[]), None));
-        lists.keep(HashMap::new(), 1, |_, _, _| {});
+        lists.set_lists(HashMap::new(), 1, |_, _, _| {});
         assert_eq!((lists.entry_count(), lists.stored(&source)), (0, None));
     }
 }

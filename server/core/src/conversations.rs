@@ -63,11 +63,11 @@ pub type ReadableAfter = for<'a> fn(
     &'a Config,
     &'a BareJid,
     &'a [RoomMembership],
-) -> BoxFuture<'a, Result<Vec<Option<Readable>>, Error>>;
+) -> BoxFuture<'a, Result<Vec<Option<ReadableRoom>>, Error>>;
 
 /// A room that an account may read.
 #[derive(Debug, Clone, Copy)]
-pub struct Readable {
+pub struct ReadableRoom {
     /// The position above which it may read the archive.
     pub after: Position,
     pub is_members_only: bool,

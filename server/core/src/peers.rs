@@ -334,7 +334,7 @@ impl Peers {
     /// # Errors
     /// The slot, if the work must be sent to its home as a peer message.
     pub fn enter_slot(&self, slot: Slot) -> Result<SlotGuard, Slot> {
-        let guard = self.stay(slot);
+        let guard = self.try_guard_slot(slot);
         let is_busy =
             |shared: &Arc<Shared>| shared.local_slots.of(slot).is_busy.load(Ordering::SeqCst);
         let is_busy = self.0.as_ref().is_some_and(is_busy);
@@ -342,7 +342,7 @@ impl Peers {
     }
 
     /// Like [`Peers::enter_slot`], but ignores unanswered peer messages. `None` if the slot is not served here.
-    pub fn stay(&self, slot: Slot) -> Option<SlotGuard> {
+    pub fn try_guard_slot(&self, slot: Slot) -> Option<SlotGuard> {
         let shared = self.0.as_ref();
         shared.map_or(Some(SlotGuard::default()), |shared| {
             shared.local_slots.enter(slot)
@@ -464,7 +464,7 @@ impl Peers {
     }
 
     /// Sends a message to a run without waiting for an answer. It is dropped if the run is dead.
-    pub fn tell_run(&self, run: Run, message: &dyn Encode) {
+    pub fn notify_run(&self, run: Run, message: &dyn Encode) {
         if let Some(channel) = self.channel(run) {
             channel.send(&Frame::Tell(0, message.encode()));
         }
@@ -507,11 +507,11 @@ impl Peers {
     }
 
     /// Sends a message to all other runs without waiting. The message is built only if there are any.
-    pub fn tell_all<M: PeerMessage>(&self, message: impl FnOnce() -> Option<M>) {
+    pub fn notify_all<M: PeerMessage>(&self, message: impl FnOnce() -> Option<M>) {
         let other_runs = self.other_runs();
         if let Some(message) = (!other_runs.is_empty()).then(message).flatten() {
             for run in other_runs {
-                self.tell_run(run, &message);
+                self.notify_run(run, &message);
             }
         }
     }

@@ -149,7 +149,7 @@ impl Presence {
 
     /// Runs the background work that writes session records, follows shared groups, and resends lost or deferred presence, for as
     /// long as it is polled.
-    pub fn look_after(self: Arc<Self>) -> BoxFuture<'static, ()> {
+    pub fn run_background_work(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             tokio::join!(
                 self.write_records(),
@@ -402,7 +402,7 @@ impl Presence {
         let seats = client.with_seats(|seats| seats.0.clone());
         for seat in seats.iter().filter(|seat| seat.subscription.is_none()) {
             let asleep = || messages::Awake {
-                who: self.sessions.who(client),
+                who: self.sessions.describe(client),
                 room: seat.address.bare(),
             };
             self.ask_remote_home(&seat.address, asleep);

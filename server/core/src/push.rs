@@ -34,7 +34,7 @@ pub mod visible;
 
 use std::sync::{Arc, OnceLock};
 
-pub use app_server::{Outcome, Tested};
+pub use app_server::{DeviceTestResult, Outcome};
 pub use devices::Devices;
 use eider_base::fault::Point;
 use eider_base::metrics::Metrics;

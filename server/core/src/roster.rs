@@ -518,7 +518,7 @@ impl Rosters {
     /// Invalidates the roster on other members, which read it for PEP's last items and access checks.
     fn notify_other_members(&self, account: AccountId) {
         self.peers
-            .tell_all(|| Some(messages::RosterChanged { account: account.0 }));
+            .notify_all(|| Some(messages::RosterChanged { account: account.0 }));
     }
 
     /// Invalidates the cached contacts of a removed or changed account on all members.

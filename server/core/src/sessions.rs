@@ -84,7 +84,7 @@ impl Entry {
     }
 
     /// Makes [`Entry::reader`] read the owed messages. This happens under the account's lock, so later messages follow them.
-    pub fn pass_on(&self) {
+    pub fn request_owed_read(&self) {
         if let Some(reader) = self.reader() {
             let _ = reader.mailbox.control(Control::CatchUp);
         }
@@ -235,7 +235,7 @@ impl Sessions {
     pub fn remove(&self, handle: &SessionHandle, save: impl FnOnce(Acknowledged)) -> bool {
         self.remove_with(handle, save, |entry| {
             entry.ledger.release(handle.key);
-            entry.pass_on();
+            entry.request_owed_read();
         })
     }
 

@@ -205,7 +205,7 @@ impl Correspondents {
     ///
     /// # Errors
     /// The answer for the sender, if a limit is reached or the database fails.
-    pub async fn approach(
+    pub async fn count_stranger_attempt(
         &self,
         storage: &dyn Storage,
         metrics: &Metrics,

@@ -56,7 +56,7 @@ async fn keep_connected(shared: Arc<Shared>, target: (String, String)) {
         };
         tracing::info!(name, address, "will reconnect to a component: {why}");
         failures += 1;
-        let pausing = sleep(config.federation.pause(failures, random::chance()));
+        let pausing = sleep(config.federation.pause(failures, random::random_fraction()));
         if shared.stop.run_until_cancelled(pausing).await.is_none() {
             break;
         }

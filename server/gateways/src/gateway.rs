@@ -179,7 +179,7 @@ impl Gateway {
         let mut inner = self.inner.lock();
         let is_disconnected =
             inner.connections.is_empty() && inner.disconnected_at.elapsed() >= RECONNECT_GRACE;
-        if is_disconnected && outbound.kept.is_none() {
+        if is_disconnected && outbound.outbox_seq.is_none() {
             return Err(Refused::Closed);
         }
         let owner = inner.owners(component)[share as usize];

@@ -104,7 +104,7 @@ impl Components {
     ///
     /// # Errors
     /// If a database query fails.
-    pub async fn take_up(&self) -> Result<(), eider_storage::Error> {
+    pub async fn resume_outbox(&self) -> Result<(), eider_storage::Error> {
         let pairs = self.0.parts.storage.outbox_pairs().await?;
         let config = self.0.parts.config.borrow().clone();
         for (from, to) in pairs {
@@ -117,7 +117,7 @@ impl Components {
     }
 
     /// The lock to hold while adding or removing components.
-    pub async fn in_turn(&self) -> impl Drop + '_ {
+    pub async fn lock_changes(&self) -> impl Drop + '_ {
         self.0.change_lock.lock().await
     }
 

@@ -78,7 +78,7 @@ impl Shared {
                 }
             };
             let give_up = self.give_up(&line, &error, |one| {
-                has_expired(one.outbound.kept.is_some(), one.since.elapsed())
+                has_expired(one.outbound.outbox_seq.is_some(), one.since.elapsed())
             });
             give_up.await;
         }

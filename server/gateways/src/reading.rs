@@ -115,7 +115,7 @@ impl<'a> Reading<'a> {
             let reply =
                 malformed_reply(&stanza).filter(|reply| reply.to().is_some_and(is_own_domain));
             if let Some(reply) = reply {
-                let _ = self.shared.send(Outbound::fleeting(reply));
+                let _ = self.shared.send(Outbound::best_effort(reply));
             }
             return Ok(());
         }
@@ -142,7 +142,7 @@ impl<'a> Reading<'a> {
         match stanza.refuse(&self.shared.parts.metrics) {
             Refusal::Deliver(error) => return self.on_stanza(error),
             Refusal::Reply(reply) if reply.to().is_some_and(is_own_domain) => {
-                let _ = self.shared.send(Outbound::fleeting(reply));
+                let _ = self.shared.send(Outbound::best_effort(reply));
             }
             Refusal::Reply(_) | Refusal::Silent => {}
         }
@@ -163,7 +163,7 @@ impl<'a> Reading<'a> {
         let reply = error_reply(&addressed, &StanzaError::new(condition));
         if let Some(reply) = reply {
             // The error may be dropped if the queue is full.
-            let _ = self.shared.send(Outbound::fleeting(reply));
+            let _ = self.shared.send(Outbound::best_effort(reply));
         }
     }
 

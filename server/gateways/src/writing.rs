@@ -285,7 +285,7 @@ impl<'a> Writing<'a> {
         };
         let mut unconfirmed = self.unconfirmed.iter();
         if !self.awaits_suspect()
-            && !unconfirmed.any(|written| written.queued.outbound.kept.is_some())
+            && !unconfirmed.any(|written| written.queued.outbound.outbox_seq.is_some())
         {
             // None of these stanzas is in the outbox, so losing them is acceptable.
             return self.confirm(self.written);
@@ -349,7 +349,7 @@ impl<'a> Writing<'a> {
             && let Some(confirmed) = self.unconfirmed.pop_front()
         {
             self.gateway.confirm(&confirmed);
-            if let Some(number) = confirmed.queued.outbound.kept {
+            if let Some(number) = confirmed.queued.outbound.outbox_seq {
                 self.shared.pending_deletes.add(number);
             }
         }

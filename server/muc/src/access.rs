@@ -13,7 +13,7 @@ use eider_base::errors::storage_error;
 use eider_config::Config;
 use eider_core::account::cache::AccountCache;
 use eider_core::account::reach::{self, PrivacyList};
-use eider_core::conversations::Readable;
+use eider_core::conversations::ReadableRoom;
 use eider_core::spec::Component;
 use eider_storage::{AccountId, Error, Position, RoomAffiliation, RoomMembership};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
@@ -251,7 +251,7 @@ pub fn readable_after<'a>(
     config: &'a Config,
     user: &'a BareJid,
     memberships: &'a [RoomMembership],
-) -> BoxFuture<'a, Result<Vec<Option<Readable>>, Error>> {
+) -> BoxFuture<'a, Result<Vec<Option<ReadableRoom>>, Error>> {
     Box::pin(async move {
         let account = accounts.load(user).await?;
         let mut others = deciding_rows(accounts, user, memberships).await?;
@@ -284,7 +284,7 @@ pub fn readable_after<'a>(
                 History::After(start) if may_read => Some(start),
                 _ => None,
             };
-            positions.push(after.map(|after| Readable {
+            positions.push(after.map(|after| ReadableRoom {
                 after,
                 is_members_only: room_config.members_only,
             }));

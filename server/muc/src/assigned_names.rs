@@ -209,7 +209,7 @@ impl Task {
             && room.affiliations.of(user) >= Affiliation::Member
         {
             let out = room.release_nick(key, &holders)?;
-            self.carry_out_all(out, &mut None).await;
+            self.run_all_effects(out, &mut None).await;
         }
         Ok(())
     }

@@ -111,7 +111,7 @@ impl Task {
             RoomState::Room(room) => room.occupants().key_of(input.from.key).is_some(),
             RoomState::Unloaded(_) | RoomState::Nothing(_) => false,
         };
-        if is_occupant || delivery::is_farewell(&input.stanza) {
+        if is_occupant || delivery::is_unavailable_presence(&input.stanza) {
             return None;
         }
         let refusal = self

@@ -236,6 +236,6 @@ impl Task {
         room.fail_orphaned_requests(&mut out);
         // A temporary room must not be destroyed while somebody is joining it. If it stays empty, the next tick does that.
         out.0.retain(|effect| !matches!(effect, Effect::Store(..)));
-        self.carry_out_all(out, &mut None).await;
+        self.run_all_effects(out, &mut None).await;
     }
 }

@@ -53,14 +53,14 @@ pub async fn is_shown(
 }
 
 /// Whether a stanza is an unavailable presence.
-pub fn is_farewell(stanza: &Stanza) -> bool {
+pub fn is_unavailable_presence(stanza: &Stanza) -> bool {
     stanza.kind() == Kind::Presence && stanza.presence_type() == Ok(PresenceType::Unavailable)
 }
 
 /// Forgets a client's directed presence when the room tells it that it has left. An error does not count, because the client may
 /// still be in the room.
 fn forget_address(to: &SessionHandle, stanza: &Stanza) {
-    if let Some(from) = stanza.from().filter(|_| is_farewell(stanza)) {
+    if let Some(from) = stanza.from().filter(|_| is_unavailable_presence(stanza)) {
         to.remove_directed(from);
     }
 }
@@ -71,7 +71,7 @@ fn forget_address(to: &SessionHandle, stanza: &Stanza) {
 /// The client's mailbox refused it.
 pub fn send(to: &Arc<SessionHandle>, stanza: Stanza) -> Result<(), Refused> {
     forget_address(to, &stanza);
-    let delivery = if is_farewell(&stanza) {
+    let delivery = if is_unavailable_presence(&stanza) {
         // The notice that the client has left bypasses the mailbox's limit, which is safe because there is only one per join.
         // It thus arrives before the stanzas of a later join.
         Delivery::answer(stanza)

@@ -15,7 +15,7 @@ use crate::task::{RoomState, Task};
 
 impl Task {
     /// Carries out effects, and those that they produce. An effect that completes later takes `done` and notifies it then.
-    pub(crate) async fn carry_out_all(
+    pub(crate) async fn run_all_effects(
         &mut self,
         out: Effects,
         done: &mut Option<oneshot::Sender<Stored>>,
@@ -23,7 +23,7 @@ impl Task {
         let mut queue = VecDeque::from(out.0);
         self.list_occupants();
         while let Some(effect) = queue.pop_front() {
-            let more = self.carry_out_one(effect, &mut queue, done).await;
+            let more = self.run_one_effect(effect, &mut queue, done).await;
             self.list_occupants();
             queue.extend(more.0);
         }
@@ -33,7 +33,7 @@ impl Task {
     }
 
     /// Carries out one effect, and any that follow it in `queue` and can be batched with it. Returns the resulting effects.
-    async fn carry_out_one(
+    async fn run_one_effect(
         &mut self,
         effect: Effect,
         queue: &mut VecDeque<Effect>,
@@ -61,7 +61,7 @@ impl Task {
             // An update of a client's own presence is no reason to wake an inactive phone.
             Effect::Send(to, stanza)
                 if stanza.kind() == Kind::Presence
-                    && !delivery::is_farewell(&stanza)
+                    && !delivery::is_unavailable_presence(&stanza)
                     && !to.is_awake() =>
             {
                 self.defer_own_presence(&to);

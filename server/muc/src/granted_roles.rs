@@ -36,8 +36,8 @@ impl Room {
             nick: String::new(),
             role: role.as_str().to_owned(),
             presence: Bytes::new(),
-            heard: Position::default(),
-            live: false,
+            sent_up_to: Position::default(),
+            knows_occupants: false,
         };
         granted.into_iter().map(stored).collect()
     }

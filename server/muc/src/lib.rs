@@ -68,7 +68,7 @@ mod unloading;
 pub use access::readable_after;
 pub use config::RoomConfig;
 pub use creating::{settings_of_command, settings_of_group};
-pub use delivery::is_farewell;
+pub use delivery::is_unavailable_presence;
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::nick;
 pub use mentions::is_withdrawn_mention;

@@ -13,7 +13,7 @@ use eider_core::gateway_permissions::may_create_rooms;
 use eider_core::hooks::room_members;
 use eider_core::messages::message::Message;
 use eider_core::sessions::SessionHandle;
-use eider_core::sessions::remote_sessions::absent;
+use eider_core::sessions::remote_sessions::placeholder_session;
 use eider_storage::{
     ArchiveFilter, Direction, PageRequest, RoomFound, RoomGone, RoomOccupant, Storage,
 };
@@ -218,13 +218,12 @@ impl Task {
         room.notes.checkpoint();
         let live = room.live_position();
         for (client, stored) in readmitted {
-            // `stored.heard` is the last message sent to the client, and `stored.live` is true if it was also sent all joins and
-            // leaves. Otherwise it needs all steps: at once if it is active (XEP-0352), or else later.
+            // A client that has missed joins or leaves needs all steps: at once if it is active (XEP-0352), or else later.
             let read_position = ReadPosition {
-                position: stored.heard.0,
-                step: if stored.live { live.step } else { 0 },
+                position: stored.sent_up_to.0,
+                step: if stored.knows_occupants { live.step } else { 0 },
             };
-            let is_waiting = !stored.live && client.is_awake();
+            let is_waiting = !stored.knows_occupants && client.is_awake();
             if let Some(address) = room
                 .occupants
                 .of(client.key)
@@ -237,7 +236,7 @@ impl Task {
             } else if read_position.position < live.position || is_waiting {
                 room.set_delivery_state(client.key, DeliveryState::Behind(read_position));
                 effects.0.push(Effect::Read(client, read_position));
-            } else if !stored.live {
+            } else if !stored.knows_occupants {
                 room.set_delivery_state(client.key, DeliveryState::Inactive(0));
             }
         }
@@ -272,7 +271,7 @@ impl Task {
             (handle.has_directed(room) || leaver == Some(handle.key)) && !will_report
         });
         let may_rejoin = sessions.peers.is_member() && !stored.presence.is_empty();
-        let absent = || may_rejoin.then(|| Arc::new(absent(full.to_jid())));
+        let absent = || may_rejoin.then(|| Arc::new(placeholder_session(full.to_jid())));
         // In order of preference: a session on another member that was kept over a reload, a local session, a placeholder.
         remote.cloned().or(local).or_else(absent)
     }

@@ -13,7 +13,7 @@ use eider_xmpp::jid::{FullJid, Jid};
 use eider_xmpp::payload::muc::{Role, user};
 use eider_xmpp::stanza::{Kind, Stanza};
 
-use crate::delivery::is_farewell;
+use crate::delivery::is_unavailable_presence;
 use crate::message::is_subject;
 use crate::nick;
 use crate::occupant::{Forms, Occupant, PresenceDetails};
@@ -158,7 +158,7 @@ impl Room {
         }
         let stanza = &frame.forms.with_jid;
         let speaker = stanza.from().and_then(Jid::resource);
-        if stanza.kind() == Kind::Presence && !is_farewell(stanza) {
+        if stanza.kind() == Kind::Presence && !is_unavailable_presence(stanza) {
             let key = speaker.and_then(nick::key).unwrap_or_default();
             if let Some(occupant) = self.occupants.get_mut(&key) {
                 if occupant.joined_step == 0 {
@@ -196,7 +196,7 @@ impl Room {
             }
             // The others may have been told that this client had left, but the client itself must not be.
             let stanza = &note.forms.with_jid;
-            !(is_farewell(stanza) && stanza.from() == Some(&own.jid.to_jid()))
+            !(is_unavailable_presence(stanza) && stanza.from() == Some(&own.jid.to_jid()))
         };
         let notes = notes.filter(|note| note.step > since && is_relevant(note));
         let mut changed = self.changed_since(since);
@@ -281,7 +281,7 @@ impl Room {
         });
         let since = steps.min().unwrap_or(u64::MAX);
         let notes = self.notes.entries.iter().filter(|note| note.step > since);
-        let gone = notes.filter(|note| is_farewell(&note.forms.with_jid));
+        let gone = notes.filter(|note| is_unavailable_presence(&note.forms.with_jid));
         let gone = gone.filter_map(|note| note.forms.with_jid.from()?.to_full());
         let gone: BTreeSet<FullJid> = gone.collect();
         gone.into_iter().map(|address| departed(&address))
@@ -296,7 +296,7 @@ pub(crate) fn departed(address: &FullJid) -> RoomOccupant {
         // No role, so that `presencebroadcast` cannot hide the departure of somebody whose presence was broadcast.
         role: String::new(),
         presence: Bytes::new(),
-        heard: Position::default(),
-        live: true,
+        sent_up_to: Position::default(),
+        knows_occupants: true,
     }
 }

@@ -15,7 +15,7 @@ use eider_xmpp::jid::{BareJid, FullJid, Jid};
 use eider_xmpp::stanza::Kind;
 use tokio::time::Instant;
 
-use crate::delivery::is_farewell;
+use crate::delivery::is_unavailable_presence;
 use crate::read_position::departed;
 use crate::room::Frame;
 use crate::service::Rooms;
@@ -89,11 +89,11 @@ impl Task {
     pub(crate) fn inform_successor(&self, frame: &Frame) {
         let (peers, stanza) = (&self.shared.sessions.peers, &frame.forms.with_jid);
         let is_arrival = stanza.kind() == Kind::Presence && frame.joined_step == 0;
-        if (is_arrival || is_farewell(stanza))
+        if (is_arrival || is_unavailable_presence(stanza))
             && let Heir::Prompt(heir) | Heir::Slow(heir) = peers.heir(peers.slot(self.jid.as_str()))
             && let Some(address) = stanza.from().cloned()
         {
-            peers.tell_run(heir, &messages::OccupantChanged { address });
+            peers.notify_run(heir, &messages::OccupantChanged { address });
         }
     }
 

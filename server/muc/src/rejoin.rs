@@ -148,7 +148,7 @@ impl Task {
         let loaded = self.load(None).await;
         drop(turn);
         match loaded {
-            Ok(effects) => self.carry_out_all(effects, &mut None).await,
+            Ok(effects) => self.run_all_effects(effects, &mut None).await,
             Err(error) => return self.refuse_waiting(jobs, &error).await,
         }
         for job in jobs {
@@ -262,7 +262,7 @@ impl Shared {
 
 impl Rooms {
     /// Passes a session's report that it is in a room to that room. Returns once the report is queued.
-    pub async fn come_back(&self, session: Arc<SessionHandle>, address: Jid, position: i64) {
+    pub async fn report_rejoin(&self, session: Arc<SessionHandle>, address: Jid, position: i64) {
         let room = address.bare();
         let work = Work::Rejoin(session, address, position);
         self.0.enqueue(&room, Job { work, done: None }).await;

@@ -61,7 +61,7 @@ impl Rooms {
         let room = stanza.to().map(Jid::bare);
         let room = room.ok_or_else(|| StanzaError::new(StanzaCondition::BadRequest))?;
         let peers = &self.0.sessions.peers;
-        let slot_guard = peers.stay(peers.slot(room.as_str()));
+        let slot_guard = peers.try_guard_slot(peers.slot(room.as_str()));
         let slot_guard =
             slot_guard.ok_or_else(|| retry_error("the room is moving to another member"))?;
         let (done, answer) = oneshot::channel();
@@ -80,7 +80,7 @@ impl Rooms {
     }
 
     /// Runs an operator's command in a room on this server, and waits until it is done.
-    pub async fn obey(&self, room: &BareJid, order: RoomOrder) {
+    pub async fn run_order(&self, room: &BareJid, order: RoomOrder) {
         let (done, answer) = oneshot::channel();
         let job = Job {
             work: Work::Event(Event::Ordered(order)),
@@ -111,7 +111,7 @@ impl RoomPresence for WeakRooms {
                 }
                 Err(slot) => {
                     let peer_message = messages::SessionStanza {
-                        who: sessions.who(from),
+                        who: sessions.describe(from),
                         stanza,
                     };
                     let answer = sessions.peers.ask(slot, &peer_message);
@@ -127,7 +127,7 @@ impl RoomPresence for WeakRooms {
             if is_join {
                 // A join produces many stanzas. Waiting until the session has taken them keeps repeated joins from growing its
                 // queue without limit.
-                from.mailbox.taken().await;
+                from.mailbox.wait_until_drained().await;
             }
         })
     }
@@ -141,7 +141,7 @@ impl RoomPresence for WeakRooms {
             match sessions.peers.remote_slot(&room.to_jid()) {
                 Some(slot) => {
                     let awake = messages::Awake {
-                        who: sessions.who(client),
+                        who: sessions.describe(client),
                         room: room.clone(),
                     };
                     sessions.peers.send(slot, &awake, drop);
@@ -182,7 +182,7 @@ impl RoomPresence for WeakRooms {
             };
             let peers = &rooms.0.sessions.peers;
             let Some(slot) = peers.remote_slot(&room.to_jid()) else {
-                return rooms.obey(room, order).await;
+                return rooms.run_order(room, order).await;
             };
             let order = messages::RoomOrder {
                 room: room.clone(),

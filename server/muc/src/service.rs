@@ -251,7 +251,7 @@ impl Rooms {
 
     /// Reconnects subscribers, and starts the periodic removal of abandoned temporary rooms. Call it after the saved sessions
     /// have been restored.
-    pub fn look_after(&self) {
+    pub fn start_background_work(&self) {
         for session in self.0.sessions.all() {
             self.follow(&session, Follow::Restored);
         }
@@ -493,7 +493,7 @@ impl Shared {
             host,
             owner: room,
             archive: &jid,
-            by: &input.from,
+            session: &input.from,
             senders: Some(senders),
             hidden_up_to,
         };

@@ -326,21 +326,23 @@ impl Task {
     pub(crate) async fn handle_job(&mut self, Job { work, done }: Job) {
         if matches!(self.state, RoomState::Unloaded(_)) {
             let leaver = match &work {
-                Work::Event(Event::Received(input, _)) if delivery::is_farewell(&input.stanza) => {
+                Work::Event(Event::Received(input, _))
+                    if delivery::is_unavailable_presence(&input.stanza) =>
+                {
                     Some(input.from.key)
                 }
                 _ => None,
             };
             match self.load(leaver).await {
-                Ok(effects) => self.carry_out_all(effects, &mut None).await,
+                Ok(effects) => self.run_all_effects(effects, &mut None).await,
                 Err(error) => return self.refuse_waiting(vec![Job { work, done }], &error).await,
             }
         }
         let effects = self.reconfigure();
-        self.carry_out_all(effects, &mut None).await;
+        self.run_all_effects(effects, &mut None).await;
         let is_chat = self.may_overlap(&work) || matches!(work, Work::Event(Event::Committed(..)));
         if let Some(refusal) = self.refuse_banned(&work) {
-            return self.carry_out(refusal, done).await;
+            return self.run_effects(refusal, done).await;
         }
         let event = match work {
             Work::Event(event) => event,
@@ -349,18 +351,18 @@ impl Task {
                     Ok(None) => Event::Received(input, own),
                     original => {
                         let out = self.answer_duplicate(&input, original).await;
-                        return self.carry_out(out, done).await;
+                        return self.run_effects(out, done).await;
                     }
                 }
             }
             Work::RetractPage(order) => {
                 Box::pin(self.retract_page(*order)).await;
-                return self.carry_out(Effects::default(), done).await;
+                return self.run_effects(Effects::default(), done).await;
             }
             Work::Reload => return self.discard_state(),
             delivery_job => {
                 let out = self.handle_delivery_job(delivery_job).await;
-                return self.carry_out(out, done).await;
+                return self.run_effects(out, done).await;
             }
         };
         self.handle_event(event, is_chat, done).await;
@@ -375,10 +377,10 @@ impl Task {
         done: Option<oneshot::Sender<Stored>>,
     ) {
         if let Some(refusal) = self.check_policies(&event).await {
-            return self.carry_out(refusal, done).await;
+            return self.run_effects(refusal, done).await;
         }
         if let Some(refusal) = self.check_assigned_name(&event).await {
-            return self.carry_out(refusal, done).await;
+            return self.run_effects(refusal, done).await;
         }
         let client = match &event {
             Event::Received(input, _) if input.stanza.kind() == Kind::Presence => {
@@ -400,7 +402,7 @@ impl Task {
         if let Some(client) = client.as_ref().filter(|c| c.mailbox.home().is_some()) {
             self.update_seat(client);
         }
-        self.carry_out(out, done).await;
+        self.run_effects(out, done).await;
         if !is_chat {
             self.roles_changed(client.is_none());
         }
@@ -434,7 +436,9 @@ impl Task {
         for Job { work, done } in jobs {
             let mut out = Effects::default();
             match work {
-                Work::Event(Event::Received(input, _)) if delivery::is_farewell(&input.stanza) => {
+                Work::Event(Event::Received(input, _))
+                    if delivery::is_unavailable_presence(&input.stanza) =>
+                {
                     self.note_departure(&input.from);
                 }
                 Work::Event(Event::Lost(client)) => self.note_departure(&client),
@@ -455,7 +459,7 @@ impl Task {
                 | Work::Reload
                 | Work::Close => {}
             }
-            self.carry_out(out, done).await;
+            self.run_effects(out, done).await;
         }
     }
 
@@ -486,8 +490,8 @@ impl Task {
         }
     }
 
-    async fn carry_out(&mut self, out: Effects, mut done: Option<oneshot::Sender<Stored>>) {
-        self.carry_out_all(out, &mut done).await;
+    async fn run_effects(&mut self, out: Effects, mut done: Option<oneshot::Sender<Stored>>) {
+        self.run_all_effects(out, &mut done).await;
         // A room's absence is not cached, because an operator's command can create it.
         if matches!(self.state, RoomState::Nothing(_)) {
             self.state = RoomState::Unloaded(None);

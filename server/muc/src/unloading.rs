@@ -133,11 +133,11 @@ impl StoredOccupants {
             nick: occupant.nick().to_owned(),
             role: occupant.role.as_str().to_owned(),
             presence: client.presence.clone(),
-            heard: Position(match client.delivery_state {
+            sent_up_to: Position(match client.delivery_state {
                 DeliveryState::Behind(heard) => heard.position,
                 DeliveryState::Live | DeliveryState::Inactive(_) => now.position,
             }),
-            live: client.delivery_state == DeliveryState::Live
+            knows_occupants: client.delivery_state == DeliveryState::Live
                 && client.handle.mailbox.lost_since().is_none(),
         })
     }

@@ -103,7 +103,7 @@ pub struct Authenticated {
     /// The account as it was read at login; `None` for anonymous users.
     pub login: Option<LoginRecord>,
     /// The account state that the login relied on. It is checked again after a resource is bound.
-    pub grounds: LoginBasis,
+    pub login_basis: LoginBasis,
     /// The client's address, also behind a proxy.
     pub peer: SocketAddr,
     /// The deadline for binding a resource or resuming a session.
@@ -115,7 +115,7 @@ pub struct Authenticated {
     /// Counts the client's traffic against its traffic class.
     pub meter: Meter,
     /// Set if the stream already has a session, which has moved to another cluster member.
-    pub goes_on: Option<Box<MovedSession>>,
+    pub moved_session: Option<Box<MovedSession>>,
     /// Set if the client asked to bind or resume with its SASL2 login. It is then still waiting for `<success/>`.
     pub inline: Option<Box<Inline>>,
 }

@@ -28,7 +28,7 @@ const CONCURRENT_CHECKS: usize = 256;
 const ATTEMPTS_MAX: usize = 600;
 
 /// Delivers notifications to subscribers.
-pub trait Carrier: Send + Sync {
+pub trait Notifier: Send + Sync {
     /// Delivers a message, which has no `to` yet, to subscribers. With `only_online`, offline subscribers are skipped.
     /// Completes when each copy is stored, delivered or dropped. Returns the indices of the subscribers to retry later.
     fn carry<'a>(
@@ -121,7 +121,7 @@ impl Engine {
     pub async fn notify_page(
         &self,
         node: i64,
-        carrier: &dyn Carrier,
+        notifier: &dyn Notifier,
         now: Timestamp,
         token: &(dyn Fn() -> String + Send + Sync),
     ) -> Result<bool, Problem> {
@@ -130,7 +130,7 @@ impl Engine {
         };
         let message = Stanza::parse_stored(event.message.clone()).ok();
         let Some(mut subject) = self.subject(&event, message.as_ref()).await? else {
-            store_progress(carrier, || {
+            store_progress(notifier, || {
                 self.storage.pubsub_event_progress(node, event.seq, None)
             })
             .await;
@@ -145,7 +145,7 @@ impl Engine {
         {
             page.retain(|recipient| recipient.jid() != last);
         }
-        let admins = carrier.admins(&event.service);
+        let admins = notifier.admins(&event.service);
         subject.owners.extend(admins.iter().cloned());
         let has_event = |names: &[&str]| {
             message
@@ -163,14 +163,14 @@ impl Engine {
             event: &event,
         };
         let remaining = self
-            .notify_with_retries(&context, &page, &progress, carrier, token)
+            .notify_with_retries(&context, &page, &progress, notifier, token)
             .await;
         let new_progress = progress.after(page.iter().map(Recipient::jid), &remaining);
         let is_done = is_last && remaining.is_empty();
         if is_done || new_progress != event.progress {
             let up_to = (!is_done).then_some(new_progress.as_str());
             let store = || self.storage.pubsub_event_progress(node, event.seq, up_to);
-            store_progress(carrier, store).await;
+            store_progress(notifier, store).await;
         }
         Ok(remaining.is_empty())
     }
@@ -181,7 +181,7 @@ impl Engine {
         context: &EventContext<'_>,
         page: &'p [Recipient],
         progress: &Progress<'_>,
-        carrier: &dyn Carrier,
+        notifier: &dyn Notifier,
         token: &(dyn Fn() -> String + Send + Sync),
     ) -> BTreeSet<&'p str> {
         let mut remaining: Vec<&'p [Recipient]> =
@@ -189,9 +189,9 @@ impl Engine {
         remaining.retain(|subscriptions| !progress.includes(subscriptions[0].jid()));
         let mut attempts = 0;
         while attempts < ATTEMPTS_MAX {
-            let failed = self.notify_once(context, &remaining, carrier, token).await;
+            let failed = self.notify_once(context, &remaining, notifier, token).await;
             remaining = failed.into_iter().map(|index| remaining[index]).collect();
-            if remaining.is_empty() || !carrier.pause().await {
+            if remaining.is_empty() || !notifier.pause().await {
                 return remaining
                     .into_iter()
                     .map(|subscriptions| subscriptions[0].jid())
@@ -225,7 +225,7 @@ impl Engine {
         &self,
         context: &EventContext<'_>,
         subscribers: &[&[Recipient]],
-        carrier: &dyn Carrier,
+        notifier: &dyn Notifier,
         token: &(dyn Fn() -> String + Send + Sync),
     ) -> Vec<usize> {
         let (mut to, mut indices) = (Vec::with_capacity(subscribers.len()), Vec::new());
@@ -245,7 +245,7 @@ impl Engine {
         stream::iter(unchecked)
             .for_each_concurrent(CONCURRENT_CHECKS, |(index, jid)| async move {
                 let outcome =
-                    self.check_subscriber(context, subscribers[index], jid, carrier, token);
+                    self.check_subscriber(context, subscribers[index], jid, notifier, token);
                 let outcome = outcome.await;
                 checked.lock().push((index, outcome));
             })
@@ -265,7 +265,7 @@ impl Engine {
         }
         if let Some(message) = &context.message {
             let only_online = context.subject.config.presence_based_delivery;
-            let refused = carrier.carry(&to, message, only_online).await;
+            let refused = notifier.carry(&to, message, only_online).await;
             failed.extend(refused.into_iter().map(|at| indices[at]));
         }
         failed
@@ -277,14 +277,14 @@ impl Engine {
         context: &EventContext<'_>,
         subscriptions: &[Recipient],
         jid: Jid,
-        carrier: &dyn Carrier,
+        notifier: &dyn Notifier,
         token: &(dyn Fn() -> String + Send + Sync),
     ) -> Result<Option<Addressee>, Problem> {
         let mut matching: Vec<&Recipient> = Vec::new();
         for recipient in subscriptions {
             let is_notified = match recipient.levels_below {
                 0 => {
-                    self.is_notified_directly(context, recipient, &jid, carrier, token)
+                    self.is_notified_directly(context, recipient, &jid, notifier, token)
                         .await?
                 }
                 _ => {
@@ -306,14 +306,14 @@ impl Engine {
         context: &EventContext<'_>,
         recipient: &Recipient,
         jid: &Jid,
-        carrier: &dyn Carrier,
+        notifier: &dyn Notifier,
         token: &(dyn Fn() -> String + Send + Sync),
     ) -> Result<bool, Problem> {
         let subscription = &recipient.subscription;
         let state = self.state_of(context, recipient, &jid.bare()).await?;
         if subscription.state != state.as_str() {
             let id = token();
-            self.change_state(context, subscription, state, jid, carrier, &id)
+            self.change_state(context, subscription, state, jid, notifier, &id)
                 .await?;
         }
         Ok(match state {
@@ -393,7 +393,7 @@ impl Engine {
         subscription: &PubsubRelation,
         state: SubscriptionState,
         jid: &Jid,
-        carrier: &dyn Carrier,
+        notifier: &dyn Notifier,
         id: &str,
     ) -> Result<(), Problem> {
         let Ok(service) = BareJid::parse(&context.event.service) else {
@@ -404,7 +404,7 @@ impl Engine {
         if let Some(changed) = changed.await? {
             let message = Stanza::from_element(&state_message(&service, id, &changed));
             let to = [Addressee::new(jid.clone())];
-            carrier.carry(&to, &message, true).await;
+            notifier.carry(&to, &message, true).await;
         }
         Ok(())
     }
@@ -412,7 +412,7 @@ impl Engine {
 
 /// Stores an event's progress. It retries until the server stops or the node moves, so that the page is not sent again.
 pub(crate) async fn store_progress<'s>(
-    carrier: &dyn Carrier,
+    notifier: &dyn Notifier,
     store: impl Fn() -> BoxFuture<'s, Result<(), eider_storage::Error>>,
 ) {
     let mut is_logged = false;
@@ -421,7 +421,7 @@ pub(crate) async fn store_progress<'s>(
             tracing::warn!(%error, "cannot store the progress of pubsub notifications; retrying");
             is_logged = true;
         }
-        if !carrier.pause().await {
+        if !notifier.pause().await {
             return;
         }
     }

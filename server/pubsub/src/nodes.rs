@@ -255,7 +255,7 @@ pub(crate) fn with_roster_owner(call: &Call<'_>, config: NodeConfig) -> NodeConf
 }
 
 /// The serialised headline message that announces a node's deletion.
-pub fn farewell(service: &BareJid, id: &str, node: &str) -> Vec<u8> {
+pub fn deletion_notification(service: &BareJid, id: &str, node: &str) -> Vec<u8> {
     let deleted = Element::new("delete", ns::PUBSUB_EVENT).with_attr("node", node);
     fan_out::stored(&event_message(service, id, "headline", deleted))
 }

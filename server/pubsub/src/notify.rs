@@ -232,7 +232,7 @@ impl Engine {
     }
 
     /// Selects the nodes that send their last item on initial presence, so that no items of the others need to be read.
-    pub async fn sending_last(
+    pub async fn nodes_sending_last_item(
         &self,
         call: &Call<'_>,
         nodes: &[String],

@@ -234,7 +234,7 @@ impl Engine {
             }),
         });
         let conditions = PublishConditions {
-            keep: limits,
+            retention: limits,
             version: node.version,
             service_bytes: self.charge_quota(call, item).await?,
             replaces_others: may_replace_others,

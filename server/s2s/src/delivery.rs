@@ -284,7 +284,7 @@ impl Pair {
         loop {
             let given_up = self.queue.give_up(|queued: &QueuedStanza, is_first| {
                 failure.is_final()
-                    || queued.outbound.kept.is_none()
+                    || queued.outbound.outbox_seq.is_none()
                     || queued.since.elapsed() >= max_age
                     || (is_first && bounce_first)
             });
@@ -306,7 +306,7 @@ impl Pair {
         let settings = shared.config.borrow().clone();
         let settings = &settings.federation;
         let now = Instant::now();
-        let end = now + settings.pause(failures, eider_base::random::chance());
+        let end = now + settings.pause(failures, eider_base::random::random_fraction());
         let soonest = end.min(now + Duration::from_secs(settings.pause_seconds.into()));
         let urgent = async {
             while !self.queue.is_urgent() {

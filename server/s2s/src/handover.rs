@@ -45,7 +45,7 @@ impl Secured {
     pub fn new<T>(address: SocketAddr, tls: &ServerTls<T>) -> Secured {
         Secured {
             address,
-            chain: tls.shown.chain(),
+            chain: tls.peer_chain.chain(),
             version: tls.version.into(),
             read: Vec::new(),
         }
@@ -77,8 +77,8 @@ impl Secured {
                 permit: None,
             }));
         }
-        let shown = PeerChain::of_chain(self.chain);
-        Ok((channel, Peer::new(shown, self.version.into())))
+        let peer_chain = PeerChain::of_chain(self.chain);
+        Ok((channel, Peer::new(peer_chain, self.version.into())))
     }
 }
 

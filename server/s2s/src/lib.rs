@@ -247,7 +247,7 @@ impl Shared {
             return Ok(());
         };
         let limits = QueueLimits::of(&self.config.borrow().federation);
-        let is_kept = outbound.kept.is_some();
+        let is_kept = outbound.outbox_seq.is_some();
         self.with_pair(from.domain(), to.domain(), |pair| {
             pair.push(outbound, limits)
         })?;

@@ -30,7 +30,7 @@ impl Federation {
     ///
     /// # Errors
     /// If the database fails.
-    pub fn take_up<'a>(
+    pub fn resume_outbox<'a>(
         &'a self,
         slots: &'a Slots,
     ) -> BoxFuture<'a, Result<(), eider_storage::Error>> {
@@ -95,7 +95,9 @@ impl Federation {
             let left = pairs
                 .iter()
                 .flat_map(|pair| pair.queue.give_up(|_, _| true));
-            let left = left.filter(|one| one.outbound.kept.is_none()).collect();
+            let left = left
+                .filter(|one| one.outbound.outbox_seq.is_none())
+                .collect();
             shared.tasks.spawn(shared.clone().bounce(left));
             // Otherwise the next home would resend confirmed messages.
             while !shared.pending_deletes.write(&*shared.storage).await {

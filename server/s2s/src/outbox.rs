@@ -79,7 +79,7 @@ pub async fn bounce(
     error: &StanzaError,
 ) {
     let one = |waiting: QueuedStanza| async move {
-        let number = waiting.outbound.kept;
+        let number = waiting.outbound.outbox_seq;
         let is_notified = arrivals.returned(waiting.outbound, error.clone()).await;
         // Delete only after the sender is notified, so that a restart retries the rest.
         if let Some(number) = number.filter(|_| is_notified) {
@@ -145,7 +145,7 @@ fn waiting(kept: OutboxMessage) -> Option<QueuedStanza> {
     Some(QueuedStanza {
         outbound: Outbound {
             stanza,
-            kept: Some(kept.seq),
+            outbox_seq: Some(kept.seq),
         },
         since: since.unwrap_or_else(Instant::now),
         breaks: 0,

@@ -190,7 +190,7 @@ async fn secure(
         .connect_server(socket, from, to, target.direct, terms.min_version);
     let tls = tls.await.map_err(|error| Failure::new(Cause::Tls, error))?;
     let authorities = shared.tls.server_authorities();
-    let how = match tls.shown.proves(to, &authorities, clock::now()) {
+    let how = match tls.peer_chain.validate_for(to, &authorities, clock::now()) {
         Ok(()) => AuthMethod::Certificate,
         Err(_) if terms.proof == ServerProof::UnprovenDialback => AuthMethod::Unproven,
         Err(error) => return Err(Failure::new(Cause::Certificate, error)),
@@ -200,7 +200,7 @@ async fn secure(
     let (theirs, ours) = (to.to_owned(), from.to_owned());
     Ok(SecuredStream {
         channel,
-        peer: Peer::new(tls.shown, tls.version),
+        peer: Peer::new(tls.peer_chain, tls.version),
         proof: Proof { theirs, ours, how },
         id: header.id.unwrap_or_default(),
         features,

@@ -1,5 +1,5 @@
 //! The ordered, bounded queue of stanzas for a remote domain. Important messages are also stored in the *outbox* in the database,
-//! under the sequence number `Outbound::kept`. If they do not fit into the queue, they are read from there later.
+//! under the sequence number `Outbound::outbox_seq`. If they do not fit into the queue, they are read from there later.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -114,7 +114,7 @@ impl Queue {
             && (inner.stanzas >= limits.stanzas
                 || inner.bytes + cost > limits.bytes
                 || self.all_bytes.load(Ordering::Relaxed) + cost > limits.all_bytes);
-        match outbound.kept {
+        match outbound.outbox_seq {
             Some(number) if number <= inner.read_up_to => return Ok(()),
             Some(number) if is_full || inner.stored_from.is_some() => {
                 inner.stored_from.get_or_insert(number);
@@ -242,7 +242,10 @@ impl Queue {
     /// Whether a queued stanza gets only one attempt, which suggests that a user is waiting for it.
     pub fn is_urgent(&self) -> bool {
         let inner = self.inner.lock();
-        inner.waiting.iter().any(|q| q.outbound.kept.is_none())
+        inner
+            .waiting
+            .iter()
+            .any(|q| q.outbound.outbox_seq.is_none())
     }
 
     /// Waits until the queue is at most half full, or closed.
@@ -274,7 +277,7 @@ impl Queue {
     pub fn close_for_move(&self) {
         let mut inner = self.inner.lock();
         (inner.closed, inner.stored_from) = (true, None);
-        let is_unstored = |queued: &QueuedStanza| queued.outbound.kept.is_none();
+        let is_unstored = |queued: &QueuedStanza| queued.outbound.outbox_seq.is_none();
         let last_unstored = inner.waiting.iter().rposition(is_unstored);
         let removed = inner
             .waiting
@@ -317,7 +320,7 @@ mod tests {
         let xml = format!("<message id='{id}' from='a@h' to='b@x'/>");
         Outbound {
             stanza: Stanza::parse_stored(Bytes::from(xml)).expect("well-formed"),
-            kept: kept.then_some(id),
+            outbox_seq: kept.then_some(id),
         }
     }
 

@@ -10,7 +10,7 @@ use std::time::{Duration, SystemTime};
 
 use eider_base::dns::Dns;
 use eider_base::networks::is_allowed;
-use eider_base::random::chance;
+use eider_base::random::random_fraction;
 use eider_config::{Config, TlsMode};
 use eider_tls::ascii;
 use futures_util::StreamExt as _;
@@ -154,7 +154,7 @@ impl Finder {
         let records = [direct, starttls].into_iter().flatten().flatten();
         let records: Vec<_> = records.collect();
         let has_records = !records.is_empty();
-        let targets = in_order(records, chance);
+        let targets = in_order(records, random_fraction);
         match (targets.is_empty(), failed, has_records) {
             (false, ..) => Ok(targets),
             (true, Some(failed), true) => Err(failed),

@@ -172,7 +172,7 @@ mod tests {
         );
         let list = Source::of_rule(&config, "pubsub.x/bans").expect("a list");
         let lists = BanLists::default();
-        lists.keep([(list.clone(), Hashes::default())].into(), 1, |_, _, _| {});
+        lists.set_lists([(list.clone(), Hashes::default())].into(), 1, |_, _, _| {});
         // SHA-256 of a@x.example and of spam.example.
         let items = "<items xmlns='x'><item id='cbfac86646b35646ab7bba41c0c1dc98e87326e9f6d499e7d206d2b4409704ca'/><item id='8bb6634ad532175e1c706063fd69b452bf51917f61150b14da6500c018cf8df4'/></items>";
         let items = Element::parse(items).expect("test input");

@@ -2,7 +2,7 @@
 //! next stream.
 //!
 //! A *pair* is a local and a remote domain with their queue. Important messages are also stored in the *outbox* in the database,
-//! under the number `outbound.kept`, and are deleted from there once they are confirmed.
+//! under the number `outbound.outbox_seq`, and are deleted from there once they are confirmed.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -101,7 +101,10 @@ impl Sending {
             Ok(())
         };
         // If the limit on pairs is reached, this pair has no queue and so nothing to send.
-        let _ = match shared.peers.stay(shared.peers.slot_of_domain(theirs)) {
+        let _ = match shared
+            .peers
+            .try_guard_slot(shared.peers.slot_of_domain(theirs))
+        {
             Some(_slot_guard) => shared.with_pair(ours, theirs, add),
             // The domain is moving to or from this member, so use only an existing pair.
             None => shared
@@ -171,7 +174,7 @@ impl Sending {
         if self.ack_support == AckSupport::No {
             let mut unconfirmed = self.unconfirmed.iter().rev();
             let Some((pair_index, _)) =
-                unconfirmed.find(|(_, queued)| queued.outbound.kept.is_some())
+                unconfirmed.find(|(_, queued)| queued.outbound.outbox_seq.is_some())
             else {
                 // None of these stanzas is in the outbox, so their loss is tolerable.
                 return self.confirm(self.sent);
@@ -265,7 +268,7 @@ impl Sending {
             && let Some((pair_index, confirmed)) = self.unconfirmed.pop_front()
         {
             self.pairs[pair_index].queue.done(&confirmed);
-            if let Some(number) = confirmed.outbound.kept {
+            if let Some(number) = confirmed.outbound.outbox_seq {
                 fault::reached(Point::OutboxConfirmed);
                 self.shared.pending_deletes.add(number);
             }

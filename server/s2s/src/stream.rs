@@ -366,7 +366,7 @@ impl Stream {
             tracing::debug!(%from, %to, "a rule keeps this out");
             let error = StanzaError::new(StanzaCondition::NotAllowed);
             if let Some(reply) = error_reply(&stanza, &error) {
-                let _ = self.shared.outbound.send(Outbound::fleeting(reply));
+                let _ = self.shared.outbound.send(Outbound::best_effort(reply));
             }
             self.intake.lanes.count_as_handled();
         }
@@ -398,7 +398,7 @@ impl Stream {
             && self.check_domains(&from, &to).is_ok()
             && let Some(reply) = malformed_reply(stanza)
         {
-            let _ = self.shared.outbound.send(Outbound::fleeting(reply));
+            let _ = self.shared.outbound.send(Outbound::best_effort(reply));
         }
         self.intake.lanes.count_as_handled();
         Ok(())
@@ -411,7 +411,7 @@ impl Stream {
                 let addresses = reply.to().zip(reply.from());
                 if addresses.is_some_and(|(theirs, ours)| self.check_domains(theirs, ours).is_ok())
                 {
-                    let _ = self.shared.outbound.send(Outbound::fleeting(reply));
+                    let _ = self.shared.outbound.send(Outbound::best_effort(reply));
                 }
             }
             Refusal::Silent => {}

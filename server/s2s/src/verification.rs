@@ -83,7 +83,7 @@ impl Peer {
             return Err(too_many());
         }
         let authorities = shared.tls.server_authorities();
-        let proven = self.chain.proves(domain, &authorities, clock::now());
+        let proven = self.chain.validate_for(domain, &authorities, clock::now());
         if let Err(error) = &proven {
             tracing::debug!(domain, "no proof: {error}");
         }

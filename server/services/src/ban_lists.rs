@@ -124,7 +124,7 @@ impl Follower {
             known.insert(list, stored);
         }
         self.lists
-            .keep(known, NOTICES_MAX, |list, notices, missed| {
+            .set_lists(known, NOTICES_MAX, |list, notices, missed| {
                 let following = self.clone().follow(list, notices, missed);
                 self.tasks.spawn(following);
             });
@@ -201,7 +201,7 @@ impl Follower {
     /// Applies a change, and sends it to the other members.
     async fn change(&self, list: &Source, update: BanListUpdate) {
         let max = entries_max(&self.config.borrow(), list);
-        self.peers.tell_all(|| {
+        self.peers.notify_all(|| {
             Some(messages::BanList {
                 reader: list.reader.to_string(),
                 list: list.name(),

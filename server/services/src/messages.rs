@@ -8,7 +8,7 @@ use eider_base::slots::Slot;
 use eider_config::ConfigWatch;
 use eider_core::account::cache::AccountCache;
 use eider_core::destination::Destination;
-use eider_core::messages::cross_member::kept;
+use eider_core::messages::cross_member::sender_copy;
 use eider_core::messages::delivery::LocalDelivery;
 use eider_core::messages::message::Message;
 use eider_core::messages::pipeline::{Next, Pipeline, Sides};
@@ -80,7 +80,7 @@ impl Post {
                     self.delivery.deliver(&message, &[]);
                     return Ok(());
                 }
-                Next::Commit(message) if !message.over_bound => {
+                Next::Commit(message) if !message.over_offline_limit => {
                     return self.commit(message).await;
                 }
                 Next::End(reply) => reply,
@@ -165,7 +165,7 @@ impl Post {
             Err(slot) => {
                 let peer_message = messages::Whispered {
                     stanza: own.stanza.clone(),
-                    kept: kept(&own),
+                    kept: sender_copy(&own),
                 };
                 self.peers.ask(slot, &peer_message).get().await;
             }

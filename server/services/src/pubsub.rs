@@ -24,6 +24,6 @@ pub fn title_of(config: &[u8]) -> String {
 }
 
 /// The serialised notification that announces an administrator's deletion of a node.
-pub fn farewell(service: &BareJid, node: &str) -> Vec<u8> {
-    eider_pubsub::farewell(service, &token(), node)
+pub fn deletion_notification(service: &BareJid, node: &str) -> Vec<u8> {
+    eider_pubsub::deletion_notification(service, &token(), node)
 }

@@ -55,7 +55,7 @@ impl AccountSources {
     }
 
     /// Closes the sources that a reload has removed, and notices the end of an outage. It runs until it is dropped.
-    pub fn look_after(self: Arc<Self>) -> BoxFuture<'static, ()> {
+    pub fn run_background_work(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let mut config = self.config.clone();
             loop {
@@ -85,7 +85,8 @@ impl AccountSources {
     pub fn measure(&self, metrics: &Metrics) {
         for source in self.open.lock().values() {
             let host = source.host.as_str();
-            let is_failing = source.is_failing.load(Ordering::Relaxed) || source.doubt().is_some();
+            let is_failing =
+                source.is_failing.load(Ordering::Relaxed) || source.suspected_fault().is_some();
             metrics
                 .source_failing
                 .set(&[host], f64::from(u8::from(is_failing)));
@@ -211,13 +212,13 @@ impl HostSource {
     }
 
     /// Reports the source as failing although it answers, because its answers are implausible.
-    pub fn set_doubt(&self, reason: Option<Fault>) {
+    pub fn set_suspected_fault(&self, reason: Option<Fault>) {
         *self.implausible.lock() = reason.map(|reason| (Instant::now(), reason));
     }
 
-    /// The reason from [`HostSource::set_doubt`]. It expires, because another cluster member may have taken over the checks that
-    /// would clear it.
-    pub fn doubt(&self) -> Option<Fault> {
+    /// The reason from [`HostSource::set_suspected_fault`]. It expires, because another cluster member may have taken over the
+    /// checks that would clear it.
+    pub fn suspected_fault(&self) -> Option<Fault> {
         let (at, reason) = self.implausible.lock().clone()?;
         let seconds = u64::from(self.settings.recheck_seconds.max(60));
         (at.elapsed().as_secs() < seconds).then_some(reason)

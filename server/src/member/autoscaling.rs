@@ -117,7 +117,7 @@ pub(super) async fn extend_launch_hook(
 
 async fn until_terminating(group: &Group) {
     loop {
-        match group.ends().await {
+        match group.is_terminating().await {
             Ok(true) => return,
             Ok(false) => {}
             Err(why) => tracing::debug!("whether this machine ends is not known: {why}"),

@@ -141,7 +141,7 @@ impl Member {
             HOME_READY_TIMEOUT,
             self.peers.until(|view| view.revision >= revision),
         );
-        let stop = self.stop_for(socket.goes_back());
+        let stop = self.stop_for(socket.can_give_back());
         stop.run_until_cancelled(seen).await?.ok()?;
         let (parts, config) = (self.core()?.parts, self.setup.reloader.current());
         let home = Home {
@@ -150,7 +150,7 @@ impl Member {
             policy: &parts.policy,
             revocations: &parts.sessions.revocations,
         };
-        Authenticated::handed_on(state, socket, &home).await
+        Authenticated::from_handover(state, socket, &home).await
     }
 
     /// The shutdown signal at which this member stops routing a client. That is the start of the shutdown (soft stop), unless the
@@ -168,7 +168,7 @@ impl Member {
     /// home, gives the stream back to the member that has the socket, or relays the stream to the home.
     async fn route(self: Arc<Self>, mut authenticated: Authenticated) -> ClientHandling {
         let slot = self.peers.slot(authenticated.identity.account.as_str());
-        let has_request = authenticated.goes_on.is_some() || authenticated.inline.is_some();
+        let has_request = authenticated.moved_session.is_some() || authenticated.inline.is_some();
         if self.peers.admits(slot) && !has_request {
             // Wait for the client's next request, because the slot may move before it binds or resumes.
             let input = timeout_at(
@@ -178,8 +178,8 @@ impl Member {
             self.stop_for(false).run_until_cancelled(input).await;
         }
         let home_ready = timeout_at(authenticated.deadline.into(), self.wait_for_home(slot));
-        let goes_back = authenticated.transport.goes_back();
-        let stop = self.stop_for(goes_back && authenticated.goes_on.is_some());
+        let can_give_back = authenticated.transport.can_give_back();
+        let stop = self.stop_for(can_give_back && authenticated.moved_session.is_some());
         let Some(Ok(Some((view, link)))) = stop.run_until_cancelled(home_ready).await else {
             return ClientHandling::Disconnect;
         };
@@ -193,9 +193,9 @@ impl Member {
         if let Some(address) = self.redirect(&authenticated, link.peer.0) {
             return ClientHandling::Session(Box::pin(bind::send_on(authenticated, address)));
         }
-        let (state, client) = authenticated.hand_on();
+        let (state, client) = authenticated.into_handover();
         let payload = [&view.revision.to_be_bytes()[..], &state].concat();
-        if goes_back {
+        if can_give_back {
             let giving_back = timeout(HOME_READY_TIMEOUT, give_back(payload, client));
             return ClientHandling::Session(Box::pin(giving_back.map(drop)));
         }
@@ -214,8 +214,8 @@ impl Member {
             if self.peers.admits(slot) {
                 return Some((view, None));
             }
-            let home =
-                Some(view.home(slot)).filter(|home| *home != NOBODY && !election.ends(*home));
+            let home = Some(view.home(slot))
+                .filter(|home| *home != NOBODY && !election.is_stopping_keeper(*home));
             if let Some(link) = home.and_then(|home| election.link(home)) {
                 return Some((view, Some(link)));
             }
@@ -226,8 +226,9 @@ impl Member {
     /// The address to which a client is redirected instead of being forwarded to `home`, if a redirect is possible.
     fn redirect(&self, client: &Authenticated, home: Run) -> Option<String> {
         // A client that waits for the answer to its SASL2 login is forwarded, because a redirect would cost it a second login.
-        let is_new =
-            client.transport.is_socket() && client.goes_on.is_none() && client.inline.is_none();
+        let is_new = client.transport.is_socket()
+            && client.moved_session.is_none()
+            && client.inline.is_none();
         let config = self.setup.reloader.current();
         if !config.cluster.redirect || !is_new {
             return None;
@@ -273,7 +274,7 @@ async fn give_back(state: Vec<u8>, mut client: Transport) -> std::io::Result<()>
 
 impl StreamForwarder for Member {
     fn can_carry(&self, stream: &ClientStream) -> bool {
-        stream.goes_back() || !self.setup.lifecycle.soft_stop().is_cancelled()
+        stream.can_give_back() || !self.setup.lifecycle.soft_stop().is_cancelled()
     }
 
     fn carry(self: Arc<Self>, stream: BoxFuture<'static, Option<Authenticated>>) {

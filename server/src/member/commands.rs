@@ -245,7 +245,7 @@ impl MemberCommands {
             domain_slots: count_served(member, &mut Slot::of_domains()),
             pinned: pinned_names(member.member),
         });
-        let cluster = status.belonging.cluster;
+        let cluster = status.founding_status.cluster;
         let mut view = ClusterStatus {
             cluster: cluster.map(|id| id.to_string()).unwrap_or_default(),
             member: status.member.to_string(),
@@ -344,9 +344,9 @@ impl ClusterCommands for MemberCommands {
                     return Err(failure(what));
                 }
                 if snapshot
-                    .living
+                    .live_runs
                     .values()
-                    .all(|living| living.member != member.0)
+                    .all(|live_run| live_run.member != member.0)
                 {
                     let what = format!("member {member} is down or does not exist");
                     return Err(
@@ -381,7 +381,7 @@ impl ClusterCommands for MemberCommands {
         let snapshot = self.snapshot().ok_or_else(|| failure(STILL_STARTING))?;
         let home = |name: &String| {
             let (name, slot) = self.resolve_name(name)?;
-            let home = snapshot.living.get(&snapshot.home(slot));
+            let home = snapshot.live_runs.get(&snapshot.home(slot));
             Ok(NameHome {
                 name,
                 slot: slot.index() as u32,
@@ -399,7 +399,7 @@ impl ClusterCommands for MemberCommands {
 
     fn busiest(&self, others: Vec<(String, f64)>) -> Result<Vec<Talker>, Failure> {
         let mut rates = HashMap::<String, f64>::new();
-        for (name, rate) in others.into_iter().chain(self.peers.talkers()) {
+        for (name, rate) in others.into_iter().chain(self.peers.top_talkers()) {
             if let Ok((name, _)) = self.resolve_name(&name) {
                 *rates.entry(name).or_default() += rate;
             }

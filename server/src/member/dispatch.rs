@@ -30,7 +30,7 @@ use eider_core::sessions::control::Control;
 use eider_core::sessions::federation::Outbound;
 use eider_core::sessions::mailbox::Origin;
 use eider_core::sessions::remote_sessions::origin;
-use eider_muc::is_farewell;
+use eider_muc::is_unavailable_presence;
 use eider_s2s::Federation;
 use eider_xep::file_proxy::FileProxy;
 use eider_xep::pep::Pep;
@@ -83,7 +83,7 @@ impl MessageHandler for Dispatcher {
         // itself for sessions on its own member.
         if let Some((session, from)) = session.zip(push.stanza.from())
             && origin(push) == Some(Origin::Answer)
-            && is_farewell(&push.stanza)
+            && is_unavailable_presence(&push.stanza)
             && self.parts.presence.is_room(from)
         {
             session.remove_directed(from);
@@ -191,7 +191,7 @@ impl Dispatcher {
             for seat in session.with_seats(|seats| seats.0.clone()) {
                 let room = sessions.peers.slot(seat.address.bare_str());
                 if is_wanted(room, session_slot) && session.needs(&seat) {
-                    let (who, position) = (sessions.who(&session), seat.position());
+                    let (who, position) = (sessions.describe(&session), seat.position());
                     let address = seat.address;
                     reports.push((
                         room,
@@ -210,7 +210,7 @@ impl Dispatcher {
     /// Records that a room on `run` has admitted the local session `key` as the occupant `address`.
     fn seated(&self, run: Run, key: u64, address: Jid, position: i64) {
         let sessions = &self.parts.sessions;
-        let Some(session) = sessions.remote_sessions.abroad(key) else {
+        let Some(session) = sessions.remote_sessions.described_session(key) else {
             return;
         };
         session.seat(&address, position);
@@ -221,7 +221,7 @@ impl Dispatcher {
             .is_some_and(|view| view.borrow().home(room) != run)
         {
             let back = messages::Back {
-                who: sessions.who(&session),
+                who: sessions.describe(&session),
                 address,
                 position,
             };
@@ -233,7 +233,7 @@ impl Dispatcher {
     fn send_outward(&self, stanza: &Stanza) {
         let Err(error) = self
             .remote_domains
-            .deliver_locally(Outbound::fleeting(stanza.clone()))
+            .deliver_locally(Outbound::best_effort(stanza.clone()))
         else {
             return;
         };
@@ -249,8 +249,9 @@ impl Dispatcher {
             };
             peers.send(peers.slot(from.bare_str()), &missed, drop);
         } else if stanza.kind() == Kind::Iq && from.is_domain() {
-            peers
-                .tell_all(|| error_reply(stanza, &error).map(|stanza| messages::Answer { stanza }));
+            peers.notify_all(|| {
+                error_reply(stanza, &error).map(|stanza| messages::Answer { stanza })
+            });
         } else {
             self.parts.router.bounce(stanza, &error);
         }

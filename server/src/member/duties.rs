@@ -63,9 +63,9 @@ pub(super) fn peers(
     let key = slots::key(run.cluster);
     let peers = Peers::new(own, key, config, metrics, Box::new(connect));
     let follow = peers.host_follower();
-    setup.reloader.in_turn(|config| {
+    setup.reloader.with_config_locked(|config| {
         follow(config);
-        setup.reloader.before(move |config| {
+        setup.reloader.before_publish(move |config| {
             follow(config);
             Vec::new()
         });
@@ -166,7 +166,7 @@ impl Member {
         if !slots.is_empty() {
             // Duplicate detection caches an account's outgoing messages for all domains together. That cache lacks the messages
             // to the new domains.
-            core.parts.resends.federation.forget_read(|_| true);
+            core.parts.resends.federation.forget_account_keys(|_| true);
             self.retry(|| core.take_over_domains(slots)).await?;
             tracing::info!(slots = slots.len(), "took over slots of remote domains");
         }
@@ -300,7 +300,7 @@ impl eider_cluster::Home for Member {
 }
 
 impl Serving for Member {
-    fn standing(&self, member: MemberId) -> SlotReadiness {
+    fn slot_readiness(&self, member: MemberId) -> SlotReadiness {
         let Some(details) = record::of(&self.store, member) else {
             return SlotReadiness::Unknown;
         };

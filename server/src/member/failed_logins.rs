@@ -29,7 +29,7 @@ pub async fn share(election: Arc<KeeperElection>, attempts: Arc<Attempts>) {
     loop {
         tokio::time::sleep(PERIOD).await;
         let now = Instant::now();
-        let new = attempts.news(now);
+        let new = attempts.take_new_reports(now);
         if !new.is_empty() {
             // Sending fails only if there is no other member.
             let _ = news.send(new.into());

@@ -53,7 +53,7 @@ async fn open_and_join(setup: &Setup, members: &Arc<Members>) -> Result<Joined, 
     };
     let is_waiting = || lost.advice().is_some() || *progress.lock() != Progress::Idle;
     tokio::select! {
-        joined = opened.join(&config, report) => match (&joined, store.belonging().cluster) {
+        joined = opened.join(&config, report) => match (&joined, store.founding_status().cluster) {
             (Err(_), Some(own)) if recovery::was_replaced(&**members, own).await == Ok(true) => {}
             _ => return Ok(joined?),
         },

@@ -130,7 +130,7 @@ impl LostCluster {
 
     /// Whether this member is new, and has found no cluster yet.
     fn is_waiting(&self) -> bool {
-        self.store.belonging().cluster.is_none()
+        self.store.founding_status().cluster.is_none()
     }
 
     /// The advice for the operator, once the cluster counts as lost.

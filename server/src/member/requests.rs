@@ -56,7 +56,10 @@ type SharedElection = Arc<OnceCell<Arc<KeeperElection>>>;
 /// A wire to the keeper. Returns `None` if no keeper is found in time, or if this member is the keeper.
 async fn wire_to_keeper(election: &SharedElection, kind: u8, payload: &[u8]) -> Option<WireEnd> {
     let election = election.get()?;
-    match timeout(REQUEST_TIMEOUT, election.found()).await.ok()? {
+    match timeout(REQUEST_TIMEOUT, election.wait_for_keeper())
+        .await
+        .ok()?
+    {
         KeeperLocation::There(link) => Some(link.open(purpose(kind, payload))),
         KeeperLocation::Here | KeeperLocation::Nowhere => None,
     }

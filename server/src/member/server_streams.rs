@@ -123,7 +123,10 @@ async fn serve(
 impl Member {
     /// Serves or forwards a connection from a local listener.
     pub async fn accept_stream(&self, connection: Admitted, stream_kind: StreamKind) -> Option<()> {
-        let (location, views) = (self.election.get()?.found().await, self.peers.views()?);
+        let (location, views) = (
+            self.election.get()?.wait_for_keeper().await,
+            self.peers.views()?,
+        );
         let goes_to_keeper = |keeper: &Link| match stream_kind {
             StreamKind::Server(_) => !views.borrow().runs.contains(&keeper.peer.0),
             StreamKind::Component(_) => true,
@@ -239,7 +242,8 @@ impl Member {
         if stop.run_until_cancelled(&mut relaying).await.is_none() {
             let domain = forwarded.domain;
             let request = FederationRequest::Close { domain };
-            self.peers.tell_run(home, &messages::Federation { request });
+            self.peers
+                .notify_run(home, &messages::Federation { request });
             timeout(CLOSE_TIMEOUT, relaying).await.ok()?;
         }
         Some(())

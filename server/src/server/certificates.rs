@@ -21,7 +21,7 @@ use crate::member::certificate_store::SharedRecords;
 pub async fn serve_stored(vault: &Vault, reloader: &Arc<Reloader>, tls: &Arc<TlsContext>) {
     let (context, own_reloader) = (tls.clone(), reloader.clone());
     let take = move |host: &str, issued: &[acme::Issued]| match own_reloader
-        .in_turn(|config| context.take(config, host, issued, clock::now()))
+        .with_config_locked(|config| context.take(config, host, issued, clock::now()))
     {
         Ok(problems) => report(&problems),
         Err(error) => tracing::error!("cannot use a new certificate: {error}"),
@@ -83,13 +83,13 @@ const CERTIFICATE_RELOAD_INTERVAL: Duration = Duration::from_secs(3_600);
 /// Loads the certificates and access rules, and has each reload update them before the new configuration is published. Reloads
 /// are blocked meanwhile, so that none is missed.
 pub(crate) fn follow(reloader: &Reloader) -> Result<(Arc<TlsContext>, Arc<Policy>), Error> {
-    reloader.in_turn(|config| {
+    reloader.with_config_locked(|config| {
         let (tls, problems) = TlsContext::load(config, clock::now())?;
         report(&problems);
         let (tls, policy) = (Arc::new(tls), Arc::new(Policy::new(config)));
         let (certificates, rules) = (tls.clone(), policy.clone());
-        reloader.before(move |config| read_certificates(&certificates, config));
-        reloader.before(move |config| {
+        reloader.before_publish(move |config| read_certificates(&certificates, config));
+        reloader.before_publish(move |config| {
             rules.reload(config);
             Vec::new()
         });
@@ -115,7 +115,7 @@ pub(crate) fn watch_certificates(
             let due = read_at.elapsed() >= CERTIFICATE_RELOAD_INTERVAL;
             let (reloader, tls) = (reloader.clone(), tls.clone());
             let read = tokio::task::spawn_blocking(move || {
-                reloader.in_turn(|config| {
+                reloader.with_config_locked(|config| {
                     let wanted = due || tls.is_stale(config);
                     wanted.then(|| read_certificates(&tls, config))
                 })

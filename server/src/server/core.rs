@@ -148,7 +148,7 @@ impl Core {
             .open(&(dispatcher.clone() as Arc<dyn MessageHandler>));
         tasks::spawn(reconfigure(parts.clone()));
         tasks::spawn(parts.presence.push.clone().run(parts.draining.clone()));
-        let sources = extensions.sourced.sources.clone().look_after();
+        let sources = extensions.sourced.sources.clone().run_background_work();
         tasks::spawn(parts.draining.clone().run_until_cancelled_owned(sources));
         let admins = admins::follow(
             deps.storage.clone(),
@@ -184,7 +184,7 @@ impl Core {
         }));
         // Read the outbox first, so that messages left by an earlier run are sent before new ones.
         self.take_over_domains(&Slots::from([Slot::KEEPER])).await?;
-        components.take_up().await?;
+        components.resume_outbox().await?;
         let _ = self.outbound.components.set(components.clone());
         let servers = self.dispatcher.servers.clone();
         Ok(StreamHandlers {
@@ -203,7 +203,7 @@ impl Core {
     ) -> Result<(), eider_storage::Error> {
         let last = self.parts.storage.outbox_last().await?;
         self.dispatcher.remote_domains.number_above(last);
-        self.dispatcher.servers.take_up(slots).await
+        self.dispatcher.servers.resume_outbox(slots).await
     }
 
     /// Restores the sessions that a single server saved at its last shutdown. Returns the number that can still be resumed.
@@ -234,9 +234,9 @@ impl Core {
     pub(crate) async fn start_background_tasks(&self) {
         // Stop this at the drain: presence of sessions that end then may not be delivered, so the next run must send it again.
         let (presence, draining) = (self.parts.presence.clone(), self.parts.draining.clone());
-        tasks::spawn(draining.run_until_cancelled_owned(presence.look_after()));
+        tasks::spawn(draining.run_until_cancelled_owned(presence.run_background_work()));
         self.parts.router.rooms().follow_ban_lists().await;
-        self.parts.router.rooms().look_after();
+        self.parts.router.rooms().start_background_work();
     }
 
     /// The handlers for streams of remote servers and components. Returns `None` on a member that is not the keeper.

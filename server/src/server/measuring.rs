@@ -20,8 +20,8 @@ use super::core::Core;
 /// Registers the core's metrics, and starts recording their history.
 pub(super) fn start(setup: &Setup, core: &Core, tls: &Arc<TlsContext>) {
     let (metrics, storage) = (&setup.metrics, &core.parts.storage);
-    health::show_queues(metrics, &core.parts.sessions);
-    health::show_pools(metrics, storage.clone());
+    health::publish_queue_metrics(metrics, &core.parts.sessions);
+    health::publish_pool_metrics(metrics, storage.clone());
     core.parts.writer.show(metrics);
     memory::start(setup);
 
@@ -49,7 +49,7 @@ pub(super) fn start(setup: &Setup, core: &Core, tls: &Arc<TlsContext>) {
     metrics.on_scrape(move |metrics| {
         let config = config.borrow().clone();
         let hosts: Vec<&str> = config.hosts.iter().map(|host| host.name.as_str()).collect();
-        metrics.show_hosts(&hosts);
+        metrics.report_hosts(&hosts);
         measure_certificates(metrics, &config, &tls);
         measure_disk(metrics, &config.data_directory);
     });

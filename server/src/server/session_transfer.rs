@@ -146,7 +146,7 @@ fn register(
         parts.writer.paid(account, acknowledged.clone());
     }
     parts.resumables.restore(id.to_owned(), handle);
-    parts.presence.taken_up(handle);
+    parts.presence.session_moved_here(handle);
     parts.metrics.session_added(handle.bare.domain());
     parts.metrics.sessions_waiting.inc();
     tracing::info!(jid = %handle.full, "session restored");

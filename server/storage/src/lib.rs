@@ -101,7 +101,7 @@ pub use invitations::{
     InvitationKind, InvitationRecord, InvitationTerms, Invitations, PendingContact,
 };
 pub use maintenance::{
-    Description, Finding, Maintenance, PoolState, Progress, TableCount, UpkeepTurn,
+    Description, Finding, Maintenance, MaintenanceLock, PoolState, Progress, TableCount,
 };
 pub use metric_history::{MetricRow, MetricRows};
 pub use missing_keys::{MissingKeyCount, MissingKeys};

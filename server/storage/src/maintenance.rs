@@ -93,7 +93,7 @@ pub struct TableCount {
 
 /// The exclusive right to run maintenance. Dropping it releases the lock.
 #[must_use = "dropping this value ends the maintenance round"]
-pub struct UpkeepTurn {
+pub struct MaintenanceLock {
     /// In a cluster, the connection that holds the lock.
     pub(crate) _lock: Option<Box<dyn Send>>,
 }
@@ -143,7 +143,7 @@ pub trait Maintenance {
     async fn release(&self) -> Result<(), Error>;
 
     /// Takes the cluster's maintenance lock. Returns `None` if another member holds it.
-    async fn upkeep_turn(&self) -> Result<Option<UpkeepTurn>, Error>;
+    async fn try_maintenance_lock(&self) -> Result<Option<MaintenanceLock>, Error>;
 
     /// On PostgreSQL, creates the archive's partitions for this month and the next, and closes those of past months. Call it
     /// at startup and daily.

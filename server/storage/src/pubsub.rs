@@ -81,7 +81,7 @@ pub struct PubsubRetention {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PublishConditions {
     /// The retention limits, which apply only if the node's configuration still has the version `version`.
-    pub keep: PubsubRetention,
+    pub retention: PubsubRetention,
     pub version: i64,
     /// The limit on the total size of the service's items. `u64::MAX` skips the check.
     pub service_bytes: u64,

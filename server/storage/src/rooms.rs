@@ -131,9 +131,9 @@ pub struct RoomOccupant {
     /// The occupant's last presence.
     pub presence: Bytes,
     /// The occupant was sent all messages up to this position of the room's archive.
-    pub heard: Position,
+    pub sent_up_to: Position,
     /// Whether the occupant was also sent all joins and leaves.
-    pub live: bool,
+    pub knows_occupants: bool,
 }
 
 /// The temporarily reserved name of a destroyed room.

@@ -65,8 +65,7 @@ pub struct StrangerShare {
 pub trait Strangers: Sql {
     /// Decides whether an attempt is allowed, and counts it. An account that exceeds `strangers_max` with text gets its
     /// `limited_at` set. Recipients who have become contacts, or have sent a pending subscription request, do not count.
-    async fn stranger_approach(&self, approach: &StrangerAttempt)
-    -> Result<StrangerVerdict, Error>;
+    async fn stranger_approach(&self, attempt: &StrangerAttempt) -> Result<StrangerVerdict, Error>;
 
     /// The strangers that an account has written to in the last week, in order, after `after`.
     async fn stranger_list(

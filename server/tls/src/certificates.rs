@@ -48,7 +48,7 @@ impl CertificateSet {
         let hosts: Vec<String> = config.hosts.iter().map(|host| ascii(&host.name)).collect();
         let directory = Directory::read(config, now)?;
         let (broken_files, ignored_files): (Vec<_>, Vec<_>) = directory
-            .passed_over
+            .ignored_files
             .into_iter()
             .partition(|file| file.is_fault);
         let mut set = CertificateSet {

@@ -42,7 +42,7 @@ pub struct Directory {
     /// The certificates that are the best choice for at least one name.
     pub usable: Vec<UsableCertificate>,
     /// The files that are ignored.
-    pub passed_over: Vec<IgnoredFile>,
+    pub ignored_files: Vec<IgnoredFile>,
     /// The directory listing from before the files were read, for detecting changes.
     pub(crate) listed: Vec<Listed>,
     /// Maps names to indices in `usable`.
@@ -101,17 +101,17 @@ impl Directory {
             choice: &choice,
             now,
         };
-        let passed_over = pool.ignored_files(&in_use, &used);
+        let ignored_files = pool.ignored_files(&in_use, &used);
         Ok(Directory {
             usable,
-            passed_over,
+            ignored_files,
             listed,
             choice,
         })
     }
 
     /// The certificate that is presented for a name in ASCII form.
-    pub fn shown(&self, name: &str) -> Option<&UsableCertificate> {
+    pub fn certificate_for(&self, name: &str) -> Option<&UsableCertificate> {
         self.choice.find(name).map(|(_, at)| &self.usable[*at])
     }
 }

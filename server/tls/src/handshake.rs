@@ -75,7 +75,7 @@ pub struct TlsInfo {
 
 impl TlsInfo {
     /// The values for a stream that another cluster member has handed over, for which only the version and the suite are known.
-    pub fn of_handed_on(version: ProtocolVersion, suite: &'static str) -> TlsInfo {
+    pub fn of_handover(version: ProtocolVersion, suite: &'static str) -> TlsInfo {
         TlsInfo {
             version,
             suite,

@@ -34,7 +34,7 @@ pub struct ServerTls<T> {
     /// The encrypted stream.
     pub stream: TlsStream<TlsSocket<T>>,
     /// The certificates that the peer presented.
-    pub shown: PeerChain,
+    pub peer_chain: PeerChain,
     /// Negotiated version.
     pub version: ProtocolVersion,
     /// Name of the negotiated suite, as `TLS13_AES_256_GCM_SHA384`.
@@ -52,7 +52,7 @@ impl<T> ServerTls<T> {
             .collect();
         let unknown = ProtocolVersion::Unknown(0);
         ServerTls {
-            shown: PeerChain(chain),
+            peer_chain: PeerChain(chain),
             version: connection.protocol_version().unwrap_or(unknown),
             suite: suite(connection),
             stream,
@@ -172,7 +172,7 @@ impl ServerAuthorities {
     }
 }
 
-/// The certificates that a remote server presented. It holds the key of the first. [`PeerChain::proves`] validates them.
+/// The certificates that a remote server presented. It holds the key of the first. [`PeerChain::validate_for`] validates them.
 #[derive(Clone, Debug)]
 pub struct PeerChain(Vec<CertificateDer<'static>>);
 
@@ -227,7 +227,7 @@ impl PeerChain {
     ///
     /// # Errors
     /// If it is not valid.
-    pub fn proves(
+    pub fn validate_for(
         &self,
         domain: &str,
         authorities: &ServerAuthorities,

@@ -242,7 +242,7 @@ async fn commit_upload(
             return Err(UNAVAILABLE);
         }
     }
-    let renamed = pending.incoming.keep().await;
+    let renamed = pending.incoming.persist().await;
     renamed.map_err(|error| write_failed(&error))
 }
 
@@ -338,7 +338,7 @@ async fn finalise(state: Arc<UploadHttpState>, id: String) -> Result<(), Refusal
         return Ok(());
     };
     let quota = state.config.borrow().uploads.quota_bytes;
-    let taken = direct_uploads::take_up(bucket, &*state.storage, &id, quota).await;
+    let taken = direct_uploads::finalize(bucket, &*state.storage, &id, quota).await;
     taken.map_err(|error| {
         tracing::error!(%error, id, "cannot finalise a file that was uploaded to the bucket");
         UNAVAILABLE

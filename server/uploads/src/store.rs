@@ -119,39 +119,39 @@ pub struct StoreProblem {
 /// The store of this server, which is used only while it is known to be the right one.
 pub struct Files {
     store: Box<dyn BlobStore>,
-    trouble: watch::Sender<Option<StoreProblem>>,
+    problem: watch::Sender<Option<StoreProblem>>,
 }
 
 impl Files {
-    /// The configured store, or `None` if there is none. It is usable once [`Files::look`] has checked it.
+    /// The configured store, or `None` if there is none. It is usable once [`Files::check`] has checked it.
     pub fn of(config: &Config) -> Option<Files> {
         let store: Box<dyn BlobStore> = match config.upload_place()? {
             UploadPlace::Folder(path) => Box::new(Folder::new(path)),
             UploadPlace::Bucket(name, settings) => Box::new(Bucket::new(name, settings)),
         };
-        let trouble = StoreProblem {
+        let problem = StoreProblem {
             why: "the upload store has not been checked yet".to_owned(),
             is_away: true,
         };
         Some(Files {
             store,
-            trouble: watch::Sender::new(Some(trouble)),
+            problem: watch::Sender::new(Some(problem)),
         })
     }
 
     /// The store, if it is usable.
     pub fn store(&self) -> Option<&dyn BlobStore> {
-        self.trouble.borrow().is_none().then_some(&*self.store)
+        self.problem.borrow().is_none().then_some(&*self.store)
     }
 
     /// Watches the reason why the store cannot be used. The value is `None` while it is usable.
-    pub fn trouble(&self) -> watch::Receiver<Option<StoreProblem>> {
-        self.trouble.subscribe()
+    pub fn problem(&self) -> watch::Receiver<Option<StoreProblem>> {
+        self.problem.subscribe()
     }
 
     /// Checks that the store is reachable and belongs to this database.
-    pub async fn look(&self, storage: &dyn Storage) {
-        let trouble = match verify(&*self.store, storage).await {
+    pub async fn check(&self, storage: &dyn Storage) {
+        let problem = match verify(&*self.store, storage).await {
             // A database outage says nothing about the store.
             Err(Error::Storage(error)) if error.is_transient() => return,
             result => result.err().map(|error| StoreProblem {
@@ -159,15 +159,15 @@ impl Files {
                 is_away: matches!(error, Error::Store(..)),
             }),
         };
-        self.trouble.send_if_modified(|current| {
-            match (&current, &trouble) {
-                (_, Some(new)) if *current != trouble => {
+        self.problem.send_if_modified(|current| {
+            match (&current, &problem) {
+                (_, Some(new)) if *current != problem => {
                     tracing::error!("uploaded files are not served: {}", new.why);
                 }
                 (Some(_), None) => tracing::info!("uploaded files are in {}", self.store.place()),
                 _ => return false,
             }
-            *current = trouble;
+            *current = problem;
             true
         });
     }
@@ -175,7 +175,7 @@ impl Files {
     /// Checks the store periodically, because a network file system can disappear and return.
     pub async fn watch(self: Arc<Self>, storage: Arc<dyn Storage>, stop: CancellationToken) {
         loop {
-            self.look(&*storage).await;
+            self.check(&*storage).await;
             tokio::select! {
                 () = tokio::time::sleep(CHECK_INTERVAL) => {}
                 () = stop.cancelled() => return,

@@ -82,7 +82,7 @@ pub struct ArchiveRequest<'a> {
     pub owner: AccountId,
     pub archive: &'a BareJid,
     /// The session that gets the results.
-    pub by: &'a SessionHandle,
+    pub session: &'a SessionHandle,
     /// Set for the archive of a room, `None` for that of an account.
     pub senders: Option<Senders>,
     /// Messages up to this position are hidden from the requester.
@@ -171,7 +171,7 @@ impl Archives {
             host: request.host(),
             owner: account,
             archive: &session.bare,
-            by: &session,
+            session: &session,
             senders: None,
             hidden_up_to: None,
         };
@@ -259,7 +259,7 @@ impl Archives {
             .after
             .max(request.hidden_up_to)
             .max(deleted.up_to(with));
-        let requester = request.by.account.unwrap_or(request.owner);
+        let requester = request.session.account.unwrap_or(request.owner);
         let limiter = self.limiter(requester, request.config.archive.queries_per_account);
         let _turn = limiter.acquire().await;
         let found = if query.omits_markers {
@@ -367,7 +367,7 @@ impl Archives {
         // With Bind 2, offline messages are fetched from the archive. When the client acknowledges such a result, the message
         // counts as delivered, which clears its `debt` flag.
         let counts_as_delivery =
-            request.by.fetches_owed() && request.by.account == Some(request.owner);
+            request.session.fetches_owed() && request.session.account == Some(request.owner);
         let delivery = |row: &ArchivedRow| {
             Some(Delivery {
                 debt: (counts_as_delivery && row.flags.debt).then_some(row.pos.0),
@@ -383,7 +383,7 @@ impl Archives {
             results.reverse();
         }
         for result in results {
-            let _ = request.by.mailbox.push(result);
+            let _ = request.session.mailbox.push(result);
         }
         let id = |row: &ArchivedRow| row_id(&self.ids, request.owner, request.archive, row);
         let ends = rows.first().map(id).zip(rows.last().map(id));
@@ -430,7 +430,7 @@ impl Archives {
             );
         let message = Element::new("message", ns::CLIENT)
             .with_attr("from", request.archive.as_str())
-            .with_attr("to", request.by.full.as_str())
+            .with_attr("to", request.session.full.as_str())
             .with_child(result);
         let delay = Delay::new(
             original_time.flatten().unwrap_or(row.at.0),

@@ -168,7 +168,7 @@ impl Pep {
     }
 
     /// Waits for a permit to read last items. Hold it during the read.
-    pub async fn turn(&self) -> Option<SemaphorePermit<'_>> {
+    pub async fn acquire_read_permit(&self) -> Option<SemaphorePermit<'_>> {
         self.turns.acquire().await.ok()
     }
 
@@ -366,7 +366,7 @@ impl Pep {
         for nodes in nodes.chunks(LAST_ITEMS_NODES) {
             let last_items = async {
                 // The permit covers only the read, not the wait for a slow client.
-                let _turn = self.turn().await;
+                let _permit = self.acquire_read_permit().await;
                 let from = to.full.clone();
                 let call = self.call(service, &from, false);
                 self.parts.engine.last_items(&call, &to.full, nodes).await

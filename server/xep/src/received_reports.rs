@@ -109,6 +109,6 @@ fn evidence(message: &Stanza) -> String {
         .children()
         .filter(|child| child.is("forwarded", ns::FORWARD));
     let mut forwarded: Vec<Element> = forwarded.map(|child| child.element()).collect();
-    reporting::fitting(&mut forwarded, EVIDENCE_BYTES);
+    reporting::retain_within(&mut forwarded, EVIDENCE_BYTES);
     forwarded.iter().map(Element::to_xml).collect()
 }

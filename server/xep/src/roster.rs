@@ -92,7 +92,7 @@ async fn set(rosters: Arc<Rosters>, presence: Arc<Presence>, request: Request) -
     let (lock, push, effects) = roster.write(&request.config, change).await?;
     presence.push_roster(&request.to, &push);
     drop(lock);
-    presence.carry_out(&request.config, effects).await;
+    presence.run_effects(&request.config, effects).await;
     Ok(None)
 }
 

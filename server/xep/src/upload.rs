@@ -148,7 +148,7 @@ pub async fn give(
     let put = match store.backend() {
         Backend::Directory(_) => get.clone(),
         Backend::Bucket(bucket) => {
-            let signed = bucket.address_to_put(&upload.id, upload.size).await;
+            let signed = bucket.upload_url(&upload.id, upload.size).await;
             signed.map_err(|error| {
                 tracing::error!(%error, "cannot sign an upload URL");
                 unavailable()

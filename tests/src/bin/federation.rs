@@ -4,11 +4,11 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use eider_tests::federation::{Options, run};
-use eider_tests::harness::network::apart;
+use eider_tests::harness::network::rerun_in_namespaces;
 
 fn main() -> anyhow::Result<ExitCode> {
     let options = Options::parse();
-    let passed = match apart()? {
+    let passed = match rerun_in_namespaces()? {
         Some(status) => status.success(),
         None => tokio::runtime::Runtime::new()?.block_on(run(&options))?,
     };

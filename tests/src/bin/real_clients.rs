@@ -270,7 +270,7 @@ async fn run_all(
             single = Server::start(kind, &config)?;
             let certificate = single.directory.join("data/local-authority/localhost.pem");
             let address = Ipv4Addr::LOCALHOST;
-            let block = ReverseProxy::documented(address, own)?;
+            let block = ReverseProxy::block_from_manual(address, own)?;
             _front = ReverseProxy::nginx(address, port, &certificate, &block)?;
             (vec![&single], [single.port, single.direct_port, port])
         }

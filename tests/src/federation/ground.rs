@@ -1,5 +1,5 @@
 //! The shared environment of the federating servers: DNS, certificates and a directory. The tests
-//! run in their own namespaces; see [`crate::harness::network::apart`].
+//! run in their own namespaces; see [`crate::harness::network::rerun_in_namespaces`].
 
 use std::fmt::Write as _;
 use std::net::Ipv4Addr;

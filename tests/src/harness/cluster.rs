@@ -82,8 +82,8 @@ impl Cluster {
 
     fn begin(self) -> Result<Self> {
         self.run(&(0..self.members.len()).collect::<Vec<_>>())?;
-        self.agreed()?;
-        self.spread()?;
+        self.await_keeper()?;
+        self.await_balanced()?;
         Ok(self)
     }
 
@@ -169,7 +169,7 @@ impl Cluster {
         let exits = || {
             self.members
                 .iter()
-                .map(|member| member.ended_itself())
+                .map(|member| member.restart_exits())
                 .sum::<u32>()
         };
         let exits_before = exits();
@@ -181,7 +181,7 @@ impl Cluster {
             }
             Ok(())
         })?;
-        self.agreed()?;
+        self.await_keeper()?;
         ensure!(exits() == exits_before, "a remaining member has exited");
         Ok(())
     }
@@ -194,7 +194,7 @@ impl Cluster {
     }
 
     /// Waits until all running members agree on the keeper, and returns its index.
-    pub fn agreed(&self) -> Result<usize> {
+    pub fn await_keeper(&self) -> Result<usize> {
         let began = Instant::now();
         loop {
             let views: Vec<_> = self
@@ -216,7 +216,7 @@ impl Cluster {
     }
 
     /// Waits until the slots are balanced, if they are spread at all. Returns each running member's slot count.
-    pub fn spread(&self) -> Result<Vec<u64>> {
+    pub fn await_balanced(&self) -> Result<Vec<u64>> {
         let waiting = async {
             let (began, mut last) = (Instant::now(), None);
             loop {

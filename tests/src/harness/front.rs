@@ -149,7 +149,7 @@ impl ReverseProxy {
     }
 
     /// The manual's content for the `server` block, adapted to a web listener at this address.
-    pub fn documented(address: Ipv4Addr, port: u16) -> Result<String> {
+    pub fn block_from_manual(address: Ipv4Addr, port: u16) -> Result<String> {
         Ok(example("nginx", 0)?.replace("127.0.0.1:5443", &format!("{address}:{port}")))
     }
 

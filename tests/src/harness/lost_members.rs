@@ -52,7 +52,7 @@ impl Cluster {
             self.members[number].await_log("automatic recovery is armed")?;
             self.members[number].await_readiness()?;
         }
-        self.agreed().map(drop)
+        self.await_keeper().map(drop)
     }
 
     /// Waits until the cluster consists of exactly the running members and tolerates a failure. Returns its status.

@@ -80,7 +80,7 @@ impl Drop for NamespaceHolder {
 
 /// Runs this program again in new network and mount namespaces, and returns its exit status. Returns `None` in that inner run. No
 /// process outlives the namespaces, even if this program is killed.
-pub fn apart() -> Result<Option<ExitStatus>> {
+pub fn rerun_in_namespaces() -> Result<Option<ExitStatus>> {
     if std::env::var_os(IN_NAMESPACES).is_some() {
         run("ip link set lo up", "")?;
         return Ok(None);

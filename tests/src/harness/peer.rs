@@ -73,7 +73,7 @@ impl Peer {
         };
         let (store, _) = raft_store::open(settings, parts).await?;
         let incarnation = store.ready(Instant::now() + TIMEOUT).await?.0;
-        let cluster = store.belonging().cluster.context("no cluster")?.0;
+        let cluster = store.founding_status().cluster.context("no cluster")?.0;
         let run = Run {
             cluster,
             incarnation,

@@ -25,13 +25,13 @@ pub fn eider() -> Result<PathBuf> {
 }
 
 /// The older `eider` binary for mixed-version tests. Every second member of a cluster starts with it.
-pub fn older() -> Option<PathBuf> {
+pub fn older_binary() -> Option<PathBuf> {
     std::env::var_os("EIDER_OLDER").map(PathBuf::from)
 }
 
 /// The older binary, or the one under test.
 pub fn program(is_older: bool) -> Result<PathBuf> {
-    older().filter(|_| is_older).map_or_else(eider, Ok)
+    older_binary().filter(|_| is_older).map_or_else(eider, Ok)
 }
 
 /// The repository's root.

@@ -14,7 +14,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpSocket;
 use tokio_rustls::TlsConnector;
 
-use super::transport::{self, Transport, Way};
+use super::transport::{self, Transport, TransportKind};
 use super::wire::{Event, Scanner, attribute};
 
 /// The default of [`Connection::stanzas_per_request`].
@@ -32,13 +32,13 @@ pub struct Management {
     /// The last `h` received from the server.
     pub acknowledged: u32,
     /// The last `h` sent to the server.
-    pub told: u32,
+    pub last_sent_h: u32,
 }
 
 impl Management {
     /// An acknowledgement of all received stanzas.
     fn answer(&mut self) -> String {
-        self.told = self.received;
+        self.last_sent_h = self.received;
         format!("<a xmlns='urn:xmpp:sm:3' h='{}'/>", self.received)
     }
 }
@@ -50,7 +50,7 @@ pub struct Endpoint {
     /// The domain of the stream.
     pub host: String,
     /// The transport to use.
-    pub way: Way,
+    pub transport_kind: TransportKind,
     pub tls: Arc<ClientConfig>,
 }
 
@@ -291,7 +291,7 @@ pub async fn connect(endpoint: &Endpoint, index: u32) -> Result<Connection> {
         .await
         .context("connecting")?;
     tcp.set_nodelay(true)?;
-    let tcp = if endpoint.way != Way::StartTls {
+    let tcp = if endpoint.transport_kind != TransportKind::StartTls {
         tcp
     } else {
         let mut plain = Connection::new(tcp);

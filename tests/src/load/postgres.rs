@@ -24,7 +24,7 @@ pub(super) const SETTINGS: [&str; 10] = [
 ];
 
 /// The number that a statement yields in the database at `url`; 0 if it yields none.
-pub async fn ask(url: &str, sql: &str) -> Result<i64> {
+pub async fn query_number(url: &str, sql: &str) -> Result<i64> {
     let mut connection = PgConnection::connect(url).await?;
     let statement = sqlx::raw_sql(AssertSqlSafe(sql.to_owned()));
     let row = statement.fetch_optional(&mut connection).await?;
@@ -74,13 +74,13 @@ impl Postgres {
     }
 
     /// The number that a statement returns in the database `postgres`, or 0 without a row.
-    pub async fn ask(&self, sql: &str) -> Result<i64> {
-        self.ask_in("postgres", sql).await
+    pub async fn query_number(&self, sql: &str) -> Result<i64> {
+        self.query_number_in("postgres", sql).await
     }
 
-    /// Like [`Self::ask`], in another database.
-    pub async fn ask_in(&self, database: &str, sql: &str) -> Result<i64> {
-        ask(&self.url(database), sql).await
+    /// Like [`Self::query_number`], in another database.
+    pub async fn query_number_in(&self, database: &str, sql: &str) -> Result<i64> {
+        query_number(&self.url(database), sql).await
     }
 
     /// Sends SIGKILL to all server processes.
@@ -117,7 +117,7 @@ impl Postgres {
             &format!("CREATE DATABASE {name}"),
             "CHECKPOINT",
         ] {
-            self.ask(statement).await?;
+            self.query_number(statement).await?;
         }
         Ok(self.url(name))
     }

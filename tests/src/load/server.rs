@@ -26,7 +26,7 @@ use super::postgres::Postgres;
 use super::process::{self, Guard};
 use super::scram::KeyCache;
 use super::stats::CpuTime;
-use super::transport::Way;
+use super::transport::TransportKind;
 use crate::harness::postgres::new_directory;
 use crate::harness::{free_port, http_get, log_tail};
 
@@ -97,7 +97,7 @@ pub enum Archive {
     /// ignores messages to online users.
     Off,
     /// Not archived, but stored until delivered, as Eider guarantees without an archive.
-    Owed,
+    DebtsOnly,
     /// Archived for sender and recipient.
     On,
 }
@@ -268,7 +268,7 @@ impl Server {
         let endpoint = Endpoint {
             address,
             host,
-            way: Way::StartTls,
+            transport_kind: TransportKind::StartTls,
             tls,
         };
         let clients = Clients {
@@ -294,13 +294,13 @@ impl Server {
     }
 
     /// Clients that use another transport.
-    pub fn clients_by(&self, way: Way) -> Clients {
+    pub fn clients_by(&self, transport_kind: TransportKind) -> Clients {
         let mut clients = self.clients();
-        clients.endpoint.way = way;
-        clients.endpoint.address.set_port(match way {
-            Way::StartTls => self.ports.starttls,
-            Way::DirectTls => self.ports.direct,
-            Way::WebSocket => self.ports.web,
+        clients.endpoint.transport_kind = transport_kind;
+        clients.endpoint.address.set_port(match transport_kind {
+            TransportKind::StartTls => self.ports.starttls,
+            TransportKind::DirectTls => self.ports.direct,
+            TransportKind::WebSocket => self.ports.web,
         });
         clients
     }

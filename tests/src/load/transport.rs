@@ -11,7 +11,7 @@ use super::connection::Endpoint;
 
 /// A transport protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Way {
+pub enum TransportKind {
     /// RFC 6120 with STARTTLS.
     StartTls,
     /// XEP-0368: TLS from the first byte.
@@ -20,7 +20,7 @@ pub enum Way {
     WebSocket,
 }
 
-impl Way {
+impl TransportKind {
     /// For the names of rows.
     pub fn name(self) -> &'static str {
         match self {
@@ -44,8 +44,10 @@ pub async fn over_tls(
     endpoint: &Endpoint,
     tls: TlsStream<TcpStream>,
 ) -> Result<Box<dyn Transport>> {
-    Ok(match endpoint.way {
-        Way::WebSocket => Box::new(websocket::WebSocket::begin(tls, &endpoint.host).await?),
+    Ok(match endpoint.transport_kind {
+        TransportKind::WebSocket => {
+            Box::new(websocket::WebSocket::begin(tls, &endpoint.host).await?)
+        }
         _ => Box::new(tls),
     })
 }

@@ -116,7 +116,7 @@ fn leader(cluster: &Cluster) -> Result<Option<usize>> {
 fn keeper_with_role(cluster: &Cluster, leads: bool) -> Result<usize> {
     let began = Instant::now();
     loop {
-        let keeper = cluster.agreed()?;
+        let keeper = cluster.await_keeper()?;
         match leader(cluster)? {
             Some(leader) if (leader == keeper) == leads => return Ok(keeper),
             Some(leader) => kill(cluster, &[leader])?,
@@ -135,7 +135,7 @@ pub fn cut(cluster: &Cluster, cut: Cut, random: &Seeded) -> Result<()> {
     let keeper = match cut {
         Cut::LeaderAndFollower => keeper_with_role(cluster, true)?,
         Cut::TwoFollowers => keeper_with_role(cluster, false)?,
-        _ => cluster.agreed()?,
+        _ => cluster.await_keeper()?,
     };
     let leader = leader(cluster)?;
     let all = 0..cluster.members.len();
@@ -159,14 +159,14 @@ pub fn cut(cluster: &Cluster, cut: Cut, random: &Seeded) -> Result<()> {
 /// Separates two members that do not lead. Their slots must move to the others in time, and return afterwards.
 pub fn partition(cluster: &Cluster, crowd: &Crowd, of_keeper: bool) -> Result<()> {
     let keeper = keeper_with_role(cluster, !of_keeper)?;
-    cluster.spread()?;
+    cluster.await_balanced()?;
     let leader = leader(cluster)?;
     let mut followers = cluster.running();
     followers.retain(|member| Some(*member) != leader);
     followers.sort_by_key(|member| *member != keeper);
     ensure!(followers.len() >= 2, "a partition needs three members");
     let [one, other] = [0, 1].map(|index| &cluster.members[followers[index]]);
-    let exits = || one.ended_itself() + other.ended_itself();
+    let exits = || one.restart_exits() + other.restart_exits();
     let (exits_before, began) = (exits(), Instant::now());
     crowd.note_event("the partition begins");
     network(cluster)?.cut(&[(one.address, other.address), (other.address, one.address)])?;
@@ -197,7 +197,7 @@ pub fn partition(cluster: &Cluster, crowd: &Crowd, of_keeper: bool) -> Result<()
         "a member exited during the partition"
     );
     network(cluster)?.cut(&[])?;
-    cluster.spread().map(drop)
+    cluster.await_balanced().map(drop)
 }
 
 /// Resets the members' connections to the database, and refuses new ones for a few seconds.

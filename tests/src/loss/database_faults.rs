@@ -53,10 +53,10 @@ pub async fn promote(
         if !old_keeps_running {
             primary.kill();
         }
-        standby.ask("SELECT 1 FROM pg_promote()").await?;
+        standby.query_number("SELECT 1 FROM pg_promote()").await?;
         let stored = "SELECT count(*) FROM archive";
-        let before = standby.ask_in("eider", stored).await?;
-        while standby.ask_in("eider", stored).await? == before {
+        let before = standby.query_number_in("eider", stored).await?;
+        while standby.query_number_in("eider", stored).await? == before {
             ensure!(
                 begun.elapsed() < PROMOTION_TIMEOUT,
                 "nothing is stored any more"
@@ -75,7 +75,7 @@ pub async fn promote(
             tokio::time::sleep(Duration::from_secs(5)).await;
             let count_lingering = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'eider'
                          AND wait_event IS DISTINCT FROM 'SyncRep' AND backend_start < now() - interval '4 s'";
-            let lingering = primary.ask(count_lingering).await?;
+            let lingering = primary.query_number(count_lingering).await?;
             ensure!(
                 lingering == 0,
                 "{lingering} connections stay at the old primary"

@@ -88,7 +88,7 @@ impl Proxies {
             .await?;
         block_in_place(|| {
             members::kill(cluster, &cluster.running())?;
-            cluster.spread()
+            cluster.await_balanced()
         })?;
         Ok(proxies)
     }
@@ -126,7 +126,7 @@ impl Proxies {
         delayed: Delayed,
         times: u32,
     ) -> Result<u32> {
-        let exits = || -> u32 { cluster.members.iter().map(|one| one.ended_itself()).sum() };
+        let exits = || -> u32 { cluster.members.iter().map(|one| one.restart_exits()).sum() };
         for time in 0..times as usize {
             let (before, killed) = (exits(), time % cluster.members.len());
             crowd.note_event(delayed.name());
@@ -172,7 +172,7 @@ fn exit_reasons(cluster: &Cluster) -> String {
 fn restart(cluster: &Cluster, number: usize) -> Result<()> {
     let member = &cluster.members[number];
     member.kill();
-    cluster.agreed()?;
+    cluster.await_keeper()?;
     member.begin()?;
     let began = Instant::now();
     while !member.listens() {
@@ -182,7 +182,7 @@ fn restart(cluster: &Cluster, number: usize) -> Result<()> {
     }
     let ms = began.elapsed().as_millis();
     println!("    member {number} has started again after {ms} ms");
-    cluster.agreed().map(drop)
+    cluster.await_keeper().map(drop)
 }
 
 fn current_delay(is_on: &AtomicBool) -> Duration {

@@ -141,7 +141,7 @@ impl History {
                 &format!("{PROGRESS} > {before} OR {finished}"),
             )
             .await?;
-            let keeper = block_in_place(|| cluster.agreed())?;
+            let keeper = block_in_place(|| cluster.await_keeper())?;
             let left = database.sql(&self.main, &format!("SELECT {UNFINISHED}"))?;
             println!("    killing {victim} with {left} moves unfinished");
             crowd.note_event(&format!("killing {victim}"));

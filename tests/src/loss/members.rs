@@ -1,7 +1,7 @@
 //! The loss test for a cluster: members are killed, frozen and restarted while clients are connected to all of them.
 //!
-//! `Cluster::agreed` waits until all members name the same keeper, and returns its index. `Cluster::spread` waits until the
-//! slots are balanced.
+//! `Cluster::await_keeper` waits until all members name the same keeper, and returns its index.
+//! `Cluster::await_balanced` waits until the slots are balanced.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -32,7 +32,7 @@ use crate::load::client::{Clients, localpart};
 use crate::load::connection::Endpoint;
 use crate::load::scram::{KeyCache, PASSWORD};
 use crate::load::server::HOST;
-use crate::load::transport::Way;
+use crate::load::transport::TransportKind;
 
 /// The faults that kill, restart or freeze members.
 pub const FAULTS: [Fault; 6] = [
@@ -199,7 +199,7 @@ fn endpoints(cluster: &Cluster) -> Result<Endpoints> {
     let endpoint = Endpoint {
         address: *addresses.first().context("no members")?,
         host: cluster.members[0].domain.clone(),
-        way: Way::StartTls,
+        transport_kind: TransportKind::StartTls,
         tls: certs::client_config()?,
     };
     let clients = Clients {
@@ -248,7 +248,7 @@ fn kill_in_turn(cluster: &Cluster, crowd: &Crowd, time: Duration, random: &Seede
             std::thread::sleep(Duration::from_millis(1_000 + random.below(2_000)));
             crowd.note_event(&format!("member {member} is killed"));
             kill(cluster, &[member])?;
-            cluster.spread()?;
+            cluster.await_balanced()?;
             cluster.wait_until_fault_tolerant()
         })?;
         crowd.note_event("all members run");
@@ -267,7 +267,7 @@ fn inject_once(
 ) -> Result<()> {
     block_in_place(|| {
         std::thread::sleep(pause);
-        let keeper = cluster.agreed()?;
+        let keeper = cluster.await_keeper()?;
         let all: Vec<usize> = (0..cluster.members.len()).collect();
         let other = cluster.other_than(keeper);
         crowd.note_event(&format!("{}; the home was member {keeper}", fault.name()));
@@ -298,10 +298,10 @@ pub fn kill(cluster: &Cluster, members: &[usize]) -> Result<()> {
         .for_each(|member| cluster.members[*member].kill());
     // If a majority survives, it must recover before the killed members return.
     if members.len() * 2 < cluster.members.len() {
-        cluster.agreed()?;
+        cluster.await_keeper()?;
     }
     cluster.run(members)?;
-    cluster.agreed().map(drop)
+    cluster.await_keeper().map(drop)
 }
 
 /// Stops a member with SIGTERM and starts it again: with the other version, if EIDER_OLDER names one.
@@ -309,26 +309,26 @@ pub fn restart(cluster: &Cluster, member: usize) -> Result<()> {
     let code = cluster.members[member].terminate()?;
     ensure!(code == Some(0), "member {member} ended with {code:?}");
     cluster.members[member].change_version();
-    cluster.agreed()?;
+    cluster.await_keeper()?;
     cluster.run(&[member])?;
-    cluster.agreed().map(drop)
+    cluster.await_keeper().map(drop)
 }
 
 /// Freezes the keeper until others have taken over its accounts. It must exit when it is resumed.
 fn freeze(cluster: &Cluster, keeper: usize) -> Result<()> {
     let member = &cluster.members[keeper];
-    let exits_before = member.ended_itself();
+    let exits_before = member.restart_exits();
     member.freeze(true)?;
     std::thread::sleep(FREEZE_TIME);
-    let new_keeper = cluster.agreed()?;
+    let new_keeper = cluster.await_keeper()?;
     member.freeze(false)?;
     let resumed_at = Instant::now();
-    while member.ended_itself() == exits_before {
+    while member.restart_exits() == exits_before {
         ensure!(
             resumed_at.elapsed() < EXIT_TIMEOUT,
             "member {keeper} is still running after member {new_keeper} took over"
         );
         std::thread::sleep(Duration::from_millis(20));
     }
-    cluster.agreed().map(drop)
+    cluster.await_keeper().map(drop)
 }

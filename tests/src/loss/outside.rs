@@ -22,7 +22,7 @@ use crate::harness::trusting;
 use crate::load::client::Clients;
 use crate::load::connection::Endpoint;
 use crate::load::scram::KeyCache;
-use crate::load::transport::Way;
+use crate::load::transport::TransportKind;
 
 /// The seed selects the accounts of a run; the number of the first is below this. A failed run leaves its accounts behind:
 /// remove them before repeating its seed.
@@ -99,7 +99,7 @@ impl Service {
         let endpoint = Endpoint {
             address: self.address,
             host: self.host.clone(),
-            way: Way::StartTls,
+            transport_kind: TransportKind::StartTls,
             tls: trusting(authorities)?,
         };
         let keys = Arc::new(KeyCache::default());

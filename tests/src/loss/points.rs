@@ -130,7 +130,7 @@ pub fn hit_members(
     let outcome = || {
         let kills = count_kills(cluster, crowd, point, hits, random)?;
         start_members(cluster, |_| String::new())?;
-        cluster.agreed()?;
+        cluster.await_keeper()?;
         crowd.note_event("all members run");
         anyhow::Ok(report_missed_kills(point, kills, hits))
     };

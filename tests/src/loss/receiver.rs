@@ -168,7 +168,7 @@ impl Receiver {
             })
             .await;
         if let Some(management) = &channel.connection.management {
-            self.record.client_acked(client, management.told);
+            self.record.client_acked(client, management.last_sent_h);
         }
         is_open
     }

@@ -419,7 +419,7 @@ async fn run_row(
         accounts: crowd::accounts(options),
         rosters: Rosters::Empty,
         archive: if options.no_archive {
-            Archive::Owed
+            Archive::DebtsOnly
         } else {
             Archive::On
         },

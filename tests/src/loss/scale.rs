@@ -1,7 +1,7 @@
 //! Grows a cluster under load, and then shrinks it until none of its original members is left.
 //!
 //! Accounts are hashed into *slots*, which must be balanced over the members again after each change. The *keeper* is the
-//! member that runs the cluster-wide tasks; `Cluster::agreed` waits until there is one, and returns its index.
+//! member that runs the cluster-wide tasks; `Cluster::await_keeper` waits until there is one, and returns its index.
 
 use std::sync::Arc;
 
@@ -19,8 +19,8 @@ pub fn begin(members: u8, extra: &str) -> Result<Cluster> {
     let database = Postgres::start(&["fsync=off", "max_connections=500"])?;
     let cluster = Cluster::plan(Arc::new(database), members * GROWTH, extra)?;
     cluster.run(&(0..members.into()).collect::<Vec<_>>())?;
-    cluster.agreed()?;
-    cluster.spread()?;
+    cluster.await_keeper()?;
+    cluster.await_balanced()?;
     Ok(cluster)
 }
 
@@ -42,7 +42,7 @@ async fn scale(cluster: &Cluster) -> Result<()> {
     let new: Vec<usize> = others.collect();
     block_in_place(|| {
         cluster.run(&new)?;
-        cluster.agreed()?;
+        cluster.await_keeper()?;
         wait_for_balance(cluster)
     })?;
     for member in before.iter().chain(&new).take(new.len()) {
@@ -59,9 +59,9 @@ fn stop_together(cluster: &Cluster, count: usize) -> Result<()> {
     let new: Vec<usize> = others.take(count).collect();
     let keeper = block_in_place(|| {
         cluster.run(&new)?;
-        cluster.agreed()?;
+        cluster.await_keeper()?;
         wait_for_balance(cluster)?;
-        cluster.agreed()
+        cluster.await_keeper()
     })?;
     let mut stopping = [before, new.clone()].concat();
     stopping.sort_by_key(|member| *member != keeper);
@@ -75,7 +75,7 @@ fn stop_together(cluster: &Cluster, count: usize) -> Result<()> {
 /// Waits until each member is within 15 % of its share.
 fn wait_for_balance(cluster: &Cluster) -> Result<()> {
     let began = std::time::Instant::now();
-    let shares = cluster.spread()?;
+    let shares = cluster.await_balanced()?;
     println!("    slots after {:.1?}: {shares:?}", began.elapsed());
     Ok(())
 }
@@ -87,7 +87,7 @@ async fn retire(cluster: &Cluster, member: usize) -> Result<()> {
     let remove = ["cluster", "remove", id].map(str::to_owned);
     let other = &cluster.members[cluster.other_than(member)];
     other.command(&remove, "").await?;
-    let code = block_in_place(|| cluster.members[member].ended())?;
+    let code = block_in_place(|| cluster.members[member].await_exit())?;
     ensure!(code == Some(0), "member {member} ended with {code:?}");
-    block_in_place(|| cluster.agreed()).map(drop)
+    block_in_place(|| cluster.await_keeper()).map(drop)
 }

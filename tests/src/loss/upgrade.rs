@@ -22,7 +22,7 @@ struct Binaries {
 
 impl Binaries {
     fn find() -> Result<Binaries> {
-        let old = harness::older().context(
+        let old = harness::older_binary().context(
             "--upgrade needs the binary of the older release: set EIDER_OLDER to its path",
         )?;
         let resolve = |path: &Path| {
@@ -86,8 +86,8 @@ pub fn begin(members: u8, extra: &str) -> Result<Cluster> {
         member.change_version();
     }
     cluster.run(&(0..members.into()).collect::<Vec<_>>())?;
-    cluster.agreed()?;
-    cluster.spread()?;
+    cluster.await_keeper()?;
+    cluster.await_balanced()?;
     Ok(cluster)
 }
 
@@ -127,7 +127,7 @@ async fn stage(
     let slots = block_in_place(|| {
         cluster
             .wait_until_fault_tolerant()
-            .and_then(|()| cluster.spread())
+            .and_then(|()| cluster.await_balanced())
     })?;
     ensure!(!slots.contains(&0), "a member has no slots: {slots:?}");
     crowd.wait_for_answers().await?;

@@ -124,7 +124,7 @@ impl Session {
             };
             match item {
                 Some(Item::Node(node)) => {
-                    elements += &super::websocket::alone(&node.to_string());
+                    elements += &super::websocket::with_default_namespace(&node.to_string());
                 }
                 // A stream header or closing tag needs its own request.
                 Some(item) if !elements.is_empty() => {

@@ -166,7 +166,11 @@ impl RemoteServers {
 }
 
 /// Issues a certificate and key for a domain.
-pub fn shown(authority: &Authority, domain: &str, kind: Certificate) -> Result<CertificateAndKey> {
+pub fn issue_certificate(
+    authority: &Authority,
+    domain: &str,
+    kind: Certificate,
+) -> Result<CertificateAndKey> {
     let (certificate, key) = authority.certify(&[domain.to_owned()], kind)?;
     let key = PrivateKeyDer::from_pem_slice(key.serialize_pem().as_bytes())?;
     Ok((certificate.der().clone(), key))
@@ -223,7 +227,7 @@ pub async fn connects(run: &mut Run<'_>, who: &str, words: &[&str]) -> Result<()
     let options = Options::parse(run, words)?;
     let domain = domain_of(run, who)?;
     let server = run.server();
-    let identity = shown(&remote_servers()?.authority, &domain, options.certificate)?;
+    let identity = issue_certificate(&remote_servers()?.authority, &domain, options.certificate)?;
     let server_addr = server
         .server_address()
         .context("the server has no s2s listener")?;
@@ -256,7 +260,7 @@ async fn connect(
 
 /// Opens an authenticated, bidirectional stream between two domains, with automatic
 /// acknowledgements.
-pub async fn both_ways(
+pub async fn connect_bidirectional(
     server_addr: SocketAddr,
     identity: CertificateAndKey,
     (from, to): (&str, &str),
@@ -320,7 +324,8 @@ pub async fn takes(run: &mut Run<'_>, who: &str, words: &[&str], step: &Step) ->
     client
         .send(format!("<proceed xmlns='{TLS}'/>").as_bytes())
         .await?;
-    let (certificate, key) = shown(&remote_servers()?.authority, &domain, options.certificate)?;
+    let (certificate, key) =
+        issue_certificate(&remote_servers()?.authority, &domain, options.certificate)?;
     let acceptor = TlsAcceptor::from(server_config(certificate, key)?);
     client.accept_tls(&acceptor).await?;
     let features = String::from_utf8(run.fill(&step.body)?)?;

@@ -89,12 +89,12 @@ fn message(written: &mut Vec<u8>) -> Result<Option<String>> {
             ))
         }
         Some(Item::End) => Some(format!("<close xmlns=\"{FRAMING}\"/>")),
-        Some(Item::Node(_)) => Some(alone(text.trim())),
+        Some(Item::Node(_)) => Some(with_default_namespace(text.trim())),
     })
 }
 
 /// Adds the default namespace that an element would inherit from a stream header.
-pub(crate) fn alone(element: &str) -> String {
+pub(crate) fn with_default_namespace(element: &str) -> String {
     let (tag, _) = element.split_once('>').unwrap_or((element, ""));
     if tag.contains(" xmlns=") {
         return element.to_owned();

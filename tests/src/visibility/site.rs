@@ -165,8 +165,8 @@ impl Site {
         ensure!(member.terminate()? == Some(0), "the shutdown has failed");
         member.run()?;
         if let Some(cluster) = &self.cluster {
-            cluster.agreed()?;
-            cluster.spread()?;
+            cluster.await_keeper()?;
+            cluster.await_balanced()?;
         }
         Ok(())
     }

@@ -162,7 +162,7 @@ async fn the_hook_of_a_removed_administrator_is_paused_until_it_is_adopted() -> 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_hook_of_a_revoked_token_is_paused_on_all_members() -> Result<()> {
     let cluster = Cluster::start(2, LOOPBACK)?;
-    let keeper = tokio::task::block_in_place(|| cluster.agreed())?;
+    let keeper = tokio::task::block_in_place(|| cluster.await_keeper())?;
     let other = &*cluster.members[1 - keeper];
     let mut hook = Webhook::start().await?;
     let token = other.token("app --scope all").await?;

@@ -61,7 +61,7 @@ async fn members_share_sessions_revocations_and_unknown_outcomes() -> Result<()>
         "[federation]\nconnect_timeout_seconds = 600\ndomains = [{{ name = 'mute.example', address = '127.0.0.1', port = {port} }}]"
     );
     let cluster = block_in_place(|| Cluster::start(3, &config))?;
-    let keeper = cluster.agreed()?;
+    let keeper = cluster.await_keeper()?;
     let (keeper, other) = (
         &cluster.members[keeper],
         &cluster.members[cluster.other_than(keeper)],

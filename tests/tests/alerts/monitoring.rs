@@ -488,7 +488,7 @@ async fn the_loss_of_the_keeper(setup: &mut Setup) -> Result<()> {
     })
     .await?;
 
-    let keeper = block_in_place(|| setup.cluster.agreed())?;
+    let keeper = block_in_place(|| setup.cluster.await_keeper())?;
     let member = setup.begin_stage("member-missing")?;
     setup.cluster.members[keeper].kill();
     setup.await_firing(&member).await?;

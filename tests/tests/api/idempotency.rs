@@ -206,7 +206,7 @@ async fn members_share_keys_and_name_a_silent_member() -> Result<()> {
         );
     }
 
-    let keeper = tokio::task::block_in_place(|| cluster.agreed())?;
+    let keeper = tokio::task::block_in_place(|| cluster.await_keeper())?;
     let silent = &members[cluster.other_than(keeper)];
     let status = silent
         .api(&token, "cluster-status", Value::Null)

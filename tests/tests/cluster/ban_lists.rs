@@ -1,6 +1,6 @@
 //! A member that starts gets the current ban lists from the keeper, even if their stored copies are behind.
 //!
-//! The *keeper* is the one member that runs the cluster's singleton services. `Cluster::agreed` returns its index.
+//! The *keeper* is the one member that runs the cluster's singleton services. `Cluster::await_keeper` returns its index.
 
 use std::time::{Duration, Instant};
 
@@ -46,9 +46,9 @@ async fn a_restarted_member_gets_entries_that_are_not_stored() -> Result<()> {
     block_in_place(|| {
         cluster
             .wait_until_fault_tolerant()
-            .and_then(|()| cluster.spread())
+            .and_then(|()| cluster.await_balanced())
     })?;
-    let at = block_in_place(|| cluster.agreed())?;
+    let at = block_in_place(|| cluster.await_keeper())?;
     let keeper = &cluster.members[at];
     keeper
         .add_accounts(&["clerk", "spammer"].map(str::to_owned), PASSWORD)
@@ -78,7 +78,7 @@ async fn a_restarted_member_gets_entries_that_are_not_stored() -> Result<()> {
             .database
             .sql(&database, &format!("DELETE {STORED_COPY}"))?;
         other.run()?;
-        cluster.spread()
+        cluster.await_balanced()
     })?;
     until_all_rooms_refuse(&mut spammer).await
 }

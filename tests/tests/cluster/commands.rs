@@ -1,6 +1,6 @@
 //! Commands that name a member, run on another member, or collect the results of all.
 //!
-//! The *keeper* is the one member that runs the cluster's singleton services. `Cluster::agreed` returns its index.
+//! The *keeper* is the one member that runs the cluster's singleton services. `Cluster::await_keeper` returns its index.
 
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::UnixStream;
@@ -23,7 +23,7 @@ async fn commands_reach_other_members_and_name_a_silent_one() -> Result<()> {
     block_in_place(|| {
         cluster
             .wait_until_fault_tolerant()
-            .and_then(|()| cluster.spread())
+            .and_then(|()| cluster.await_balanced())
     })?;
     let mut ids = Vec::new();
     for member in 0..3 {
@@ -34,7 +34,7 @@ async fn commands_reach_other_members_and_name_a_silent_one() -> Result<()> {
 
     // Neither the keeper nor the leader, so that the others go on undisturbed.
     let (keeper, status) = (
-        block_in_place(|| cluster.agreed())?,
+        block_in_place(|| cluster.await_keeper())?,
         cluster.status(0).await?,
     );
     let silent = (0..3).find(|member| *member != keeper && status["leader"] != ids[*member]);
@@ -175,7 +175,7 @@ async fn all_members_restart_and_one_is_drained_by_name() -> Result<()> {
     let hosts = "hosts = [{ name = 'localhost', extended_admin_commands = true, admins = ['anna@localhost'] }]";
     let cluster = Cluster::start(2, hosts)?;
     let (here, there) = (&cluster.members[0], &cluster.members[1]);
-    block_in_place(|| cluster.spread())?;
+    block_in_place(|| cluster.await_balanced())?;
     run(here, "user add anna@localhost", "pencil\n").await?;
     let answer = ad_hoc(&mut log_in(here, "anna", "phone").await?, "restart", "").await?;
     ensure!(
@@ -185,10 +185,10 @@ async fn all_members_restart_and_one_is_drained_by_name() -> Result<()> {
     for member in &cluster.members {
         logged(member, "ready_ms", 2).await?;
     }
-    block_in_place(|| cluster.spread())?;
+    block_in_place(|| cluster.await_balanced())?;
     let id = cluster.id_of(1).await?;
     run(here, &format!("cluster drain --member {id}"), "").await?;
-    ensure!(block_in_place(|| there.ended())? == Some(0));
+    ensure!(block_in_place(|| there.await_exit())? == Some(0));
     ensure!(!here.has_ended()?);
     Ok(())
 }

@@ -15,7 +15,7 @@ use super::{cluster_directory, log_in};
 async fn one_of_two() -> Result<Cluster> {
     let database = Arc::new(Postgres::start(&["fsync=off"])?);
     let cluster = Cluster::plan(database, 2, "")?;
-    block_in_place(|| cluster.run(&[0]).and_then(|()| cluster.agreed()))?;
+    block_in_place(|| cluster.run(&[0]).and_then(|()| cluster.await_keeper()))?;
     let users = ["anna".to_owned()];
     cluster.members[0].add_accounts(&users, PASSWORD).await?;
     Ok(cluster)
@@ -28,7 +28,7 @@ async fn is_refused(copy: &Server, reason: &str, original: &Server) -> Result<()
     ensure!(refusal.contains("exit status: 1"), "{refusal}");
     ensure!(refusal.contains(reason), "{refusal}");
     anna.barrier().await?;
-    ensure!(original.ended_itself() == 0, "{}", original.log_of_run());
+    ensure!(original.restart_exits() == 0, "{}", original.log_of_run());
     Ok(())
 }
 

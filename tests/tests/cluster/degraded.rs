@@ -31,7 +31,7 @@ async fn await_status(
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_that_cannot_store_messages_are_shown() -> Result<()> {
     let cluster = Cluster::start(2, "cluster.client_address = 'one.example:5222'")?;
-    tokio::task::block_in_place(|| cluster.spread())?;
+    tokio::task::block_in_place(|| cluster.await_balanced())?;
     // A member that serves an account has connected its archive writer.
     for (number, member) in cluster.members.iter().enumerate() {
         let users = users_at(&cluster, number, 1).await?;

@@ -141,8 +141,8 @@ fn start_trusting(authority: &Authority) -> Result<Cluster> {
 
 /// Opens a bidirectional stream as the remote server.
 async fn open_remote_stream(authority: &Authority, member: &Server) -> Result<Client> {
-    let certificate = elsewhere::shown(authority, REMOTE, Certificate::Server)?;
-    elsewhere::both_ways(s2s_address(member)?, certificate, (REMOTE, "localhost")).await
+    let certificate = elsewhere::issue_certificate(authority, REMOTE, Certificate::Server)?;
+    elsewhere::connect_bidirectional(s2s_address(member)?, certificate, (REMOTE, "localhost")).await
 }
 
 /// Messages to a user, followed by an acknowledgement request.
@@ -231,7 +231,7 @@ async fn what_two_streams_bring_to_an_heir_comes_once() -> Result<()> {
     let authority = Authority::new()?;
     let cluster = block_in_place(|| start_trusting(&authority))?;
     // The keeper must not be the one that hangs: no member accepts a new stream without it.
-    let keeper = block_in_place(|| cluster.agreed())?;
+    let keeper = block_in_place(|| cluster.await_keeper())?;
     let home = cluster.other_than(keeper);
     let (user, here) = (users_at(&cluster, home, 1).await?, &cluster.members[keeper]);
     here.add_accounts(&user, PASSWORD).await?;

@@ -17,7 +17,7 @@ use super::log_in;
 async fn a_message_stays_owed_if_the_member_with_the_socket_never_writes_it() -> Result<()> {
     let cluster = Cluster::start(3, "")?;
     block_in_place(|| cluster.wait_until_fault_tolerant())?;
-    let home = cluster.agreed()?;
+    let home = cluster.await_keeper()?;
     let users = users_at(&cluster, home, 2).await?;
     let (home, door) = (
         &cluster.members[home],

@@ -1,6 +1,6 @@
 //! After a failover, a sleeping device resumes only if it has missed nothing.
 //!
-//! The *keeper* is the one member that runs the cluster's singleton services. `Cluster::agreed` returns its index.
+//! The *keeper* is the one member that runs the cluster's singleton services. `Cluster::await_keeper` returns its index.
 
 use std::collections::BTreeMap;
 
@@ -68,13 +68,17 @@ async fn a_mirror_that_lacks_a_message_is_not_resumed() -> Result<()> {
     for member in &cluster.members {
         member.kill_at(KILL_POINT);
     }
-    block_in_place(|| cluster.run(&[0, 1, 2]).and_then(|()| cluster.agreed()))?;
     block_in_place(|| {
         cluster
-            .spread()
+            .run(&[0, 1, 2])
+            .and_then(|()| cluster.await_keeper())
+    })?;
+    block_in_place(|| {
+        cluster
+            .await_balanced()
             .and_then(|_| cluster.wait_until_fault_tolerant())
     })?;
-    let keeper = cluster.agreed()?;
+    let keeper = cluster.await_keeper()?;
     let home = cluster.other_than(keeper);
     let servers = [&*cluster.members[keeper]];
     let users = users_at(&cluster, home, ACCOUNTS.len()).await?;
@@ -98,6 +102,10 @@ async fn a_mirror_that_lacks_a_message_is_not_resumed() -> Result<()> {
     play(&mut run, BEFORE).await?;
     until_killed(&cluster.members[home]).await?;
     cluster.members[home].kill();
-    block_in_place(|| cluster.agreed().and_then(|_| cluster.spread()))?;
+    block_in_place(|| {
+        cluster
+            .await_keeper()
+            .and_then(|_| cluster.await_balanced())
+    })?;
     play(&mut run, AFTER).await
 }

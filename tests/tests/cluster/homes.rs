@@ -16,7 +16,7 @@ use super::{authenticated, command, log_in, refuses};
 /// need to resume.
 pub async fn sessions_outlast_a_stop(cluster: &Cluster) -> Result<()> {
     block_in_place(|| cluster.wait_until_fault_tolerant())?;
-    let home = cluster.agreed()?;
+    let home = cluster.await_keeper()?;
     let users = users_at(cluster, home, 2).await?;
     cluster.members[home].add_accounts(&users, PASSWORD).await?;
     let mut sessions = Vec::new();
@@ -27,7 +27,7 @@ pub async fn sessions_outlast_a_stop(cluster: &Cluster) -> Result<()> {
     }
     let code = block_in_place(|| cluster.members[home].terminate())?;
     ensure!(code == Some(0), "the home ended with {code:?}");
-    let next = block_in_place(|| cluster.agreed())?;
+    let next = block_in_place(|| cluster.await_keeper())?;
     let [(user, cut_off), (_, unaffected)] = &mut sessions[..] else {
         anyhow::bail!("there are two");
     };
@@ -47,7 +47,11 @@ async fn either_of_two_members_can_be_stopped() -> Result<()> {
         ensure!(code == Some(0), "exit code {code:?}");
         let status = cluster.status(1 - stopped).await?;
         ensure!(status["leader"] == status["member"], "{status}");
-        block_in_place(|| cluster.run(&[stopped]).and_then(|()| cluster.spread()))?;
+        block_in_place(|| {
+            cluster
+                .run(&[stopped])
+                .and_then(|()| cluster.await_balanced())
+        })?;
     }
     Ok(())
 }
@@ -121,7 +125,7 @@ async fn a_session_outlives_its_homes() -> Result<()> {
         until_cut(&mut client).await?;
         let (resumed, h) = resume_session(second, &user[0], &client).await?;
         ensure!(h == handled, "round {round}: {h} are handled");
-        block_in_place(|| cluster.run(&[0]).and_then(|()| cluster.spread()))?;
+        block_in_place(|| cluster.run(&[0]).and_then(|()| cluster.await_balanced()))?;
         // The slot moves back, and the stream follows it.
         let (id, began) = (cluster.id_of(0).await?, Instant::now());
         while cluster.homes_of(std::slice::from_ref(&jid)).await?[0] != id {

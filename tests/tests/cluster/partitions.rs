@@ -86,7 +86,7 @@ fn users_write_across_a_gap_and_stay_connected_as_root() -> Result<()> {
             all.iter().all(|one| one["slots"].as_u64() > Some(0))
         })
         .await?;
-        ensure!(one.ended_itself() + other.ended_itself() == 0);
+        ensure!(one.restart_exits() + other.restart_exits() == 0);
         Ok(())
     })
 }

@@ -97,7 +97,7 @@ async fn recent_presence_is_repeated_when_the_viewers_home_fails() -> Result<()>
 async fn an_occupant_who_joined_just_before_a_crash_is_reported_as_gone() -> Result<()> {
     let cluster = Cluster::start(3, "")?;
     block_in_place(|| cluster.wait_until_fault_tolerant())?;
-    block_in_place(|| cluster.spread())?;
+    block_in_place(|| cluster.await_balanced())?;
     let room = "hall@conference.localhost";
     pin(&cluster, room, 2).await?;
     let [mut watcher, mut newcomer] = log_in_at_homes(&cluster, [0, 2]).await?;
@@ -140,7 +140,7 @@ async fn an_occupant_who_joined_just_before_a_crash_is_reported_as_gone() -> Res
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn initial_presence_shows_a_contact_that_is_moving() -> Result<()> {
     let cluster = Cluster::start(2, "")?;
-    block_in_place(|| cluster.spread())?;
+    block_in_place(|| cluster.await_balanced())?;
     let [mut viewer, mut contact] = log_in_at_homes(&cluster, [0, 1]).await?;
     let account = bare_jid(&contact);
     subscribe(&mut viewer, &mut contact).await?;
@@ -245,7 +245,7 @@ async fn stays_hidden(hidden: &mut Client, viewer: &mut Client, id: &str) -> Res
 async fn an_active_list_and_invisibility_survive_a_move_and_a_failover() -> Result<()> {
     let cluster = Cluster::start(3, "")?;
     block_in_place(|| cluster.wait_until_fault_tolerant())?;
-    block_in_place(|| cluster.spread())?;
+    block_in_place(|| cluster.await_balanced())?;
     let [mut viewer, mut hidden] = log_in_at_homes(&cluster, [0, 1]).await?;
     let account = bare_jid(&hidden);
     let (user, _) = account.split_once('@').context("no localpart")?;

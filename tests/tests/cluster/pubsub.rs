@@ -31,7 +31,7 @@ impl Stage {
         block_in_place(|| {
             cluster
                 .wait_until_fault_tolerant()
-                .and_then(|()| cluster.spread())
+                .and_then(|()| cluster.await_balanced())
         })?;
         let mut users = users_at(&cluster, 0, 2).await?;
         for member in [1, 2] {

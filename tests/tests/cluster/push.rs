@@ -231,13 +231,17 @@ async fn the_next_home_sends_the_notifications_that_were_due() -> Result<()> {
     for member in &cluster.members {
         member.kill_at(&format!("push-due:{}", EVENTS.len()));
     }
-    block_in_place(|| cluster.run(&[0, 1, 2]).and_then(|()| cluster.agreed()))?;
     block_in_place(|| {
         cluster
-            .spread()
+            .run(&[0, 1, 2])
+            .and_then(|()| cluster.await_keeper())
+    })?;
+    block_in_place(|| {
+        cluster
+            .await_balanced()
             .and_then(|_| cluster.wait_until_fault_tolerant())
     })?;
-    let keeper = cluster.agreed()?;
+    let keeper = cluster.await_keeper()?;
     let home = cluster.other_than(keeper);
     let servers = [&*cluster.members[keeper]];
     let mut run = register(&servers, users_at(&cluster, home, ACCOUNTS.len()).await?).await?;
@@ -273,14 +277,14 @@ async fn a_direct_notification_keeps_its_text_and_its_owner_in_a_failover() -> R
     // Only the home has the kill point, because its successor can reach it too. It joins last, so that it is not the keeper.
     let home = 2;
     cluster.members[home].kill_at("push-due:1");
-    block_in_place(|| cluster.run(&[0, 1]).and_then(|()| cluster.agreed()))?;
-    block_in_place(|| cluster.run(&[home]).and_then(|()| cluster.agreed()))?;
+    block_in_place(|| cluster.run(&[0, 1]).and_then(|()| cluster.await_keeper()))?;
+    block_in_place(|| cluster.run(&[home]).and_then(|()| cluster.await_keeper()))?;
     block_in_place(|| {
         cluster
-            .spread()
+            .await_balanced()
             .and_then(|_| cluster.wait_until_fault_tolerant())
     })?;
-    let keeper = cluster.agreed()?;
+    let keeper = cluster.await_keeper()?;
     ensure!(keeper != home, "the last member to join became the keeper");
     let servers = [&*cluster.members[keeper]];
     let mut users = users_at(&cluster, keeper, ACCOUNTS.len() - 1).await?;

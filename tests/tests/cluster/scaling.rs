@@ -24,8 +24,8 @@ async fn two_voters_stop_at_once_and_are_removed() -> Result<()> {
         cluster.run(&[0, 1, 2])?;
         cluster.wait_until_fault_tolerant()?;
         cluster.run(&[3, 4])?;
-        cluster.agreed()?;
-        cluster.spread()?;
+        cluster.await_keeper()?;
+        cluster.await_balanced()?;
         cluster.stop_together(&[0, 1])
     })?;
     let began = Instant::now();
@@ -63,7 +63,7 @@ async fn members_that_start_while_one_is_down_keep_the_newer_features() -> Resul
             member.terminate()?;
         }
         cluster.run(&[0, 1])?;
-        cluster.agreed()
+        cluster.await_keeper()
     })?;
     await_newer_argument(&cluster, 0, "after").await
 }

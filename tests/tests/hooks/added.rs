@@ -120,7 +120,7 @@ async fn added_hooks_reach_only_what_the_configuration_allows() -> Result<()> {
 async fn an_added_hook_reaches_every_member() -> Result<()> {
     let mut hook = Webhook::start().await?;
     let cluster = block_in_place(|| Cluster::start(2, LOOPBACK))?;
-    let other = &cluster.members[cluster.other_than(block_in_place(|| cluster.agreed())?)];
+    let other = &cluster.members[cluster.other_than(block_in_place(|| cluster.await_keeper())?)];
     let add = format!(
         "--json hook add app --events account,login --timeout-ms 60000 --url {}",
         hook.url

@@ -13,7 +13,7 @@ async fn a_host_reaches_every_member_even_one_that_was_down() -> Result<()> {
     let cluster = Cluster::start(3, "")?;
     let members: Vec<&Server> = cluster.members.iter().map(|member| &**member).collect();
     cluster.wait_until_fault_tolerant()?;
-    let keeper = cluster.agreed()?;
+    let keeper = cluster.await_keeper()?;
     let (asked, down) = ((keeper + 1) % 3, (keeper + 2) % 3);
     let down_id = cluster.status(down).await?["member"].clone();
     members[down].terminate()?;
@@ -25,7 +25,7 @@ async fn a_host_reaches_every_member_even_one_that_was_down() -> Result<()> {
     );
     ensure!(added["pending_members"] == json!([down_id]), "{added}");
     cluster.run(&[down])?;
-    cluster.spread()?;
+    cluster.await_balanced()?;
 
     // One account with its home on each member.
     let names: Vec<_> = (0..40).map(|n| format!("user{n}@shop.test")).collect();

@@ -180,7 +180,7 @@ async fn all_members_give_the_host_one_slot_however_they_learn_of_it() -> Result
     third.terminate()?;
     third.change_config(WITH_SHOP)?;
     cluster.run(&[2])?;
-    cluster.spread()?;
+    cluster.await_balanced()?;
     let slot = slots(&cluster, "shop.test").await?;
     ensure!(slot.len() == 1, "{slot:?}");
     ensure!(slots(&cluster, "localhost").await?.len() > 30);

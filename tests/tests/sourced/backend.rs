@@ -116,6 +116,6 @@ async fn only_active_accounts_are_polled() -> Result<()> {
 async fn the_sessions_on_three_members_are_polled() -> Result<()> {
     let (service, config) = start().await?;
     let cluster = Cluster::start(3, &config)?;
-    cluster.spread()?;
+    cluster.await_balanced()?;
     scenario(&service, [0, 1, 2].map(|at| &*cluster.members[at])).await
 }

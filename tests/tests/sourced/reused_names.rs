@@ -80,9 +80,9 @@ async fn a_mismatch_deletes_nothing_in_a_cluster() -> Result<()> {
     table.execute_batch("UPDATE people SET id = rowid")?;
     for member in [0, 1] {
         cluster.run(&[member])?;
-        cluster.agreed()?;
+        cluster.await_keeper()?;
     }
-    cluster.spread()?;
+    cluster.await_balanced()?;
     let (anna, token) = with_token(server).await?;
     let clients = [
         anna,

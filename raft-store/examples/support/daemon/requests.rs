@@ -144,12 +144,12 @@ pub fn status(store: Option<&Store>) -> String {
     let Some(store) = store else {
         return "status open=false".into();
     };
-    let belonging = store.belonging();
+    let founding_status = store.founding_status();
     let without_spaces = |text: String| text.replace(' ', "_");
-    let waiting = belonging.waiting.map(|waiting| waiting.what);
+    let waiting = founding_status.waiting.map(|waiting| waiting.what);
     let waiting = or_dash(waiting.map(without_spaces));
-    let cluster = or_dash(belonging.cluster.map(hex));
-    let other = or_dash(belonging.other.map(hex));
+    let cluster = or_dash(founding_status.cluster.map(hex));
+    let other = or_dash(founding_status.other.map(hex));
     let Ok(status) = store.status() else {
         return format!("status open=true cluster={cluster} other={other} waiting={waiting}");
     };

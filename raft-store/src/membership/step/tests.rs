@@ -2,7 +2,7 @@
 //!
 //! A *view* is what the leader knows about all members, and a *step* is the one membership change that it derives from it. A
 //! learner may vote once it has been *steady* (responding and caught up) for 10 s. A *barred* member has lost acknowledged data.
-//! `View::few` is how long there have been fewer than six members; after 600 s, five voters become three.
+//! `View::small_for` is how long there have been fewer than six members; after 600 s, five voters become three.
 
 mod histories;
 mod stopping;
@@ -10,7 +10,7 @@ mod stopping;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::super::view::{Rules, Seen, View};
+use super::super::view::{ObservedMember, Rules, View};
 use super::{Fitness, Next, Step, fitness, majority, next_step};
 use crate::ids::MemberId;
 
@@ -18,14 +18,14 @@ fn ids(ids: impl IntoIterator<Item = u64>) -> BTreeSet<MemberId> {
     ids.into_iter().map(MemberId).collect()
 }
 
-fn ready(zone: &str) -> Seen {
-    Seen {
+fn ready(zone: &str) -> ObservedMember {
+    ObservedMember {
         live: Some(true),
         zone: zone.into(),
         reads_format: true,
         answering: true,
         steady: Duration::from_secs(60),
-        ..Seen::default()
+        ..ObservedMember::default()
     }
 }
 
@@ -38,13 +38,13 @@ fn view(voters: u64, learners: u64) -> View {
         learners: ids(voters + 1..=voters + learners),
         committed: true,
         members: all.map(|id| (MemberId(id), ready(""))).collect(),
-        few: Duration::ZERO,
+        small_for: Duration::ZERO,
         formats: (1, 1),
     }
 }
 
 impl View {
-    fn member_mut(&mut self, id: u64) -> &mut Seen {
+    fn member_mut(&mut self, id: u64) -> &mut ObservedMember {
         self.members.get_mut(&MemberId(id)).expect("a member")
     }
 
@@ -114,7 +114,8 @@ impl View {
                 for new in next.difference(current) {
                     let seen = &self.members[new];
                     let fit = seen.answering && seen.live == Some(true) && !is_leaving(new);
-                    let fit = fit && seen.steady >= rules.steady && self.learners.contains(new);
+                    let fit =
+                        fit && seen.steady >= rules.promote_after && self.learners.contains(new);
                     assert!(fit, "{new} is no voter: {self:?}");
                 }
             }
@@ -162,9 +163,9 @@ impl View {
 /// The number of member conditions that `condition` can produce.
 const CONDITIONS: usize = 8;
 
-fn condition(which: usize, zone: &str) -> Seen {
+fn condition(which: usize, zone: &str) -> ObservedMember {
     let mut seen = ready(zone);
-    let silent = |seen: &mut Seen, for_seconds| {
+    let silent = |seen: &mut ObservedMember, for_seconds| {
         seen.answering = false;
         seen.steady = Duration::ZERO;
         seen.silent = Duration::from_secs(for_seconds);
@@ -233,7 +234,7 @@ fn every_view_of_four_members_settles() {
                 learners: with_role(1),
                 committed: true,
                 members: members.clone(),
-                few: Duration::from_secs(900),
+                small_for: Duration::from_secs(900),
                 formats: (1, 1),
             };
             if !has_viable_leader(&view) {
@@ -267,7 +268,7 @@ fn one_becomes_three_and_three_five() {
     assert_eq!(one_fresh.next(), Next::Idle);
     let mut fewer = view(5, 0);
     assert_eq!(fewer.next(), Next::Idle);
-    fewer.few = Duration::from_secs(600);
+    fewer.small_for = Duration::from_secs(600);
     assert_eq!(fewer.next_voters(), Some(ids(1..=3)));
 }
 
@@ -294,7 +295,7 @@ fn a_new_leader_waits_for_learners_to_be_steady() {
 #[test]
 fn responding_new_voters_must_be_a_majority_of_the_old() {
     let mut view = view(5, 0);
-    view.few = Duration::from_secs(600);
+    view.small_for = Duration::from_secs(600);
     // Only two of the three new voters would respond, which is less than a majority of the old five.
     view.member_mut(2).answering = false;
     view.member_mut(2).silent = Duration::from_secs(3);

@@ -63,19 +63,19 @@ impl Model {
         }
     }
 
-    fn propose(&mut self, proposal: &Proposal, events: &mut Vec<Event>) -> Fate {
+    fn propose(&mut self, proposal: &Proposal, events: &mut Vec<Event>) -> ProposalFate {
         let run = proposal.id.incarnation;
         let sequence = proposal.id.sequence;
         let Some((_, floor, results)) = self.live.get_mut(&run) else {
-            return Fate::Dead;
+            return ProposalFate::Dead;
         };
         *floor = (*floor).max(proposal.lowest_unanswered);
         results.retain(|at, _| at >= floor);
         if sequence < *floor {
-            return Fate::Stale;
+            return ProposalFate::Stale;
         }
         if let Some(outcome) = results.get(&sequence) {
-            return Fate::Known(outcome.clone());
+            return ProposalFate::Known(outcome.clone());
         }
         let outcome = match &proposal.op {
             Op::Nop => Outcome::Nop,
@@ -103,7 +103,7 @@ impl Model {
             results.remove(floor);
             *floor += 1;
         }
-        Fate::Known(outcome)
+        ProposalFate::Known(outcome)
     }
 
     fn bytes(&self) -> u64 {
@@ -283,9 +283,9 @@ impl Model {
 
 /// Counts the kinds of outcomes, to check that the random entries exercise all of them.
 #[derive(Default)]
-pub(super) struct Seen(BTreeMap<&'static str, u32>);
+pub(super) struct OutcomeCounts(BTreeMap<&'static str, u32>);
 
-impl Seen {
+impl OutcomeCounts {
     pub(super) fn note(&mut self, applied: &Applied) {
         use WriteOutcome::{Conflict, Refused, Written};
         let write = |outcome: &WriteOutcome| match outcome {
@@ -300,12 +300,14 @@ impl Seen {
         let mut seen = Vec::new();
         for answer in &applied.answers {
             match &answer.fate {
-                Fate::Dead => seen.push("dead"),
-                Fate::Stale => seen.push("stale"),
-                Fate::Known(Outcome::Nop) => seen.push("nop"),
-                Fate::Known(Outcome::TooLarge) => seen.push("too large"),
-                Fate::Known(Outcome::Write(outcome)) => seen.push(write(outcome)),
-                Fate::Known(Outcome::Batch(outcomes)) => seen.extend(outcomes.iter().map(write)),
+                ProposalFate::Dead => seen.push("dead"),
+                ProposalFate::Stale => seen.push("stale"),
+                ProposalFate::Known(Outcome::Nop) => seen.push("nop"),
+                ProposalFate::Known(Outcome::TooLarge) => seen.push("too large"),
+                ProposalFate::Known(Outcome::Write(outcome)) => seen.push(write(outcome)),
+                ProposalFate::Known(Outcome::Batch(outcomes)) => {
+                    seen.extend(outcomes.iter().map(write))
+                }
             }
         }
         seen.extend(

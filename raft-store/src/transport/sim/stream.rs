@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep, sleep_until};
 
-use super::Seen;
+use super::NetworkEvent;
 use super::world::{BUFFER_BYTES, Condition, World};
 use crate::ids::MemberId;
 use crate::transport::{BoxFuture, Connected, Transport};
@@ -74,7 +74,7 @@ impl SimTransport {
         let from = world.hosts.get(&self.host)?.member;
         let to = world.hosts.get(&remote)?.member;
         *world.dials.entry((from, to)).or_default() += 1;
-        world.emit(&Seen::Dialled { from, to });
+        world.emit(&NetworkEvent::Dialled { from, to });
         Some(())
     }
 
@@ -199,7 +199,7 @@ impl SimStream {
         let (at, member) = (end.reset_at, end.member);
         if at.is_some_and(|at| at <= Instant::now()) {
             let stream = self.id;
-            world.emit(&Seen::Reset { at: member, stream });
+            world.emit(&NetworkEvent::Reset { at: member, stream });
             return Err(io::ErrorKind::ConnectionReset.into());
         }
         Ok(at)
@@ -239,7 +239,7 @@ impl SimStream {
         into.put_slice(&bytes);
         connection.ends[1 - self.side].wake();
         let (stream, bytes) = (self.id, &*bytes);
-        world.emit(&Seen::Delivered {
+        world.emit(&NetworkEvent::Delivered {
             from,
             to,
             stream,

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{Observer, Seen};
+use super::{NetworkEvent, Observer};
 use crate::ids::MemberId;
 use crate::random::Random;
 
@@ -139,7 +139,7 @@ impl World {
         }
     }
 
-    pub(super) fn emit(&mut self, seen: &Seen<'_>) {
+    pub(super) fn emit(&mut self, seen: &NetworkEvent<'_>) {
         if let Some(observer) = &mut self.observer {
             observer(seen);
         }
@@ -418,7 +418,7 @@ impl World {
         ];
         self.connections.insert(id, Connection { ends });
         let (from, to, stream) = (from_member, to_member, id);
-        self.emit(&Seen::Opened { from, to, stream });
+        self.emit(&NetworkEvent::Opened { from, to, stream });
         Some(id)
     }
 }

@@ -61,7 +61,7 @@ impl World {
         (0..self.count()).all(|number| {
             let status = self
                 .active_process(number)
-                .map(|process| process.store.belonging());
+                .map(|process| process.store.founding_status());
             status.is_some_and(|status| {
                 status.cluster == Some(row.uuid)
                     && status.other.is_none()

@@ -32,7 +32,8 @@ mod run {
     /// The number of voters follows the number of live members: one, three, five, and three again.
     pub async fn one_three_five_three(world: &World) {
         // How long five voters are kept with fewer than six live members. Ten minutes in production.
-        world.override_settings(|_, settings| settings.rules.few = Duration::from_secs(60));
+        world
+            .override_settings(|_, settings| settings.rules.shrink_after = Duration::from_secs(60));
         world.start_cluster(1).await;
         world.ensure_started(1).await;
         world
@@ -229,7 +230,7 @@ mod run {
             settings.rules.remove_dead_least = Duration::from_secs(20);
             // Longer than a wiped member counts as responsive, or the leader would count eight
             // members instead of seven.
-            settings.rules.steady = Duration::from_secs(5);
+            settings.rules.promote_after = Duration::from_secs(5);
         });
         world.start_cluster(3).await;
         for turn in 0..12 {

@@ -212,7 +212,7 @@ impl Model {
     fn check_promotion(&self, reporter: MemberIndex, learner: u64, now: Instant) -> Checked {
         if let Some(since) = self.learner_since.get(&learner) {
             // The leader's clock may be one percent fast.
-            let min_time = self.rules.steady.mul_f64(0.98);
+            let min_time = self.rules.promote_after.mul_f64(0.98);
             let learner_time = now - *since;
             ensure(learner_time >= min_time, || {
                 format!("{learner} is promoted, but was a learner for {learner_time:?} only")

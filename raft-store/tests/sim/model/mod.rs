@@ -14,7 +14,7 @@ use raft_store::entry::EntryBody;
 use raft_store::ids::{Incarnation, ProposalId, Revision};
 use raft_store::limits::Limits;
 use raft_store::log::{Entry, LogId, Vote};
-use raft_store::observe::Seen;
+use raft_store::observe::MemberEvent;
 use raft_store::state::{Event, Outcome, State};
 use tokio::time::Instant;
 
@@ -200,10 +200,10 @@ impl Model {
     }
 
     /// Records an event of a member. An error is a violation.
-    pub fn seen(&mut self, reporter: MemberIndex, what: &Seen<'_>) -> Checked {
+    pub fn seen(&mut self, reporter: MemberIndex, what: &MemberEvent<'_>) -> Checked {
         self.check_purge_follows(reporter, what)?;
         match what {
-            Seen::Opened {
+            MemberEvent::Opened {
                 vote,
                 purged,
                 entries,
@@ -217,10 +217,10 @@ impl Model {
                     None => Ok(()),
                 }
             }
-            Seen::Appended(entries) => entries
+            MemberEvent::Appended(entries) => entries
                 .iter()
                 .try_for_each(|entry| self.append(reporter, entry)),
-            Seen::Durable(id) => {
+            MemberEvent::Durable(id) => {
                 let member = &mut self.members[reporter];
                 // An entry that was truncated in the meantime is not durable.
                 if member.has(*id) && member.durable.is_none_or(|last| last.index < id.index) {
@@ -228,11 +228,11 @@ impl Model {
                 }
                 Ok(())
             }
-            Seen::Truncated { since } => self.record_truncation(reporter, *since),
-            Seen::Purged(upto) => self.record_purge(reporter, *upto),
-            Seen::Voted(vote) => self.record_vote(reporter, *vote),
-            Seen::Committed(id) => self.commit(reporter, *id),
-            Seen::Applied { id, hash } => {
+            MemberEvent::Truncated { since } => self.record_truncation(reporter, *since),
+            MemberEvent::Purged(upto) => self.record_purge(reporter, *upto),
+            MemberEvent::Voted(vote) => self.record_vote(reporter, *vote),
+            MemberEvent::Committed(id) => self.commit(reporter, *id),
+            MemberEvent::Applied { id, hash } => {
                 let next = self.members[reporter].applied.map_or(0, |index| index + 1);
                 ensure(id.index == next, || {
                     format!("applied entry {}, expected {next}", id.index)
@@ -240,7 +240,7 @@ impl Model {
                 self.members[reporter].applied = Some(id.index);
                 self.check_hash(reporter, *id, *hash)
             }
-            Seen::Installed { id, hash } => {
+            MemberEvent::Installed { id, hash } => {
                 self.installs += 1;
                 let before = self.members[reporter].applied;
                 let revision = |index: u64| self.revisions.get(index as usize).copied();
@@ -259,19 +259,21 @@ impl Model {
     /// Checks that a purge follows if committed entries were truncated. A log that conflicts with a
     /// snapshot is truncated to its commit index before the install. That is safe, because the
     /// snapshot has been on disk since it was received.
-    fn check_purge_follows(&mut self, reporter: MemberIndex, what: &Seen<'_>) -> Checked {
+    fn check_purge_follows(&mut self, reporter: MemberIndex, what: &MemberEvent<'_>) -> Checked {
         let member = &mut self.members[reporter];
         let Some(truncated) = member.truncated_commit else {
             return Ok(());
         };
         match what {
-            Seen::Purged(upto) if upto.index >= truncated.index => member.truncated_commit = None,
-            Seen::Opened { purged, .. }
+            MemberEvent::Purged(upto) if upto.index >= truncated.index => {
+                member.truncated_commit = None
+            }
+            MemberEvent::Opened { purged, .. }
                 if purged.is_some_and(|upto| upto.index >= truncated.index) =>
             {
                 member.truncated_commit = None;
             }
-            Seen::Applied { .. } | Seen::Committed(_) | Seen::Durable(_) => {}
+            MemberEvent::Applied { .. } | MemberEvent::Committed(_) | MemberEvent::Durable(_) => {}
             _ => return Err(format!("{truncated:?} was committed and is truncated")),
         }
         Ok(())

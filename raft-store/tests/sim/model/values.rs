@@ -8,7 +8,7 @@
 
 use bytes::Bytes;
 use raft_store::ids::Revision;
-use raft_store::state::{Answer, Event, Fate};
+use raft_store::state::{Answer, Event, ProposalFate};
 use raft_store::transport::registry::RESERVED_PREFIX;
 
 use super::{Checked, MemberIndex, Model, ensure};
@@ -19,11 +19,11 @@ impl Model {
         let Answer { id, fate } = answer;
         if self.dead.contains(&id.incarnation) {
             self.dead_run_proposals += 1;
-            return ensure(fate == Fate::Dead, || {
+            return ensure(fate == ProposalFate::Dead, || {
                 format!("{id:?} was proposed by a dead run, but its result is {fate:?}")
             });
         }
-        let Fate::Known(outcome) = fate else {
+        let ProposalFate::Known(outcome) = fate else {
             return Ok(());
         };
         match self.outcomes.get(&id) {

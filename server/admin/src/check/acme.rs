@@ -96,7 +96,7 @@ pub fn check_orders(all: &[CertificateInfo]) -> Vec<Finding> {
     let failed = all.iter().filter_map(|one| {
         let reason = one.problem.as_ref()?;
         let (name, host) = (&one.name, &one.host);
-        Some(FAILED.found(&[("name", name), ("host", host), ("reason", reason)]))
+        Some(FAILED.finding(&[("name", name), ("host", host), ("reason", reason)]))
     });
     failed.collect()
 }
@@ -115,7 +115,7 @@ pub async fn check(dns: &Dns, config: &Config, presented: &[CertificateInfo]) ->
     if let Err(reason) = &authority {
         let values: [(&str, &dyn Display); 2] =
             [("authority", &config.acme.authority), ("reason", reason)];
-        findings.push(CA_UNREACHABLE.found(&values));
+        findings.push(CA_UNREACHABLE.finding(&values));
     }
     for one in names {
         let found = check_reachable(dns, config, one).await;
@@ -137,7 +137,7 @@ async fn check_reachable(dns: &Dns, config: &Config, one: &CertificateInfo) -> O
     // The DNS checks report failed lookups.
     let addresses = dns.addresses(&one.name).await.ok()?;
     if addresses.is_empty() {
-        return Some(NO_ADDRESS.found(&[("name", &one.name)]));
+        return Some(NO_ADDRESS.finding(&[("name", &one.name)]));
     }
     probe(dns, one, &addresses, port).await
 }
@@ -156,7 +156,9 @@ async fn probe(
         [("name", name), ("address", &address), ("port", &port)];
     let socket = match connected {
         Ok(socket) => socket,
-        Err(reason) => return Some(CLOSED.found(&[&values[..], &[("reason", &reason)]].concat())),
+        Err(reason) => {
+            return Some(CLOSED.finding(&[&values[..], &[("reason", &reason)]].concat()));
+        }
     };
     let is_ours = async {
         if port != 80 {
@@ -169,7 +171,7 @@ async fn probe(
     };
     match timeout(PROBE_TIMEOUT, is_ours).await {
         Ok(Some(true)) => None,
-        _ => Some(WRONG_SERVER.found(&values)),
+        _ => Some(WRONG_SERVER.finding(&values)),
     }
 }
 
@@ -289,7 +291,7 @@ fn check_caa(
     let own = authority.first()?;
     let is_allowed = issue.is_empty() || issue.iter().any(|one| authority.contains(one));
     (!is_allowed)
-        .then(|| FORBIDDEN.found(&[("name", &name), ("domain", domain), ("authority", own)]))
+        .then(|| FORBIDDEN.finding(&[("name", &name), ("domain", domain), ("authority", own)]))
 }
 
 #[cfg(test)]

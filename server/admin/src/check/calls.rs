@@ -67,9 +67,9 @@ pub fn check_address(config: &Config, info: &CallsInfo) -> Option<Finding> {
     let ports = ports(config);
     match info.public_addresses.iter().find(|one| one.is_ipv4()) {
         _ if !config.calls.enabled => None,
-        None => Some(NO_ADDRESS.found(&[("ports", &ports)])),
+        None => Some(NO_ADDRESS.finding(&[("ports", &ports)])),
         Some(address) => (info.is_behind_nat)
-            .then(|| BEHIND_NAT.found(&[("address", address), ("ports", &ports)])),
+            .then(|| BEHIND_NAT.finding(&[("address", address), ("ports", &ports)])),
     }
 }
 
@@ -79,7 +79,7 @@ pub async fn check_relay(dns: &Dns, config: &Config, info: &CallsInfo) -> Option
     let (username, password) = info.credentials.clone()?;
     let (name, ports) = (&endpoint.host, ports(config));
     let unreachable = |address: &dyn Display, reason: &dyn Display| {
-        UNREACHABLE.found(&[
+        UNREACHABLE.finding(&[
             ("name", name),
             ("address", address),
             ("ports", &ports),
@@ -103,6 +103,6 @@ pub async fn check_relay(dns: &Dns, config: &Config, info: &CallsInfo) -> Option
         .err()?
     {
         Error::Io(error) => Some(unreachable(&address, &error)),
-        error @ Error::Refused(_) => Some(REFUSED.found(&[("name", name), ("reason", &error)])),
+        error @ Error::Refused(_) => Some(REFUSED.finding(&[("name", name), ("reason", &error)])),
     }
 }

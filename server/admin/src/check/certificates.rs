@@ -172,26 +172,26 @@ pub fn check(config: &Config, now: i64, ordered: &[String]) -> Vec<Finding> {
     let found = match Directory::read(config, time) {
         Ok(found) => found,
         Err(e) => {
-            return vec![DIRECTORY.found(&[("directory", &directory.display()), ("reason", &e)])];
+            return vec![DIRECTORY.finding(&[("directory", &directory.display()), ("reason", &e)])];
         }
     };
     let user = permissions::server_user(config);
-    let passed_over = found.passed_over.iter().map(|file| {
+    let ignored_files = found.ignored_files.iter().map(|file| {
         let kind = if file.is_fault {
             &UNREADABLE
         } else {
             &UNUSED_FILE
         };
         let path = file.path.display();
-        kind.found(&[("file", &path), ("reason", &file.reason), ("user", &user)])
+        kind.finding(&[("file", &path), ("reason", &file.reason), ("user", &user)])
     });
-    let mut findings: Vec<_> = passed_over.collect();
+    let mut findings: Vec<_> = ignored_files.collect();
     let keys = found.usable.iter().flat_map(|one| &one.key_files);
     let world_readable: BTreeSet<_> = keys
         .filter(|file| permissions::is_open_to_all(file))
         .collect();
     let readable =
-        |file: &PathBuf| KEY_READABLE.found(&[("file", &file.display()), ("user", &user)]);
+        |file: &PathBuf| KEY_READABLE.finding(&[("file", &file.display()), ("user", &user)]);
     findings.extend(world_readable.into_iter().map(readable));
     findings.extend(host_findings(config, &found, now, ordered));
     findings
@@ -213,13 +213,13 @@ fn host_findings(config: &Config, found: &Directory, now: i64, ordered: &[String
             [("host", &host.name), ("directory", &directory.display())];
         let name = eider_tls::ascii(&host.name);
         let lacking = |kind: &Kind| {
-            let mut finding = kind.found(&values);
+            let mut finding = kind.finding(&values);
             if config.acme.agree_terms {
                 finding.remedy = BEING_ORDERED.to_owned();
             }
             finding
         };
-        match found.shown(&name) {
+        match found.certificate_for(&name) {
             _ if ordered.contains(&name) => {}
             Some(presented) => {
                 findings.extend(check_certificate(config, presented, &host.name, now))
@@ -270,7 +270,10 @@ fn check_certificate(
     } else if info.is_rsa {
         kinds.push(&KEY_SLOW);
     }
-    kinds.into_iter().map(|kind| kind.found(&values)).collect()
+    kinds
+        .into_iter()
+        .map(|kind| kind.finding(&values))
+        .collect()
 }
 
 fn inspect(presented: &UsableCertificate) -> Option<CertificateProperties> {

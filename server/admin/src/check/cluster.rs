@@ -118,7 +118,7 @@ pub const KINDS: &[&Kind] = &[
 /// Checks the configuration of a member.
 pub fn check_configuration(config: &Config) -> Vec<Finding> {
     let no_files = config.upload_place().is_none();
-    let no_files = no_files.then(|| NO_UPLOAD_STORE.found(&[]));
+    let no_files = no_files.then(|| NO_UPLOAD_STORE.finding(&[]));
     loopback_address(config)
         .into_iter()
         .chain(no_files)
@@ -136,17 +136,17 @@ fn loopback_address(config: &Config) -> Option<Finding> {
     let databases = config.storage.hosts();
     let database = databases.iter().find(|database| !is_local(database))?;
     let is_unreachable = config.cluster.is_on() && is_local(address);
-    is_unreachable.then(|| LOOPBACK.found(&[("address", address), ("database", database)]))
+    is_unreachable.then(|| LOOPBACK.finding(&[("address", address), ("database", database)]))
 }
 
 /// The finding for a member that is still waiting to start.
 pub fn still_starting(failure: &Failure) -> Finding {
-    STILL_STARTING.found(&[("reason", failure)])
+    STILL_STARTING.finding(&[("reason", failure)])
 }
 
 /// The finding for a cluster in which no member currently serves some accounts or services.
 pub fn nobody_serves() -> Finding {
-    NOBODY_SERVES.found(&[])
+    NOBODY_SERVES.finding(&[])
 }
 
 /// Checks the cluster status that the running server reports, and connects to the other members.
@@ -168,11 +168,11 @@ fn check_status(status: &ClusterStatus) -> Vec<Finding> {
     let (up, down): (Vec<_>, Vec<_>) = remaining.partition(|member| member.up);
     if status.deaths_borne == 0 {
         let members = up.len() + down.len();
-        findings.push(NO_FAILURE_TOLERATED.found(&[("up", &up.len()), ("members", &members)]));
+        findings.push(NO_FAILURE_TOLERATED.finding(&[("up", &up.len()), ("members", &members)]));
     }
     let name = |one: &ClusterMember| format!("{} ({})", one.member, one.address);
     for (one, other) in status.broken_links() {
-        findings.push(PARTITIONED.found(&[("member", &name(one)), ("other", &name(other))]));
+        findings.push(PARTITIONED.finding(&[("member", &name(one)), ("other", &name(other))]));
     }
     findings
 }
@@ -201,7 +201,7 @@ async fn probe(member: &ClusterMember) -> Option<Finding> {
         (false, Some(_)) => &DOWN,
     };
     let port = member.address.rsplit(':').next().unwrap_or_default();
-    Some(kind.found(&[
+    Some(kind.finding(&[
         ("member", &member.member),
         ("address", &member.address),
         ("reason", &reason.unwrap_or_default()),

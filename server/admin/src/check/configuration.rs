@@ -128,7 +128,7 @@ pub(crate) const KINDS: &[&Kind] = &[
 pub fn invalid(problems: &[Problem]) -> Vec<Finding> {
     problems
         .iter()
-        .map(|problem| INVALID.found(&[("problem", problem)]))
+        .map(|problem| INVALID.finding(&[("problem", problem)]))
         .collect()
 }
 
@@ -139,18 +139,18 @@ pub fn check(config: &Config, file: Option<&Path>) -> Vec<Finding> {
     findings.extend(check_data_directory(&config.data_directory));
     findings.extend(super::push::check(config));
     for ignored in config.ignored() {
-        findings.push(IGNORED.found(&[("key", &ignored.key), ("reason", &ignored.reason)]));
+        findings.push(IGNORED.finding(&[("key", &ignored.key), ("reason", &ignored.reason)]));
     }
     for problem in config.dsn_warnings() {
-        findings.push(DSN_PARAMETER.found(&[("problem", &problem)]));
+        findings.push(DSN_PARAMETER.finding(&[("problem", &problem)]));
     }
     if config.hosts.iter().all(|h| h.name == "localhost") {
-        findings.push(ONLY_LOCALHOST.found(&[]));
+        findings.push(ONLY_LOCALHOST.finding(&[]));
     }
     for host in &config.hosts {
         let has_admins = !host.admins.is_empty() || host.source.has_admins();
         if !has_admins && config.admin.accounts.is_empty() && host.name != "localhost" {
-            findings.push(NO_ADMINISTRATOR.found(&[("host", &host.name)]));
+            findings.push(NO_ADMINISTRATOR.finding(&[("host", &host.name)]));
         }
         let limited = config
             .access
@@ -158,19 +158,19 @@ pub fn check(config: &Config, file: Option<&Path>) -> Vec<Finding> {
             .iter()
             .any(|r| r.actions.contains(&eider_config::Action::Register));
         if host.registration && !limited && !host.registration_approval {
-            findings.push(OPEN_REGISTRATION.found(&[("host", &host.name)]));
+            findings.push(OPEN_REGISTRATION.finding(&[("host", &host.name)]));
         }
     }
     for listener in &config.listeners.web {
         if !listener.http_proxy_networks.is_empty() && listener.http_proxy_header.is_none() {
-            findings.push(PROXY_HEADER_UNSET.found(&[("port", &listener.port)]));
+            findings.push(PROXY_HEADER_UNSET.finding(&[("port", &listener.port)]));
         }
     }
     let login = &config.login;
     let common = [Mechanism::ScramSha1, Mechanism::ScramSha256];
     if !login.plain && !login.mechanisms.iter().any(|m| common.contains(m)) {
         let names: Vec<_> = login.mechanisms.iter().map(|m| m.as_str()).collect();
-        findings.push(NEW_MECHANISMS_ONLY.found(&[("mechanisms", &names.join(", "))]));
+        findings.push(NEW_MECHANISMS_ONLY.finding(&[("mechanisms", &names.join(", "))]));
     }
     findings
 }
@@ -193,18 +193,18 @@ fn check_file_permissions(config: &Config, file: &Path) -> Option<Finding> {
     let secret = secret_keys().iter().any(|key| has_secret(&values, key))
         || hosts.any(|host| host_keys.iter().any(|key| has_secret(host, key)));
     let user = permissions::server_user(config);
-    let finding = || FILE_READABLE.found(&[("file", &file.display()), ("user", &user)]);
+    let finding = || FILE_READABLE.finding(&[("file", &file.display()), ("user", &user)]);
     (secret && permissions::is_open_to_all(file)).then(finding)
 }
 
 fn check_data_directory(directory: &Path) -> Option<Finding> {
     if !directory.exists() {
-        return Some(DIRECTORY_MISSING.found(&[("directory", &directory.display())]));
+        return Some(DIRECTORY_MISSING.finding(&[("directory", &directory.display())]));
     }
     let probe = directory.join(format!(".check-{}", std::process::id()));
     let written = std::fs::write(&probe, b"").and_then(|()| std::fs::remove_file(&probe));
     let reason = written.err()?;
-    Some(DIRECTORY_UNUSABLE.found(&[("directory", &directory.display()), ("reason", &reason)]))
+    Some(DIRECTORY_UNUSABLE.finding(&[("directory", &directory.display()), ("reason", &reason)]))
 }
 
 #[cfg(test)]

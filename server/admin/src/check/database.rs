@@ -173,12 +173,12 @@ pub const ACCOUNTS_MAX: u32 = 10_000;
 pub fn check_complete(host: &str, listed: usize) -> Option<Finding> {
     let count = ACCOUNTS_MAX.to_string();
     (listed > ACCOUNTS_MAX as usize)
-        .then(|| NOT_ALL_CHECKED.found(&[("host", &host), ("count", &count)]))
+        .then(|| NOT_ALL_CHECKED.finding(&[("host", &host), ("count", &count)]))
 }
 
 /// The finding for a database that does not answer.
 pub fn unreachable(failure: &Failure) -> Finding {
-    UNREACHABLE.found(&[("reason", failure)])
+    UNREACHABLE.finding(&[("reason", failure)])
 }
 
 /// Checks the database's reported state and its configuration.
@@ -226,12 +226,12 @@ pub fn check(info: &DatabaseInfo, standby: Standby) -> Vec<Finding> {
         (needed > max, &CONNECTIONS),
     ];
     let found = conditions.into_iter().filter(|(holds, _)| *holds);
-    let mut findings: Vec<_> = found.map(|(_, kind)| kind.found(&values)).collect();
+    let mut findings: Vec<_> = found.map(|(_, kind)| kind.finding(&values)).collect();
     if let Some(reason) = &info.replica_problem {
-        findings.push(REPLICA.found(&[("reason", reason)]));
+        findings.push(REPLICA.finding(&[("reason", reason)]));
     }
     for (problem, effect, remedy) in &info.findings {
-        findings.push(ENGINE.found(&[
+        findings.push(ENGINE.finding(&[
             ("problem", problem),
             ("effect", effect),
             ("remedy", remedy),
@@ -257,7 +257,7 @@ pub fn check_archive(
         Ok(info) if info.schema_version != 0 => Vec::new(),
         Ok(info) => check(&info, standby),
         Err(_) if is_reported => Vec::new(),
-        Err(failure) => vec![ENGINE.found(&[
+        Err(failure) => vec![ENGINE.finding(&[
             (
                 "problem",
                 &format!("the settings cannot be read: {failure}"),
@@ -283,14 +283,14 @@ pub fn check_archive(
 pub fn check_accounts(empty_hosts: &[String], disabled: &[String]) -> Vec<Finding> {
     let mut findings: Vec<_> = empty_hosts
         .iter()
-        .map(|host| NO_ACCOUNTS.found(&[("host", host)]))
+        .map(|host| NO_ACCOUNTS.finding(&[("host", host)]))
         .collect();
     if !disabled.is_empty() {
         let mut names = disabled[..disabled.len().min(5)].join(", ");
         if disabled.len() > 5 {
             names = format!("{names} and {} more", disabled.len() - 5);
         }
-        findings.push(DISABLED.found(&[("accounts", &names)]));
+        findings.push(DISABLED.finding(&[("accounts", &names)]));
     }
     findings
 }

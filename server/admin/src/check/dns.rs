@@ -133,7 +133,7 @@ const SERVICES: [(&str, u16, &Kind); 4] = [
 /// Reports that no DNS resolver is available.
 pub fn unreachable(config: &Config, reason: &str) -> Option<Finding> {
     let host = config.hosts.iter().find(|host| is_public(&host.name))?;
-    Some(UNREACHABLE.found(&[("name", &host.name), ("reason", &reason)]))
+    Some(UNREACHABLE.finding(&[("name", &host.name), ("reason", &reason)]))
 }
 
 /// Checks the records of each host, except those that the resolver cannot know, such as `localhost`.
@@ -221,7 +221,7 @@ fn check_records(config: &Config, host: &str, records: &Records) -> Vec<Finding>
         .values()
         .find_map(|found| found.as_ref().err());
     if let Some(reason) = failed {
-        return vec![UNREACHABLE.found(&[("name", &host), ("reason", reason)])];
+        return vec![UNREACHABLE.finding(&[("name", &host), ("reason", reason)])];
     }
     let client = records
         .services
@@ -241,22 +241,27 @@ fn check_records(config: &Config, host: &str, records: &Records) -> Vec<Finding>
         let found = found.map(Vec::as_slice).unwrap_or_default();
         // A service without a listener needs no record. RFC 6120 uses the target "." for a service that is not offered.
         if found.is_empty() && !ports.is_empty() {
-            findings.push(missing.found(&[("record", &record), ("host", &host), ("line", &line)]));
+            findings.push(missing.finding(&[
+                ("record", &record),
+                ("host", &host),
+                ("line", &line),
+            ]));
         }
         if !ports.is_empty() && found.iter().any(|srv| srv.target.is_empty()) {
-            findings.push(DENIED.found(&[("record", &record), ("line", &line)]));
+            findings.push(DENIED.finding(&[("record", &record), ("line", &line)]));
         }
         for srv in found.iter().filter(|srv| !srv.target.is_empty()) {
             if !ports.contains(&srv.port) {
                 let values: [(&str, &dyn std::fmt::Display); 3] =
                     [("record", &record), ("port", &srv.port), ("line", &line)];
-                findings.push(PORT_WRONG.found(&values));
+                findings.push(PORT_WRONG.finding(&values));
             }
             if let Some(Ok(addresses)) = records.addresses.get(&srv.target)
                 && addresses.is_empty()
             {
-                findings
-                    .push(TARGET_NO_ADDRESS.found(&[("record", &record), ("target", &srv.target)]));
+                findings.push(
+                    TARGET_NO_ADDRESS.finding(&[("record", &record), ("target", &srv.target)]),
+                );
             }
         }
     }
@@ -269,12 +274,12 @@ fn check_addresses(server: &str, records: &Records) -> Option<Finding> {
     let client = records.services.get(CLIENT)?.as_ref().ok()?;
     let name = client.first().map_or(server, |srv| srv.target.as_str());
     match records.addresses.get(name)? {
-        Err(reason) => Some(UNREACHABLE.found(&[("name", &name), ("reason", reason)])),
+        Err(reason) => Some(UNREACHABLE.finding(&[("name", &name), ("reason", reason)])),
         Ok(none) if none.is_empty() && client.is_empty() => {
-            Some(NO_ADDRESS.found(&[("name", &name)]))
+            Some(NO_ADDRESS.finding(&[("name", &name)]))
         }
         Ok(some) if !some.is_empty() && !some.iter().any(IpAddr::is_ipv6) => {
-            Some(NO_IPV6.found(&[("name", &name)]))
+            Some(NO_IPV6.finding(&[("name", &name)]))
         }
         Ok(_) => None,
     }

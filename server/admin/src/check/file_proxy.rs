@@ -53,7 +53,7 @@ pub async fn check(config: &Config, running: bool) -> Vec<Finding> {
         return findings;
     }
     if public_name(config, "localhost").is_none() {
-        findings.push(NO_ADDRESS.found(&[]));
+        findings.push(NO_ADDRESS.finding(&[]));
     }
     let addresses = config.file_proxy.accepting().socket_addresses();
     let addresses = addresses.unwrap_or_default();
@@ -64,7 +64,7 @@ pub async fn check(config: &Config, running: bool) -> Vec<Finding> {
     let address = probe_address(*first, false);
     let greeted = timeout(PROBE_TIMEOUT, greet(address, config)).await;
     if let Err(reason) = greeted.unwrap_or_else(|elapsed| Err(elapsed.into())) {
-        findings.push(UNRESPONSIVE.found(&[("address", &address), ("reason", &reason)]));
+        findings.push(UNRESPONSIVE.finding(&[("address", &address), ("reason", &reason)]));
     }
     findings
 }

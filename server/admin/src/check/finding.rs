@@ -87,7 +87,7 @@ pub struct Kind {
 
 impl Kind {
     /// A finding of this kind; `values` fill the names in braces.
-    pub fn found(&self, values: &[(&str, &dyn Display)]) -> Finding {
+    pub fn finding(&self, values: &[(&str, &dyn Display)]) -> Finding {
         Finding {
             id: self.id,
             severity: self.severity,
@@ -191,7 +191,7 @@ mod tests {
             effect: "cannot connect to {port}",
             remedy: "run `ss -ltnp 'sport = :{port}'`",
         };
-        let line = kind.found(&[("port", &5222)]).line();
+        let line = kind.finding(&[("port", &5222)]).line();
         assert_eq!(
             line,
             "ERROR    port 5222 is taken. Effect: cannot connect to 5222. Fix: run `ss -ltnp 'sport = :5222'`"

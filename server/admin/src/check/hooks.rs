@@ -64,7 +64,7 @@ pub fn check_alerts(config: &Config, hooks: &[HookInfo]) -> Option<Finding> {
         .any(|hook| hook.hosts.is_empty() && hook.events.contains(&HookEventKind::Alert));
     let has_domain = config.hosts.iter().any(|host| host.name != "localhost");
     (has_domain && !has_hook && config.alerts.recipients.is_empty())
-        .then(|| NO_ALERT_RECIPIENT.found(&[]))
+        .then(|| NO_ALERT_RECIPIENT.finding(&[]))
 }
 
 /// Reports each hook that is paused, or whose last call failed.
@@ -79,7 +79,7 @@ pub fn check(hooks: &[HookInfo]) -> Vec<Finding> {
         };
         let reason = hook.paused.as_deref().or(hook.last_error.as_deref());
         let reason = reason.unwrap_or_default();
-        kind.found(&[("hook", &hook.name), ("reason", &reason)])
+        kind.finding(&[("hook", &hook.name), ("reason", &reason)])
     };
     hooks
         .iter()

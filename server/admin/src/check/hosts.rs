@@ -79,7 +79,7 @@ pub(super) async fn with_stored_hosts(
             }
             _ => continue,
         };
-        findings.push(kind.found(&[("host", &info.host), ("reason", &reason)]));
+        findings.push(kind.finding(&[("host", &info.host), ("reason", &reason)]));
     }
     (config, findings)
 }
@@ -111,7 +111,7 @@ pub(crate) async fn check_one(
             match found.unwrap_or_else(|_| Err("timeout".to_owned())) {
                 Ok(found) => findings.extend(found),
                 Err(reason) => {
-                    findings.push(dns::UNREACHABLE.found(&[("name", &name), ("reason", &reason)]))
+                    findings.push(dns::UNREACHABLE.finding(&[("name", &name), ("reason", &reason)]))
                 }
             }
         }

@@ -167,14 +167,14 @@ pub const KINDS: &[&Kind] = &[
 
 /// Reports a server that is running but cannot be queried.
 pub fn status_unavailable(failure: &Failure) -> Finding {
-    STATUS_UNAVAILABLE.found(&[("reason", failure)])
+    STATUS_UNAVAILABLE.finding(&[("reason", failure)])
 }
 
 /// Connects to each listener if the server is running, and otherwise tries to bind its port. `now` is Unix time.
 pub async fn check(config: &Config, running: bool, now: i64) -> Vec<Finding> {
     let mut findings = Vec::new();
     if !running {
-        findings.push(NOT_RUNNING.found(&[]));
+        findings.push(NOT_RUNNING.finding(&[]));
     }
     for (listener, accepting) in config.listeners.all() {
         if matches!(listener, Listener::S2s(_)) && !config.federation.enabled {
@@ -196,7 +196,7 @@ pub async fn check(config: &Config, running: bool, now: i64) -> Vec<Finding> {
         if config.listeners.is_default_listener(listener) && found.iter().any(is_unavailable) {
             findings.extend(
                 missing_listener_kind(config, listener)
-                    .map(|kind| kind.found(&[("port", &accepting.port)])),
+                    .map(|kind| kind.finding(&[("port", &accepting.port)])),
             );
         } else {
             findings.extend(found);
@@ -211,14 +211,14 @@ pub async fn check(config: &Config, running: bool, now: i64) -> Vec<Finding> {
     };
     let local_only = config.hosts.iter().all(|h| h.name == "localhost");
     if !local_only && config.listeners.c2s.iter().all(loopback) {
-        findings.push(ONLY_LOOPBACK.found(&[]));
+        findings.push(ONLY_LOOPBACK.finding(&[]));
     }
     let http = &config.listeners.http;
     let addresses = http.socket_addresses().unwrap_or_default();
     if http.enabled {
         if addresses.iter().any(|a| !a.ip().is_loopback()) {
             let address = format!("{}:{}", http.address, http.port);
-            findings.push(HTTP_OPEN.found(&[("address", &address)]));
+            findings.push(HTTP_OPEN.finding(&[("address", &address)]));
         }
         if !running {
             findings.extend(check_bind(&addresses));
@@ -295,7 +295,7 @@ async fn probe_listener(
             continue;
         };
         let port = address.port();
-        findings.push(kind.found(&[
+        findings.push(kind.finding(&[
             ("address", &address),
             ("reason", &reason),
             ("port", &port),
@@ -398,7 +398,7 @@ pub(super) fn check_bind(addresses: &[SocketAddr]) -> Option<Finding> {
         IpAddr::V6(Ipv6Addr::UNSPECIFIED) => (Ipv4Addr::UNSPECIFIED, port).into(),
         _ => *address,
     };
-    Some(kind.found(&[("address", &address), ("port", &port), ("reason", &error)]))
+    Some(kind.finding(&[("address", &address), ("port", &port), ("reason", &error)]))
 }
 
 #[cfg(test)]

@@ -43,7 +43,7 @@ pub fn check_keys(host: &HostMechanisms) -> Option<Finding> {
         &NO_COMMON_MECHANISM
     };
     (host.lacking_accounts > 0).then(|| {
-        kind.found(&[
+        kind.finding(&[
             ("host", &host.host),
             ("count", &host.lacking_accounts),
             ("mechanisms", &host.offered.join(", ")),
@@ -54,7 +54,7 @@ pub fn check_keys(host: &HostMechanisms) -> Option<Finding> {
 /// Checks the failed logins that the running server reports.
 pub fn check(running: &Status) -> Vec<Finding> {
     let findings = running.wrong_passwords.iter().map(|wrong| {
-        WRONG_PASSWORDS.found(&[
+        WRONG_PASSWORDS.finding(&[
             ("account", &wrong.account),
             ("address", &wrong.address),
             ("tries", &wrong.tries),

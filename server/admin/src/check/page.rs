@@ -215,7 +215,7 @@ fn entry(kind: &Kind) -> String {
     for (name, value) in EXAMPLES {
         values.push((*name, value));
     }
-    let example = kind.found(&values);
+    let example = kind.finding(&values);
     let what = example.what.trim_end_matches(": ");
     // A name or path at the start keeps its case.
     let is_name = what

@@ -35,7 +35,7 @@ pub fn check(config: &Config) -> Vec<Finding> {
         };
         let blocked: Vec<&str> = APP_SERVERS.into_iter().filter(is_blocked).collect();
         (!blocked.is_empty())
-            .then(|| BLOCKED.found(&[("host", &host.name), ("servers", &blocked.join(", "))]))
+            .then(|| BLOCKED.finding(&[("host", &host.name), ("servers", &blocked.join(", "))]))
     });
     findings.collect()
 }

@@ -130,7 +130,7 @@ fn versions(all: &[Member<'_>]) -> Vec<Finding> {
         return Vec::new();
     };
     let found = |(version, members): (&String, String)| {
-        VERSION.found(&[
+        VERSION.finding(&[
             ("members", &members),
             ("version", version),
             ("others", others),
@@ -155,7 +155,7 @@ fn configurations(all: &[Member<'_>]) -> Vec<Finding> {
         }
     }
     let found = |(members, sections): (String, Vec<&str>)| {
-        CONFIGURATION.found(&[("members", &members), ("sections", &sections.join(", "))])
+        CONFIGURATION.finding(&[("members", &members), ("sections", &sections.join(", "))])
     };
     differ.into_iter().map(found).collect()
 }
@@ -176,7 +176,7 @@ fn certificates(all: &[Member<'_>]) -> Vec<Finding> {
             continue;
         };
         findings.extend(outliers.into_iter().map(|(certificate, members)| {
-            CERTIFICATE.found(&[
+            CERTIFICATE.finding(&[
                 ("host", host),
                 ("members", &members),
                 ("certificate", &describe(certificate)),
@@ -207,7 +207,7 @@ fn clocks(all: &[Member<'_>]) -> Vec<Finding> {
         let within = clock.within_ms + median.within_ms;
         let seconds = |ms: u64| format!("{:.1}", ms as f64 / 1e3);
         (offset.unsigned_abs() > MAX_SKEW_MS + within).then(|| {
-            CLOCK.found(&[
+            CLOCK.finding(&[
                 ("members", &member.name),
                 ("seconds", &seconds(offset.unsigned_abs())),
                 (

@@ -48,11 +48,11 @@ pub fn check_certificates(config: &Config, now: SystemTime, ordered: &[String]) 
     let Ok(found) = Directory::read(config, now) else {
         return Vec::new();
     };
-    let has = |name: &String| ordered.contains(name) || found.shown(name).is_some();
+    let has = |name: &String| ordered.contains(name) || found.certificate_for(name).is_some();
     let lacking = names(config).filter(|(_, name)| is_public(name) && !has(name));
     let lacking = lacking.filter(|(host, _)| has(&eider_tls::ascii(&host.name)));
     lacking
-        .map(|(host, name)| NO_CERTIFICATE.found(&[("name", &name), ("host", &host.name)]))
+        .map(|(host, name)| NO_CERTIFICATE.finding(&[("name", &name), ("host", &host.name)]))
         .collect()
 }
 
@@ -82,7 +82,7 @@ pub async fn check_dns(dns: &Dns, config: &Config) -> Vec<Finding> {
                 "{service}.{name}. 3600 IN SRV 0 5 {} {target}.",
                 listener.port
             );
-            findings.push(NOT_FOUND.found(&[("name", &name), ("line", &line)]));
+            findings.push(NOT_FOUND.finding(&[("name", &name), ("line", &line)]));
         }
     }
     findings

@@ -77,7 +77,7 @@ async fn of_host(server: &dyn Server, config: &Config, host: &Host) -> Vec<Findi
     ];
     let findings = problems.into_iter().filter_map(|(kind, reason)| {
         let reason = reason?;
-        Some(kind.found(&[("host", &host.name), ("reason", &reason)]))
+        Some(kind.finding(&[("host", &host.name), ("reason", &reason)]))
     });
     findings.collect()
 }

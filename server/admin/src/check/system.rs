@@ -72,7 +72,7 @@ pub fn check(config: &Config, now: SystemTime, running: Option<&Status>) -> Vec<
     findings.extend(check_disk_space(&config.data_directory));
     findings.extend(check_future_mtime(&config.data_directory, now));
     if synchronised() == Some(false) {
-        findings.push(CLOCK_UNSYNCHRONISED.found(&[]));
+        findings.push(CLOCK_UNSYNCHRONISED.finding(&[]));
     }
     findings
 }
@@ -84,7 +84,7 @@ fn check_file_limit(limit: Option<u64>, connections: u64) -> Option<Finding> {
     if limit >= wanted.min(65_536) {
         return None;
     }
-    Some(FILES.found(&[
+    Some(FILES.finding(&[
         ("limit", &limit),
         ("connections", &connections),
         ("wanted", &wanted),
@@ -95,7 +95,7 @@ fn check_disk_space(directory: &Path) -> Option<Finding> {
     let stat = rustix::fs::statvfs(directory).ok()?;
     let free = stat.f_bavail.saturating_mul(stat.f_frsize);
     let mebibytes = free >> 20;
-    let finding = || DISK.found(&[("directory", &directory.display()), ("free", &mebibytes)]);
+    let finding = || DISK.finding(&[("directory", &directory.display()), ("free", &mebibytes)]);
     (free < DISK_BYTES).then(finding)
 }
 
@@ -113,7 +113,7 @@ fn check_future_mtime(directory: &Path, now: SystemTime) -> Option<Finding> {
         .duration_since(now)
         .unwrap_or(Duration::ZERO)
         .as_secs();
-    let finding = || CLOCK_BACK.found(&[("file", &newest.1.display()), ("seconds", &ahead)]);
+    let finding = || CLOCK_BACK.finding(&[("file", &newest.1.display()), ("seconds", &ahead)]);
     (ahead > 60).then(finding)
 }
 

@@ -97,7 +97,7 @@ pub async fn check_versioning(config: &Config) -> Option<Finding> {
         .keeps_deleted_files()
         .await
         .ok()?;
-    keeps.then(|| VERSIONED.found(&[("bucket", &name)]))
+    keeps.then(|| VERSIONED.finding(&[("bucket", &name)]))
 }
 
 /// Reports that the server refused an upload slot.
@@ -107,11 +107,11 @@ pub fn not_served(config: &Config, failure: &Failure) -> Finding {
         Some(UploadPlace::Bucket(bucket, settings)) => {
             let values: [(&str, &dyn Display); 2] = [("bucket", &bucket), ("reason", reason)];
             if reason.contains("NoSuchBucket") {
-                return NO_BUCKET.found(&values);
+                return NO_BUCKET.finding(&values);
             }
             let is_unknown = reason.to_lowercase().contains(NO_SUCH_KEY);
             if is_unknown || KEY_ERRORS.iter().any(|code| reason.contains(code)) {
-                return WRONG_KEY.found(&values);
+                return WRONG_KEY.finding(&values);
             }
             let endpoint = settings.endpoint.as_deref();
             format!("curl -v {}", endpoint.unwrap_or("https://s3.amazonaws.com"))
@@ -119,7 +119,7 @@ pub fn not_served(config: &Config, failure: &Failure) -> Finding {
         Some(UploadPlace::Folder(path)) => format!("ls -ld {}", path.display()),
         None => "eider status".to_owned(),
     };
-    NOT_SERVED.found(&[("reason", reason), ("command", &command)])
+    NOT_SERVED.finding(&[("reason", reason), ("command", &command)])
 }
 
 /// Uploads a small file to the server's slot and downloads it again. `now` is Unix time. The DNS checks report failed lookups.
@@ -234,7 +234,7 @@ impl Exchange<'_> {
                     Method::GET => "download",
                     _ => "upload",
                 };
-                Err(NO_CORS.found(&[("bucket", &bucket), ("done", &done), ("rules", &RULES)]))
+                Err(NO_CORS.finding(&[("bucket", &bucket), ("done", &done), ("rules", &RULES)]))
             }
             _ => Ok(answer),
         }
@@ -248,7 +248,7 @@ impl Exchange<'_> {
         // The URL's path is left out, because it may contain a signature.
         let uri = address.parse::<Uri>().unwrap_or_default();
         let place = uri.authority().map(ToString::to_string).unwrap_or_default();
-        REFUSED.found(&[
+        REFUSED.finding(&[
             ("done", &done),
             ("address", &format!("https://{place}")),
             ("host", &self.host),

@@ -128,7 +128,7 @@ pub async fn check(dns: &Dns, config: &Config, now: i64) -> Vec<Finding> {
 async fn check_web_address(browser: &Browser<'_>, config: &Config, host: &str) -> Vec<Finding> {
     let address = config.web_authority(host);
     let found = |kind: &Kind, reason: &dyn Display| {
-        vec![kind.found(&[("address", &address), ("reason", reason)])]
+        vec![kind.finding(&[("address", &address), ("reason", reason)])]
     };
     let url = format!("https://{address}{}", host_meta::XML);
     let answers = match browser.get(&url).await {
@@ -156,7 +156,7 @@ async fn check_web_address(browser: &Browser<'_>, config: &Config, host: &str) -
             } else {
                 return None;
             };
-            Some(kind.found(&[("address", &address), ("header", name), ("times", &times)]))
+            Some(kind.finding(&[("address", &address), ("header", name), ("times", &times)]))
         })
         .collect()
 }
@@ -207,12 +207,12 @@ async fn check_website(
         ("own", &config.web_authority(host)),
         ("file", &file.trim_end()),
     ];
-    Some(kind.found(&values))
+    Some(kind.finding(&values))
 }
 
 /// Whether a host-meta file contains one of this server's endpoints.
 fn lists_this_server(config: &Config, host: &str, file: &str) -> bool {
-    let mut endpoints = host_meta::ways(config, host).into_iter();
+    let mut endpoints = host_meta::endpoint_links(config, host).into_iter();
     endpoints.any(|(_, endpoint)| file.contains(&endpoint))
 }
 

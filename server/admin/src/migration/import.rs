@@ -114,7 +114,7 @@ pub async fn batch(context: &Context, batch: ImportBatch) -> Result<ImportOutcom
     }
     let accounts = context.accounts();
     let peers = &accounts.sessions.peers;
-    let Some(_slot_guard) = peers.stay(peers.slot(&batch.owner)) else {
+    let Some(_slot_guard) = peers.try_guard_slot(peers.slot(&batch.owner)) else {
         let what = format!("{} is moving to another member", batch.owner);
         return Err(Failure::new(FailureKind::Database, what).hint("run the command again"));
     };

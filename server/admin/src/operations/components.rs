@@ -217,7 +217,7 @@ impl Registry<'_> {
     }
 
     async fn add(&self, added: Added) -> Result<ComponentInfo, Failure> {
-        let _guard = self.components.in_turn().await;
+        let _guard = self.components.lock_changes().await;
         let config = self.reloader.current();
         let name = check_new_name(&config, &added.name)?;
         let further = added
@@ -241,7 +241,7 @@ impl Registry<'_> {
     }
 
     async fn remove(&self, name: &str) -> Result<ComponentInfo, Failure> {
-        let _guard = self.components.in_turn().await;
+        let _guard = self.components.lock_changes().await;
         let name = prepare_domain(name).map_or(name.into(), |name| name.into_owned());
         let mut all = self.reloader.added_components();
         let Some(at) = all.iter().position(|one| one.name == name) else {

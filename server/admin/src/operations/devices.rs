@@ -3,7 +3,7 @@
 use eider_config::Feature;
 use eider_core::account::clients::{Client, Clients};
 use eider_core::peers::FeatureLevel;
-use eider_core::push::Tested;
+use eider_core::push::DeviceTestResult;
 use eider_storage::Timestamp;
 use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
@@ -227,7 +227,7 @@ async fn test_push(
     Ok(tested.into_iter().map(describe).collect())
 }
 
-fn describe(tested: Tested) -> PushTest {
+fn describe(tested: DeviceTestResult) -> PushTest {
     PushTest {
         resource: tested.resource,
         app_server: tested.app_server,

@@ -351,7 +351,7 @@ async fn list(
 /// Deletes a node. A running server notifies the subscribers within a minute, and a stopped one after it starts.
 async fn delete(storage: &dyn Storage, service: &BareJid, node: &str) -> Result<NodeInfo, Failure> {
     let (id, info) = find_node(storage, service, node).await?;
-    let notification = pubsub::farewell(service, node);
+    let notification = pubsub::deletion_notification(service, node);
     storage
         .pubsub_delete(service.as_str(), id, Some(&notification))
         .await?;

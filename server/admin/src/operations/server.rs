@@ -109,7 +109,7 @@ impl Operation for ServerStatus {
         let config = &context.config;
         let readiness = live.lifecycle.readiness().borrow().clone();
         let directory = std::path::absolute(&config.data_directory);
-        let repeated_failures = live.attempts.stubborn(Instant::now()).into_iter();
+        let repeated_failures = live.attempts.repeated_failures(Instant::now()).into_iter();
         let replica = context
             .storage()
             .pools()

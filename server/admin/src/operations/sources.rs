@@ -294,9 +294,10 @@ impl Operation for SourceTest {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let running = context.live()?.groups.sourced.sources.of(&self.host);
-        let doubt = running.and_then(|source| source.doubt().or_else(|| source.unusable()));
+        let suspected_fault =
+            running.and_then(|source| source.suspected_fault().or_else(|| source.unusable()));
         let mut tested = self.run_with(&context.config).await?;
-        tested.problem = tested.problem.or(doubt.map(|doubt| doubt.0));
+        tested.problem = tested.problem.or(suspected_fault.map(|fault| fault.0));
         Ok(tested)
     }
 }

@@ -193,8 +193,8 @@ async fn issue_test_slot(
     };
     let host = config.host(host).filter(|host| config.takes_uploads(host));
     let (host, files) = (host.ok_or_else(missing)?, files.ok_or_else(missing)?);
-    if let Some(trouble) = &*files.trouble().borrow() {
-        return Err(Failure::new(FailureKind::Failed, trouble.why.clone()));
+    if let Some(problem) = &*files.problem().borrow() {
+        return Err(Failure::new(FailureKind::Failed, problem.why.clone()));
     }
     let accounts = storage
         .account_list(&host.name, None, None, OWNERS_TRIED)

@@ -23,18 +23,18 @@ const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(15);
 const TRIAL_KEY: &str = "written";
 const TRIAL_BYTES: usize = 32 * 1024;
 
-/// Like [`trouble`], but also sets the metric `database_up`.
+/// Like [`storage_problem`], but also sets the metric `database_up`.
 pub async fn check(storage: &dyn Storage, writer: &Heartbeat, metrics: &Metrics) -> Option<String> {
-    let trouble = trouble(storage, writer).await;
+    let problem = storage_problem(storage, writer).await;
     metrics
         .database_up
         .get_or_create(&[])
-        .set(trouble.is_none().into());
-    trouble
+        .set(problem.is_none().into());
+    problem
 }
 
 /// Describes why the database cannot be read or messages cannot be stored. Returns `None` if both work.
-pub async fn trouble(storage: &dyn Storage, writer: &Heartbeat) -> Option<String> {
+pub async fn storage_problem(storage: &dyn Storage, writer: &Heartbeat) -> Option<String> {
     match storage.ping().await {
         Ok(_) => {}
         Err(error @ (Error::InUse(_) | Error::Fenced)) => return Some(error.to_string()),
@@ -49,19 +49,19 @@ pub async fn trouble(storage: &dyn Storage, writer: &Heartbeat) -> Option<String
             "messages cannot be stored, because the archive writer has no connection: {problem}"
         ));
     }
-    let trouble = writer.trouble(Instant::now())?;
+    let problem = writer.problem(Instant::now())?;
     // After a failed commit, test with a write of our own. Load balancers send no clients to a server that is not ready, so no
     // other commit would show that the database has recovered.
-    if matches!(trouble, WriterProblem::Failed(_)) {
+    if matches!(problem, WriterProblem::Failed(_)) {
         match try_writing(storage).await {
             Ok(()) => {
                 writer.recovered(Instant::now());
                 return None;
             }
-            Err(error) => return Some(format!("{trouble}; a test write failed too: {error}")),
+            Err(error) => return Some(format!("{problem}; a test write failed too: {error}")),
         }
     }
-    Some(trouble.to_string())
+    Some(problem.to_string())
 }
 
 /// Writes random data durably. A write that changes nothing would succeed even on a full disk.
@@ -94,12 +94,12 @@ pub async fn watch(
                 tracing::info!("the database is reachable and writable again");
                 lifecycle.set_readiness(Readiness::Ready);
             }
-            Some(trouble) => {
+            Some(problem) => {
                 if healthy {
-                    tracing::error!("not ready: {trouble}; run `eider check` for details");
+                    tracing::error!("not ready: {problem}; run `eider check` for details");
                 }
                 healthy = false;
-                lifecycle.set_readiness(Readiness::Degraded(trouble));
+                lifecycle.set_readiness(Readiness::Degraded(problem));
             }
         }
     }
@@ -123,7 +123,7 @@ pub async fn database_lost(storage: &dyn Storage) -> Error {
 }
 
 /// Publishes the metrics of the database's connection pools.
-pub fn show_pools(metrics: &Metrics, storage: Arc<dyn Storage>) {
+pub fn publish_pool_metrics(metrics: &Metrics, storage: Arc<dyn Storage>) {
     metrics.on_scrape(move |metrics| {
         for state in storage.pools() {
             let levels = metrics.pool(state.name);
@@ -140,7 +140,7 @@ pub fn show_pools(metrics: &Metrics, storage: Arc<dyn Storage>) {
 }
 
 /// Publishes how much data is queued for sessions and held by them.
-pub fn show_queues(metrics: &Metrics, sessions: &Arc<Sessions>) {
+pub fn publish_queue_metrics(metrics: &Metrics, sessions: &Arc<Sessions>) {
     // The metrics can outlive the sessions, and must not keep them alive.
     let sessions = Arc::downgrade(sessions);
     metrics.on_scrape(move |metrics| {
@@ -215,11 +215,11 @@ mod tests {
         let (writer, task) = writer(&storage);
         let lifecycle = Lifecycle::new();
         lifecycle.set_readiness(Readiness::Ready);
-        let pulse = writer.pulse();
-        assert_eq!(trouble(storage.as_ref(), &pulse).await, None);
+        let heartbeat = writer.heartbeat();
+        assert_eq!(storage_problem(storage.as_ref(), &heartbeat).await, None);
         let watching = tokio::spawn(watch(
             storage.clone(),
-            pulse.clone(),
+            heartbeat.clone(),
             Arc::default(),
             lifecycle.clone(),
         ));
@@ -231,7 +231,7 @@ mod tests {
             .await;
         assert!(degraded.is_ok());
         drop(degraded);
-        assert!(!pulse.beats(Instant::now()));
+        assert!(!heartbeat.is_alive(Instant::now()));
         lifecycle.stop();
         watching.await.unwrap();
         storage.close().await;
@@ -242,16 +242,16 @@ mod tests {
     async fn a_database_that_is_gone_degrades_the_server() {
         let (folder, storage) = open("health").await;
         let metrics = Metrics::new();
-        show_pools(&metrics, storage.clone());
+        publish_pool_metrics(&metrics, storage.clone());
         assert!(metrics.render().contains("eider_pool_open{pool="));
 
         let lifecycle = Lifecycle::new();
         lifecycle.set_readiness(Readiness::Ready);
         let (writer, task) = writer(&storage);
-        let pulse = writer.pulse();
+        let heartbeat = writer.heartbeat();
         let watching = tokio::spawn(watch(
             storage.clone(),
-            pulse.clone(),
+            heartbeat.clone(),
             Arc::default(),
             lifecycle.clone(),
         ));

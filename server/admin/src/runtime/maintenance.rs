@@ -97,7 +97,7 @@ pub fn run(
                 }
                 was_steady = is_steady;
                 let trusted_time = is_steady.then_some(time);
-                let _turn = match storage.upkeep_turn().await {
+                let _turn = match storage.try_maintenance_lock().await {
                     Ok(Some(turn)) => turn,
                     Ok(None) => return 0,
                     Err(error) => {

@@ -55,12 +55,15 @@ impl Reloader {
     }
 
     /// Registers `callback`, which is called with each new configuration before it is published, and returns warnings.
-    pub fn before(&self, callback: impl Fn(&Config) -> Vec<String> + Send + Sync + 'static) {
+    pub fn before_publish(
+        &self,
+        callback: impl Fn(&Config) -> Vec<String> + Send + Sync + 'static,
+    ) {
         self.callbacks.lock().push(Box::new(callback));
     }
 
     /// Runs `work` with the current configuration, and blocks reloads meanwhile.
-    pub fn in_turn<T>(&self, work: impl FnOnce(&Config) -> T) -> T {
+    pub fn with_config_locked<T>(&self, work: impl FnOnce(&Config) -> T) -> T {
         let _guard = self.reloading.lock();
         work(&self.current())
     }
@@ -300,7 +303,7 @@ mod tests {
                 ..changes
             }
         );
-        reloader.before(|_| vec!["a certificate is broken".to_owned()]);
+        reloader.before_publish(|_| vec!["a certificate is broken".to_owned()]);
         let found = reloader.reload().unwrap().findings;
         assert_eq!(found, ["a certificate is broken"]);
         std::fs::remove_file(path).unwrap();

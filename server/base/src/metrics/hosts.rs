@@ -34,7 +34,7 @@ impl Metrics {
     }
 
     /// Reports these hosts during a scrape, and forgets the others once their sessions have closed.
-    pub fn show_hosts(&self, served: &[&str]) {
+    pub fn report_hosts(&self, served: &[&str]) {
         let mut hosts = self.hosts.lock();
         let mut before = std::mem::take(&mut *hosts);
         for &name in served {

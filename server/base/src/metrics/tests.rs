@@ -101,7 +101,7 @@ fn only_the_hosts_that_are_served_are_shown() {
     let metrics = Metrics::new();
     metrics.host("gone.example").sessions.inc();
     metrics.host("example.org").sessions.inc_by(2);
-    metrics.on_scrape(|metrics| metrics.show_hosts(&["example.org", "new.example"]));
+    metrics.on_scrape(|metrics| metrics.report_hosts(&["example.org", "new.example"]));
     let values = metrics.values();
     let sessions = |host| values.get("eider_host_sessions", &[("host", host)]);
     assert_eq!(sessions("example.org"), Some(2.0));

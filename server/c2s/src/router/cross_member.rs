@@ -8,7 +8,7 @@ use eider_base::errors::unconfirmed;
 use eider_base::slots::{Run, Slot};
 use eider_base::tasks;
 use eider_core::destination::Destination;
-use eider_core::messages::cross_member::{kept, own_side, store_sender_side};
+use eider_core::messages::cross_member::{own_side, sender_copy, store_sender_side};
 use eider_core::messages::message::{Message, RemoteDelivery};
 use eider_core::messages::pipeline::{Next, Sides};
 use eider_core::peers::messages::{Doubt, SenderCopy};
@@ -72,7 +72,11 @@ impl Router {
     /// The account in whose rows or resend keys a duplicate of this message would be found: the recipient's, or the sender's if
     /// the message is for a remote server. `None` if nothing is stored for the message.
     async fn duplicate_check_account(&self, message: &mut Message) -> Option<AccountId> {
-        if message.outward.and_then(RemoteDelivery::kept).is_none() {
+        if message
+            .outward
+            .and_then(RemoteDelivery::outbox_seq)
+            .is_none()
+        {
             return message.rows.first().map(|row| row.owner);
         }
         let sender = self.cache.load(&message.from.bare()).await.ok()??;
@@ -139,8 +143,12 @@ impl Router {
         };
         let owner = self.duplicate_check_account(&mut message).await;
         if let Some(owner) = owner.filter(|_| may_be_duplicate) {
-            let run_check = || doubts.look(&message.stanza, owner, true, |check| check);
-            let (mut check, max_in_flight) = (run_check(), self.config.borrow().limits.under_way());
+            let run_check =
+                || doubts.with_duplicate_check(&message.stanza, owner, true, |check| check);
+            let (mut check, max_in_flight) = (
+                run_check(),
+                self.config.borrow().limits.stanzas_in_progress_max(),
+            );
             while check == DuplicateCheck::Unknown {
                 let read = Box::pin(doubts.load(from, to, owner, max_in_flight));
                 if !self.writer.settled().await || self.history_reads.received(read).await.is_err()
@@ -176,11 +184,11 @@ impl Router {
         let doubt = is_groupchat
             .then(|| self.doubt(from, sender_side))
             .flatten();
-        let who = self.sessions.who(from);
+        let who = self.sessions.describe(from);
         let request = messages::RoomMessage {
             who,
             stanza: sender_side.stanza.clone(),
-            kept: kept(sender_side),
+            kept: sender_copy(sender_side),
             doubt,
         };
         let (done, handled) = oneshot::channel();
@@ -227,7 +235,7 @@ impl Router {
         slot: Slot,
     ) -> Step {
         let request = messages::SessionStanza {
-            who: self.sessions.who(from),
+            who: self.sessions.describe(from),
             stanza: stanza.clone(),
         };
         let answer = self.sessions.peers.ask(slot, &request);
@@ -250,7 +258,7 @@ impl Router {
     ) {
         let (this, is_read) = (self.clone(), stanza.type_attr().as_deref() == Some("get"));
         // A read does not hold the slot, so it may continue after the slot has moved, however slow its client is.
-        let slot_guard = Some(receipt.begun()).filter(|_| !is_read);
+        let slot_guard = Some(receipt.mark_accepted()).filter(|_| !is_read);
         let to = stanza.to().cloned().unwrap_or_else(|| from.bare.to_jid());
         // A request to a full JID is only forwarded, so it changes nothing on the server.
         let is_change = !is_read && to.resource().is_none();

@@ -65,7 +65,7 @@ impl Router {
             .with_attr("from", to.domain())
             .with_attr("to", component.name.as_str())
             .with_child(delegation::forward(&request));
-        let sent = Outbound::fleeting(Stanza::from_element(&forwarded));
+        let sent = Outbound::best_effort(Stanza::from_element(&forwarded));
         let unavailable = StanzaError::new(StanzaCondition::ServiceUnavailable);
         if self.remote_domains.deliver(sent).is_err() {
             refuse(from, stanza, &unavailable);

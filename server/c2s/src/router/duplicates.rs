@@ -74,7 +74,7 @@ impl Router {
         account: AccountId,
         message: Message,
     ) -> Step {
-        let (stamped, will_be_stored) = (message.stanza.clone(), !message.over_bound);
+        let (stamped, will_be_stored) = (message.stanza.clone(), !message.over_offline_limit);
         let on_checked = |seen| match seen {
             DuplicateCheck::New => self.submit(from, message),
             DuplicateCheck::Again => {
@@ -90,7 +90,7 @@ impl Router {
                 let (resends, writer) = (self.resends.clone(), self.writer.clone());
                 let reads = self.history_reads.clone();
                 let (sender, to) = (message.from, message.to);
-                let max_in_flight = self.config.borrow().limits.under_way();
+                let max_in_flight = self.config.borrow().limits.stanzas_in_progress_max();
                 load_and_reroute(from, stanza, move || {
                     let (resends, writer) = (resends.clone(), writer.clone());
                     let (sender, to) = (sender.clone(), to.clone());
@@ -107,7 +107,7 @@ impl Router {
         };
         self.resends
             .federation
-            .look(&stamped, account, will_be_stored, on_checked)
+            .with_duplicate_check(&stamped, account, will_be_stored, on_checked)
     }
 
     /// Waits for the `decision` of a filter or a restriction, and has the stanza routed if it is allowed. Otherwise sends the

@@ -73,7 +73,7 @@ impl InboundRoute for Router {
             let Some(reply) = error_reply(stanza, &error) else {
                 return true;
             };
-            let stored = match outbound.kept {
+            let stored = match outbound.outbox_seq {
                 Some(_) => self.store_error_for_sender(&reply).await,
                 None => Some(false),
             };
@@ -92,14 +92,14 @@ impl InboundRoute for Router {
         if event == InboundStreamEvent::Began {
             self.presence.on_stream_opened(remote_domain);
             let domain = remote_domain.to_owned();
-            (self.sessions.peers).tell_all(|| Some(messages::Met { domain }));
+            (self.sessions.peers).notify_all(|| Some(messages::Met { domain }));
         }
     }
 
     fn on_outage(&self, remote_domain: &str) {
         self.presence.on_outage(remote_domain);
         let domain = remote_domain.to_owned();
-        (self.sessions.peers).tell_all(|| Some(messages::Gap { domain }));
+        (self.sessions.peers).notify_all(|| Some(messages::Gap { domain }));
     }
 }
 
@@ -174,9 +174,9 @@ impl Router {
         }
         doubts.tell(from, run, doubt.as_ref());
         // A local stream may carry the same message, before or after this one.
-        doubts.forget_of_streams(from, to);
+        doubts.forget_stream_keys(from, to);
         self.handle_locally(stanza.clone(), Turn::Admitted).await;
-        doubts.forget_of_streams(from, to);
+        doubts.forget_stream_keys(from, to);
     }
 
     /// Passes a reply to the local task that waits for it. Returns false if there is none.
@@ -210,7 +210,7 @@ impl Router {
         }
         if stanza.kind() == Kind::Iq && to.is_domain() && request_kind(&stanza).is_none() {
             // Broadcast the response, because any member may have sent the request for a host or a service.
-            (self.sessions.peers).tell_all(|| {
+            (self.sessions.peers).notify_all(|| {
                 Some(messages::Answer {
                     stanza: stanza.clone(),
                 })
@@ -368,10 +368,10 @@ impl Router {
             Kind::Iq => false,
         };
         let passed = if must_be_stored {
-            self.remote_domains.keep(stanza.clone()).await
+            self.remote_domains.deliver_via_outbox(stanza.clone()).await
         } else {
             self.remote_domains
-                .deliver(Outbound::fleeting(stanza.clone()))
+                .deliver(Outbound::best_effort(stanza.clone()))
         };
         if let Err(error) = passed {
             self.delivery.bounce(&stanza, &error);
@@ -383,7 +383,7 @@ impl Router {
     async fn store_error_for_sender(&self, reply: &Stanza) -> Option<bool> {
         let peers = &self.sessions.peers;
         match peers.enter(reply.to()?) {
-            Ok(_slot_guard) => self.keep_locally(reply).await,
+            Ok(_slot_guard) => self.store_error_locally(reply).await,
             Err(slot) => {
                 let error = reply.clone();
                 peers.ask(slot, &messages::Returned { error }).get().await?
@@ -392,7 +392,7 @@ impl Router {
     }
 
     /// Stores the error for an undeliverable message at its sender's home. The result is that of `store_error_for_sender`.
-    pub async fn keep_locally(&self, reply: &Stanza) -> Option<bool> {
+    pub async fn store_error_locally(&self, reply: &Stanza) -> Option<bool> {
         let (Some(from), Some(to)) = (reply.from(), reply.to()) else {
             return Some(false);
         };

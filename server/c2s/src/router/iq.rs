@@ -34,7 +34,7 @@ impl Router {
                     return step;
                 }
                 let stamped = stanza.addressed(&from.full, to);
-                if let Err(error) = self.remote_domains.deliver(Outbound::fleeting(stamped)) {
+                if let Err(error) = self.remote_domains.deliver(Outbound::best_effort(stamped)) {
                     refuse(from, stanza, &error);
                 }
                 return Step::Done;

@@ -164,7 +164,7 @@ impl Router {
                 Some(cached.ok_or_else(forbidden)?.id)
             }
         };
-        let acting = SessionHandle::acting(who, account, captured.clone());
+        let acting = SessionHandle::on_behalf_of(who, account, captured.clone());
         Ok(Arc::new(acting))
     }
 

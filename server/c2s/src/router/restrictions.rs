@@ -13,7 +13,7 @@ use eider_core::destination::Destination;
 use eider_core::roster::contacts::Contacts;
 use eider_core::sessions::SessionHandle;
 use eider_core::spam::addressees::{Addressee, addressees};
-use eider_muc::is_farewell;
+use eider_muc::is_unavailable_presence;
 use eider_storage::Trust;
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::Jid;
@@ -26,7 +26,8 @@ use super::{Router, read_with_retry};
 
 /// Whether the account's contact policy stops a stanza. An occupant can always leave a room.
 fn is_excluded(account: &CachedAccount, stanza: &Stanza, to: &Jid) -> bool {
-    account.check(to, PrivacyList::Skip) == Err(Refusal::ContactPolicy) && !is_farewell(stanza)
+    account.check(to, PrivacyList::Skip) == Err(Refusal::ContactPolicy)
+        && !is_unavailable_presence(stanza)
 }
 
 /// Whether there is a presence subscription with `jid`. A mere roster item does not count, because the account can add it alone.
@@ -76,7 +77,7 @@ impl Router {
             let account = match read_with_retry(&from, &stanza, || cache.load(&from.bare)).await {
                 Ok(Some(account)) => account,
                 Ok(None) => return Ok(()),
-                Err(_) if is_farewell(&stanza) => return Ok(()),
+                Err(_) if is_unavailable_presence(&stanza) => return Ok(()),
                 Err(error) => return Err(storage_error(&error)),
             };
             if is_excluded(&account, &stanza, &to) {
@@ -91,7 +92,13 @@ impl Router {
             for addressee in &all {
                 let known = &cache.correspondents;
                 known
-                    .approach(cache.storage(), &metrics, &config.spam, &account, addressee)
+                    .count_stranger_attempt(
+                        cache.storage(),
+                        &metrics,
+                        &config.spam,
+                        &account,
+                        addressee,
+                    )
                     .await?;
             }
             Ok(())

@@ -265,9 +265,12 @@ impl Session {
         if self.paid_when_written.is_empty() {
             stream.confirm_writes(false);
         }
-        let before = stream.taken();
+        let before = stream.bytes_written();
         let outcome = stream.poll_write(cx);
-        self.parts.metrics.bytes_out.inc_by(stream.taken() - before);
+        self.parts
+            .metrics
+            .bytes_out
+            .inc_by(stream.bytes_written() - before);
         match outcome {
             Poll::Pending => {
                 self.pay_confirmed();

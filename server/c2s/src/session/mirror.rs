@@ -70,7 +70,7 @@ impl Session {
             let end = messages::Unmirror {
                 key: self.handle.key,
             };
-            self.parts.sessions.peers.tell_run(mirrored.run, &end);
+            self.parts.sessions.peers.notify_run(mirrored.run, &end);
         }
     }
 
@@ -149,7 +149,7 @@ impl Session {
         if is_whole {
             let before = std::mem::replace(&mut mirrored.run, successor_run);
             let key = self.handle.key;
-            peers.tell_run(before, &messages::Unmirror { key });
+            peers.notify_run(before, &messages::Unmirror { key });
         }
         let has_output = self
             .stream

@@ -58,7 +58,7 @@ impl Session {
     /// Detaches a stream that can be carried, and prepares the session for saving.
     pub(super) async fn detach_for_move(&mut self) -> Option<DetachedStream> {
         let onward = self.onward()?;
-        let time_limit = if self.stream.as_ref()?.goes_back() {
+        let time_limit = if self.stream.as_ref()?.can_give_back() {
             FORWARDED_FLUSH_TIMEOUT
         } else {
             FLUSH_TIMEOUT
@@ -100,7 +100,12 @@ impl Session {
         onward.carry(Box::pin(async move {
             let written = timeout(TRANSFER_TIMEOUT, poll_fn(|cx| stream.poll_write(cx)));
             written.await.ok()?.ok()?;
-            Some(stream.going_on(identity, tls, transfer, Instant::now() + TRANSFER_TIMEOUT))
+            Some(stream.into_authenticated(
+                identity,
+                tls,
+                transfer,
+                Instant::now() + TRANSFER_TIMEOUT,
+            ))
         }));
     }
 

@@ -90,7 +90,7 @@ pub async fn live(
         match store.ready(Instant::now() + STORE_TIMEOUT).await {
             Ok(run) => break run.0,
             Err(raft_store::Error::NoQuorum) if !stop.is_cancelled() => {
-                let waiting = store.belonging().waiting.map(|waiting| waiting.what);
+                let waiting = store.founding_status().waiting.map(|waiting| waiting.what);
                 world
                     .trace
                     .note(format_args!("{number} waits for {waiting:?}"));
@@ -139,7 +139,7 @@ impl Process {
 
     /// The run that it sees as the keeper.
     pub fn seen_keeper(&self) -> Option<u64> {
-        match self.election.get()?.found().now_or_never()? {
+        match self.election.get()?.wait_for_keeper().now_or_never()? {
             KeeperLocation::Here => Some(self.run),
             KeeperLocation::There(link) => Some(link.peer.0),
             KeeperLocation::Nowhere => None,
@@ -281,7 +281,7 @@ fn key(member: MemberId) -> Vec<u8> {
 }
 
 impl Serving for Process {
-    fn standing(&self, member: MemberId) -> SlotReadiness {
+    fn slot_readiness(&self, member: MemberId) -> SlotReadiness {
         let found = self.store.get(&key(member)).ok().and_then(|got| got.0);
         let published = found.filter(|found| !found.orphaned);
         published.map_or(SlotReadiness::Unknown, |published| {

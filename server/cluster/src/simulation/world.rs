@@ -171,7 +171,7 @@ impl World {
             let seconds = eider_config::Cluster::default().failure_timeout_seconds;
             settings.failure_timeout = Duration::from_secs(seconds.into());
         }
-        settings.rules.steady = Duration::from_secs(1);
+        settings.rules.promote_after = Duration::from_secs(1);
         // Small, because the simulated disk keeps whole segments in memory.
         settings.segment_bytes = 256 << 10;
         let stop = CancellationToken::new();

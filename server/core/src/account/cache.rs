@@ -393,7 +393,7 @@ impl AccountCache {
             let account = BareJid::parse(account).ok()?;
             Some(messages::FactsChanged { account })
         };
-        self.peers.tell_all(changed);
+        self.peers.notify_all(changed);
     }
 
     /// Invalidates an account whose bookmarks have changed. They are cached only for accounts with push.

@@ -134,7 +134,7 @@ impl Change {
     }
 
     /// The reason with which the account's sessions are closed after this change. `None` if they stay open.
-    pub fn ends(&self) -> Option<Kick> {
+    pub fn kick_reason(&self) -> Option<Kick> {
         match self {
             Change::Password(_) => Some(Kick::CredentialsChanged),
             Change::Remove
@@ -422,7 +422,7 @@ impl AccountChanges {
             if change.affects_shared_contacts() {
                 self.groups().account_changed(&account.host, &jid);
             }
-            if change.ends().is_some() {
+            if change.kick_reason().is_some() {
                 self.sessions.revocations.note();
             }
             self.recheck_sessions(&jid, before).await;
@@ -432,7 +432,7 @@ impl AccountChanges {
                 }
                 return Err(error);
             }
-            let Some(reason) = change.ends() else {
+            let Some(reason) = change.kick_reason() else {
                 return Ok(0);
             };
             let mut handles = self.sessions.of(&jid);

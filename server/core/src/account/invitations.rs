@@ -263,7 +263,7 @@ impl Invitations {
             creator: Some(new.creator),
             terms,
             created_at: now,
-            expires_at: expires_at.min(rights.links_end(new.kind).unwrap_or(expires_at)),
+            expires_at: expires_at.min(rights.links_expire_at(new.kind).unwrap_or(expires_at)),
         };
         let verdict = Grants::new(&config).check_link(&rights, &record, now);
         match verdict {

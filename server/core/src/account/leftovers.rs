@@ -81,9 +81,10 @@ async fn delete_nodes(
         // A pending deletion notification delays the removal of the items, so create one only if somebody could receive it.
         let is_followed = node.subscriptions > 0 || node.collection.is_some();
         let id = format!("deleted-{}", node.id);
-        let farewell = is_followed.then(|| eider_pubsub::farewell(service, &id, name));
+        let deletion_notification =
+            is_followed.then(|| eider_pubsub::deletion_notification(service, &id, name));
         storage
-            .pubsub_delete(domain, node.id, farewell.as_deref())
+            .pubsub_delete(domain, node.id, deletion_notification.as_deref())
             .await?;
         tracing::info!(%service, node = name, account, "pubsub node deleted because its last publisher's account was removed");
     }

@@ -100,7 +100,7 @@ impl Entries<'_> {
         let bookmark = self.bookmarks.get(with.as_str());
         let mut state = self
             .states
-            .lasting(&with, bookmark, is_subscribed, self.now);
+            .persistent_parts(&with, bookmark, is_subscribed, self.now);
         // The rooms of other servers are in the list only for their invitations and private messages.
         state.has_left &= room.is_some();
         let covers_latest = |id: &str| self.ids.decode(owner, id) >= Some(latest);

@@ -207,7 +207,7 @@ impl States {
     }
 
     /// The parts of a conversation's state that a new message does not change.
-    pub fn lasting(
+    pub fn persistent_parts(
         &self,
         chat: &str,
         bookmark: Option<&Bookmarked>,

@@ -28,14 +28,14 @@ pub fn store_sender_side(
 }
 
 /// Extracts what a room's home needs to store the sender's side of a message: the sender's archive, and whether to send carbons.
-pub fn kept(own: &Message) -> SenderCopy {
+pub fn sender_copy(own: &Message) -> SenderCopy {
     SenderCopy {
         archive: own.rows.first().map(|row| row.owner.0),
         carbons: own.carbons.sent,
     }
 }
 
-/// The inverse of [`kept`]: rebuilds the sender's side of a message at the room's home.
+/// The inverse of [`sender_copy`]: rebuilds the sender's side of a message at the room's home.
 pub fn own_side(stanza: Stanza, copy: SenderCopy) -> Option<Message> {
     let (from, to) = (stanza.from()?.clone(), stanza.to()?.clone());
     let row = |account| Row {

@@ -171,7 +171,7 @@ impl LocalDelivery {
         if let Some(outward) = message.outward {
             let outbound = Outbound {
                 stanza: message.stanza.clone(),
-                kept: outward.kept(),
+                outbox_seq: outward.outbox_seq(),
             };
             if let Err(error) = self.remote_domains.deliver_locally(outbound) {
                 self.bounce(&message.stanza, &error);
@@ -205,7 +205,7 @@ impl LocalDelivery {
         self.sessions.with(account, |entry| {
             if let Some(entry) = entry {
                 entry.ledger.add(position, Holders::new());
-                entry.pass_on();
+                entry.request_owed_read();
             }
         });
     }
@@ -385,7 +385,7 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
     let mut accepted = false;
     let (mut holders, mut overflowed) = (Holders::new(), Holders::new());
     for handle in &targets {
-        if debt.is_some_and(|position| entry.ledger.spares(position, handle.key)) {
+        if debt.is_some_and(|position| entry.ledger.can_skip_live(position, handle.key)) {
             accepted = true;
             continue;
         }
@@ -488,7 +488,8 @@ fn received_carbons(
 ) -> Holders {
     let mut holders = Holders::new();
     for handle in entry.sessions.iter().filter(|handle| handle.carbons()) {
-        let already_sent = debt.is_some_and(|position| entry.ledger.spares(position, handle.key));
+        let already_sent =
+            debt.is_some_and(|position| entry.ledger.can_skip_live(position, handle.key));
         let is_target = || targets.iter().any(|target| target.key == handle.key);
         if already_sent || is_target() || handle.denies_message(stanza) {
             continue;

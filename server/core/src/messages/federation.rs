@@ -116,7 +116,7 @@ impl RemoteDomains {
     ) -> Result<Option<Element>, StanzaError> {
         let asked = async {
             let mut expected = self.answers.expect();
-            self.deliver(Outbound::fleeting(request(&expected.id)))?;
+            self.deliver(Outbound::best_effort(request(&expected.id)))?;
             let no_answer = |_| StanzaError::new(StanzaCondition::RemoteServerTimeout);
             (&mut expected.answer).await.map_err(no_answer)
         };
@@ -230,7 +230,7 @@ impl RemoteDomains {
         let to = outbound.stanza.to().map(Jid::domain);
         let Some(route) = to.and_then(|to| self.route(to)) else {
             // A stanza in the outbox is sent or bounced once there is a route again.
-            return match outbound.kept {
+            return match outbound.outbox_seq {
                 Some(_) => Ok(()),
                 None => Err(StanzaError::new(StanzaCondition::RemoteServerNotFound)),
             };
@@ -252,14 +252,14 @@ impl RemoteDomains {
 
     /// Sends a stanza that may be dropped if the queue is full, such as presence.
     pub fn tell(&self, stanza: Stanza) {
-        let _ = self.deliver(Outbound::fleeting(stanza));
+        let _ = self.deliver(Outbound::best_effort(stanza));
     }
 
     /// Sends a stanza that must arrive, such as a subscription approval. It stays in the outbox until the remote server has it.
     ///
     /// # Errors
     /// If the stanza is not allowed or cannot be stored.
-    pub async fn keep(&self, stanza: Stanza) -> Result<(), StanzaError> {
+    pub async fn deliver_via_outbox(&self, stanza: Stanza) -> Result<(), StanzaError> {
         let Some((from, to)) = stanza.from().zip(stanza.to()) else {
             return Ok(());
         };
@@ -286,8 +286,8 @@ impl RemoteDomains {
             .ok_or(not_stored.kind(ErrorType::Wait))
     }
 
-    /// Does the work of [`RemoteDomains::keep`] at the domain's home, on behalf of another member.
-    pub fn keep_locally(&self, stanza: Stanza, receipt: Receipt) {
+    /// Does the work of [`RemoteDomains::deliver_via_outbox`] at the domain's home, on behalf of another member.
+    pub fn deliver_via_outbox_locally(&self, stanza: Stanza, receipt: Receipt) {
         drop(self.submit_to_outbox(stanza, Some(receipt)));
     }
 

@@ -34,7 +34,7 @@ pub struct Message {
     /// Set if the message counts towards its recipient's offline limit.
     pub owed: Option<Counted>,
     /// Whether it exceeds the offline limit. It is then refused, unless it is a duplicate of a stored message.
-    pub over_bound: bool,
+    pub over_offline_limit: bool,
     /// The key for recognising a duplicate if the message has no archive row.
     pub resend_key: Option<ResendKey>,
     /// The archived messages that it retracts, in the same commit.
@@ -60,7 +60,7 @@ pub enum RemoteDelivery {
 
 impl RemoteDelivery {
     /// The sequence number, if the message goes through the outbox.
-    pub fn kept(self) -> Option<i64> {
+    pub fn outbox_seq(self) -> Option<i64> {
         match self {
             RemoteDelivery::Once => None,
             RemoteDelivery::Kept(number) => Some(number),
@@ -89,7 +89,7 @@ impl Message {
             rows: SmallVec::new(),
             text: None,
             owed: None,
-            over_bound: false,
+            over_offline_limit: false,
             resend_key: None,
             tombstones: Vec::new(),
             wakes: Vec::new(),
@@ -101,7 +101,7 @@ impl Message {
 
     /// Whether anything must be stored before it is delivered.
     pub fn is_stored(&self) -> bool {
-        !self.rows.is_empty() || self.outward.and_then(RemoteDelivery::kept).is_some()
+        !self.rows.is_empty() || self.outward.and_then(RemoteDelivery::outbox_seq).is_some()
     }
 }
 

@@ -308,10 +308,10 @@ impl Pipeline {
         }
         let offline_row = rows.iter().find(|row| row.debt).filter(|_| !is_online);
         let offline_account = offline_row.and_then(|row| Some((to?, row.archived)));
-        let mut over_bound = false;
+        let mut over_offline_limit = false;
         if let Some((cached, archived)) = &offline_account {
             match within_offline_limits(out.config, cached, *archived, &stanza) {
-                Some(within) => over_bound = !within,
+                Some(within) => over_offline_limit = !within,
                 None => return Next::LoadOwed(out.to.bare()),
             }
         }
@@ -324,11 +324,11 @@ impl Pipeline {
             text,
             resend_key,
             owed: offline_account
-                .filter(|_| !over_bound)
+                .filter(|_| !over_offline_limit)
                 .map(|(cached, archived)| {
                     Counted::new(cached, archived, stanza.as_bytes().len() as u64)
                 }),
-            over_bound,
+            over_offline_limit,
             wakes: Vec::from_iter(wake),
             ..Message::new(stanza, out.from.clone(), out.to.clone())
         };

@@ -213,7 +213,7 @@ impl Writer {
     }
 
     /// The writer's heartbeat, for health checks. It does not keep the writer alive.
-    pub fn pulse(&self) -> Arc<Heartbeat> {
+    pub fn heartbeat(&self) -> Arc<Heartbeat> {
         self.pulse.clone()
     }
 
@@ -426,7 +426,7 @@ impl WriterTask {
                 .extend(rows.map(|row| row.owner_row(stored, message, now, acknowledged)));
             commit.push_due.extend(self.deliver.markers(stored));
             commit.hook_events.extend_from_slice(&stored.events);
-            let kept = stored.outward.and_then(RemoteDelivery::kept);
+            let kept = stored.outward.and_then(RemoteDelivery::outbox_seq);
             commit.outbox.extend(kept.map(|seq| OutboxRow {
                 seq,
                 from: stored.from.domain().to_owned(),

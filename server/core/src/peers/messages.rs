@@ -117,18 +117,18 @@ protocol::messages! {
 
     /// Any other stanza of a session that is handled at the home of its addressee.
     3 => SessionStanza { who: SessionDescriptor, stanza: Stanza } -> (),
-        route: |m| Route::by_name(m.who.full.bare_str()).to(m.stanza.to()).lasting_if_presence(&m.stanza);
+        route: |m| Route::by_name(m.who.full.bare_str()).to(m.stanza.to()).without_timeout_if_presence(&m.stanza);
 
     /// An error for a client whose stanza could not be delivered.
     4 => Bounce { error: Stanza } -> (), route: |m| Route::by(m.error.from()).without_author();
 
     /// A presence for the available clients of a contact.
     5 => Presence { to: BareJid, stanza: Stanza } -> (),
-        route: |m| Route { addressee: Some(m.to.as_str()), ..Route::by(m.stanza.from()).lasting() };
+        route: |m| Route { addressee: Some(m.to.as_str()), ..Route::by(m.stanza.from()).without_timeout() };
 
     /// A directed presence.
     6 => Directed { to: Jid, stanza: Stanza } -> (),
-        route: |m| Route::by(m.stanza.from()).to(Some(&m.to)).lasting();
+        route: |m| Route::by(m.stanza.from()).to(Some(&m.to)).without_timeout();
 
     /// Shows the presence of a contact to a session.
     7 => Show {
@@ -137,11 +137,11 @@ protocol::messages! {
         /// Whether an unavailable presence is sent first: 0 never, 1 if the contact is offline, 2 always. With 3, each available
         /// resource is shown as unavailable instead.
         before: u8,
-    } -> (), route: |m| Route { author: Some(m.viewer.full.bare_str()), ..Route::default().lasting() };
+    } -> (), route: |m| Route { author: Some(m.viewer.full.bare_str()), ..Route::default().without_timeout() };
 
     /// A stanza that manages a subscription. The reply is `None` if the recipient ignores it.
     8 => Subscription { stanza: Stanza } -> Json<Option<payload::SenderEffects>>,
-        route: |m| Route::by(m.stanza.from()).to(m.stanza.to()).lasting();
+        route: |m| Route::by(m.stanza.from()).to(m.stanza.to()).without_timeout();
 
     /// Shows the presence of one account to another.
     9 => ShowAccount {
@@ -170,11 +170,11 @@ protocol::messages! {
     /// Asks a room to continue after the session or the room has moved to another home. The session is the occupant `address`, and
     /// has received the room's archive up to `position`.
     13 => Back { who: SessionDescriptor, address: Jid, position: i64 } -> (),
-        route: |m| Route::by_name(m.who.full.bare_str()).lasting();
+        route: |m| Route::by_name(m.who.full.bare_str()).without_timeout();
 
     /// A session has become inactive, or wants all traffic of a room again.
     14 => Awake { who: SessionDescriptor, room: BareJid } -> (),
-        route: |m| Route::by_name(m.who.full.bare_str()).lasting();
+        route: |m| Route::by_name(m.who.full.bare_str()).without_timeout();
 
     /// An administrator changes or destroys a room.
     15 => RoomOrder { room: BareJid, #[serde(with = "payload::json")] order: payload::Order } -> ();
@@ -189,7 +189,7 @@ protocol::messages! {
     /// A stanza from a remote server or a component.
     18 => Arrived { stanza: Stanza, doubt: Option<Doubt> } -> (), route: |m| Route {
         is_from_stream: true,
-        ..Route::by(m.stanza.from()).to(m.stanza.to()).without_author().lasting_if_presence(&m.stanza)
+        ..Route::by(m.stanza.from()).to(m.stanza.to()).without_author().without_timeout_if_presence(&m.stanza)
     };
 
     /// A stanza for a remote server or a component.
@@ -197,7 +197,7 @@ protocol::messages! {
         stanza: Stanza,
         /// It is stored in the outbox until it is delivered.
         is_kept: bool,
-    } -> (), route: |m| Route::by(m.stanza.from()).to(m.stanza.to()).lasting_if_presence(&m.stanza);
+    } -> (), route: |m| Route::by(m.stanza.from()).to(m.stanza.to()).without_timeout_if_presence(&m.stanza);
 
     /// An error for an account whose message never reached a remote server. The reply is whether the account exists, or
     /// `None` if the database failed.
@@ -214,7 +214,7 @@ protocol::messages! {
     23 => Met { domain: String } -> ();
 
     /// A presence was not delivered.
-    24 => NotTold { from: Jid, to: Jid } -> (), route: |_m| Route::default().lasting();
+    24 => NotTold { from: Jid, to: Jid } -> (), route: |_m| Route::default().without_timeout();
 
     /// The account cache's entry for an account is out of date.
     25 => FactsChanged { account: BareJid } -> ();
@@ -261,7 +261,7 @@ protocol::messages! {
     36 => Reopened { slots: Slots } -> ();
 
     /// A stanza from a room did not reach an occupant on a remote server or a component.
-    37 => Missed { room: BareJid, visitor: Jid } -> (), route: |_m| Route::default().lasting();
+    37 => Missed { room: BareJid, visitor: Jid } -> (), route: |_m| Route::default().without_timeout();
 
     /// Answered once the queue to this domain is half empty.
     38 => HalfEmpty { domain: String } -> ();
@@ -381,7 +381,7 @@ protocol::messages! {
 
     /// A subscriber's session wants no more events of a room. It asks for them with [`Back`] and the room's bare address.
     71 => Unfollow { account: BareJid, room: BareJid, key: u64 } -> (),
-        route: |m| Route::by_name(m.account.as_str()).lasting();
+        route: |m| Route::by_name(m.account.as_str()).without_timeout();
 
     /// A subscriber's session has missed messages that their room no longer has.
     72 => ReplayFailed { key: u64 } -> ();

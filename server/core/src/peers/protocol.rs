@@ -52,14 +52,14 @@ impl<'a> Route<'a> {
     }
 
     /// Exempts the message from timeouts.
-    pub fn lasting(mut self) -> Route<'a> {
+    pub fn without_timeout(mut self) -> Route<'a> {
         self.is_lasting = true;
         self
     }
 
     /// Exempts the message from timeouts if its stanza is available or unavailable presence. A request to join a room times
     /// out, because its session waits for the answer.
-    pub fn lasting_if_presence(mut self, stanza: &Stanza) -> Route<'a> {
+    pub fn without_timeout_if_presence(mut self, stanza: &Stanza) -> Route<'a> {
         self.is_lasting = stanza.kind() == Kind::Presence
             && match stanza.presence_type() {
                 Ok(PresenceType::Available) => !stanza.has("x", ns::MUC),

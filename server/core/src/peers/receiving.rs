@@ -102,7 +102,7 @@ impl RawReceipt {
     }
 
     /// Sends `Frame::Begun` if a reply is still expected, and passes the slot's guard to the caller.
-    fn begun(&self) -> SlotGuard {
+    fn mark_accepted(&self) -> SlotGuard {
         let mut pending = self.pending.lock();
         if pending.0 != 0 {
             self.channel.send(&Frame::Begun(pending.0));
@@ -133,8 +133,8 @@ impl<K: ReplyKind> Receipt<K> {
 
     /// Reports that the message is accepted and the reply will follow, so that the sender's queue stops waiting for it. Use it in
     /// a handler that may take long or wait for other members. The slot stays on this member until the result is dropped.
-    pub fn begun(&self) -> SlotGuard {
-        self.0.begun()
+    pub fn mark_accepted(&self) -> SlotGuard {
+        self.0.mark_accepted()
     }
 }
 
@@ -236,10 +236,11 @@ impl Shared {
                 );
             }
             Frame::Begun(number) => {
-                return self.with_gates(|gates, view| gates.begun(number, view, &**self));
+                return self.with_gates(|gates, view| gates.mark_accepted(number, view, &**self));
             }
             Frame::NotHere(number) => {
-                return self.with_gates(|gates, view| gates.not_here(number, view, &**self));
+                return self
+                    .with_gates(|gates, view| gates.requeue_misrouted(number, view, &**self));
             }
             Frame::Answer(number, reply) => {
                 channel.is_slow.store(false, Ordering::Relaxed);

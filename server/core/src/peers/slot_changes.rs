@@ -94,7 +94,9 @@ impl Peers {
             .iter()
             .filter(|slot| before.home(**slot) == shared.own);
         let reopened: Slots = reopened.copied().collect();
-        self.tell_all(|| (!reopened.is_empty()).then_some(messages::Reopened { slots: reopened }));
+        self.notify_all(|| {
+            (!reopened.is_empty()).then_some(messages::Reopened { slots: reopened })
+        });
     }
 
     /// Stops accepting new sessions in these slots.

@@ -176,7 +176,7 @@ impl Gates {
     }
 
     /// Records that a home has accepted a message. Its gate no longer waits for it, and it is never repeated.
-    pub fn begun(&mut self, number: u64, view: &View, output: &impl GateOutput) {
+    pub fn mark_accepted(&mut self, number: u64, view: &View, output: &impl GateOutput) {
         let Some(pending) = self.pending.get_mut(&number) else {
             return;
         };
@@ -194,12 +194,12 @@ impl Gates {
 
     /// Removes a message that is answered or has timed out, and returns its waiter.
     pub fn end(&mut self, number: u64, view: &View, output: &impl GateOutput) -> Option<Waiter> {
-        self.begun(number, view, output);
+        self.mark_accepted(number, view, output);
         Some(self.pending.remove(&number)?.waiter)
     }
 
     /// Holds a message again, because the run that received it does not serve its slot.
-    pub fn not_here(&mut self, number: u64, view: &View, output: &impl GateOutput) {
+    pub fn requeue_misrouted(&mut self, number: u64, view: &View, output: &impl GateOutput) {
         if let Some((slot, gate)) = self.hold_again(number) {
             gate.was_refused = true;
             self.open(slot, view, output);

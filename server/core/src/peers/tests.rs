@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use eider_base::slots::{NOBODY, Slots, mixed};
+use eider_base::slots::{NOBODY, Slots, mix_bits};
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
@@ -71,7 +71,7 @@ impl World {
     fn random_below(&self, bound: u64) -> u64 {
         let mut state = self.state.lock();
         state.random += 1;
-        mixed(state.random) % bound
+        mix_bits(state.random) % bound
     }
 
     async fn random_sleep(&self, most_ms: u64) {
@@ -369,7 +369,7 @@ async fn work_in_one_slot_does_not_keep_another_open() {
     let (world, [(peers, busy), (_, idle)]) = two_homes().await;
     world.change_table(|table| table.homes[idle.index()] = 1);
     peers.until(|view| view.home(idle) == 1).await;
-    let _guard = peers.stay(busy).expect("it is served");
+    let _guard = peers.try_guard_slot(busy).expect("it is served");
     let closed = peers.close(&Slots::from([busy, idle]), TIMEOUT).await;
     assert_eq!(closed, Slots::from([idle]));
     assert!(peers.keeps(busy) && !peers.keeps(idle));
@@ -458,7 +458,7 @@ async fn an_unknown_message_fails_and_is_logged_and_the_channel_goes_on() {
     let (_world, [(peers, _), (_, remote_slot)]) = two_homes().await;
     for round in 1..=2 {
         let began = Instant::now();
-        peers.tell_run(2, &Newer);
+        peers.notify_run(2, &Newer);
         let (for_run, (for_slot, _)) =
             (peers.ask_run(2, &Newer), peers.ask_raw(remote_slot, &Newer));
         let text = format!("<presence id='{} {round}'/>", remote_slot.index());

@@ -100,7 +100,7 @@ impl Peers {
     }
 
     /// The messages per second that this run has recently sent, for the busiest senders and recipients. A name can appear twice.
-    pub fn talkers(&self) -> Vec<(String, f64)> {
+    pub fn top_talkers(&self) -> Vec<(String, f64)> {
         let Some(shared) = &self.0 else {
             return Vec::new();
         };

@@ -229,13 +229,13 @@ impl Presence {
                     Prelude::Nothing,
                 )),
             }
-            viewer.mailbox.taken().await;
+            viewer.mailbox.wait_until_drained().await;
         }
         handled(answers).await;
         for contact in uncached {
             self.show_contact(contact, viewer, own, Prelude::Nothing)
                 .await;
-            viewer.mailbox.taken().await;
+            viewer.mailbox.wait_until_drained().await;
         }
     }
 
@@ -264,7 +264,7 @@ impl Presence {
         prelude: Prelude,
     ) -> Answer {
         let show = messages::Show {
-            viewer: self.sessions.who(viewer),
+            viewer: self.sessions.describe(viewer),
             contact: contact.clone(),
             before: prelude as u8,
         };
@@ -458,7 +458,7 @@ impl Presence {
                         continue;
                     }
                     send_as_answer(to, stanza);
-                    to.mailbox.taken().await;
+                    to.mailbox.wait_until_drained().await;
                 }
             }
             Err(error) => {
@@ -484,12 +484,18 @@ impl Presence {
         };
         match self.ask_remote_home(&from.to_jid(), shown) {
             Some(answer) => _ = answer.get().await,
-            None => self.shown_locally(from, to, gone, is_change).await,
+            None => self.send_presence_locally(from, to, gone, is_change).await,
         }
     }
 
     /// Sends the presence of `from` to `to`. This member must be the home of `from`.
-    pub async fn shown_locally(&self, from: &BareJid, to: &BareJid, gone: bool, is_change: bool) {
+    pub async fn send_presence_locally(
+        &self,
+        from: &BareJid,
+        to: &BareJid,
+        gone: bool,
+        is_change: bool,
+    ) {
         // An approval that was delayed by an outage can be overtaken by the cancellation that followed it.
         if is_change && !gone && self.is_subscriber(from, to).await == Some(false) {
             return;

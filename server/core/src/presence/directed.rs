@@ -50,7 +50,7 @@ impl Presence {
             }
             PresenceType::Probe if !is_remote => {
                 let probe = || messages::SessionStanza {
-                    who: self.sessions.who(from),
+                    who: self.sessions.describe(from),
                     stanza: stanza.clone(),
                 };
                 return match self.ask_remote_home(to, probe) {
@@ -89,7 +89,7 @@ impl Presence {
             self.records.note(from);
         }
         if is_remote {
-            return self.remote_domains.deliver(Outbound::fleeting(stamped));
+            return self.remote_domains.deliver(Outbound::best_effort(stamped));
         }
         self.deliver(to, &stamped).await;
         Ok(())
@@ -237,7 +237,7 @@ impl Presence {
         let id = probe.id();
         if own.contacts.state(to.bare_str()).to() {
             let effects = self.send_effects(&to.bare(), &from.bare, Request::Unsubscribed);
-            self.carry_out(config, effects).await;
+            self.run_effects(config, effects).await;
         } else {
             let kind = Some("unsubscribed");
             send_as_answer(from, reply(&to.bare().to_jid(), from, kind, id.as_deref()));

@@ -218,7 +218,7 @@ impl Presence {
         is_new: bool,
     ) -> Option<()> {
         let approval = self.send_effects(account, contact, Request::Subscribed);
-        let is_sent = self.carry_out(config, approval).await;
+        let is_sent = self.run_effects(config, approval).await;
         if is_new {
             self.share_presence(account, contact, false, true).await;
         }

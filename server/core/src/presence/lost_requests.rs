@@ -58,7 +58,7 @@ impl Presence {
                 && !own.blocks(&to.to_jid())
                 && self.awaits_approval(account, to).await?
             {
-                self.carry_out(&config, self.send_effects(account, to, Request::Subscribe))
+                self.run_effects(&config, self.send_effects(account, to, Request::Subscribe))
                     .await;
             }
         }

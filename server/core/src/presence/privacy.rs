@@ -72,7 +72,7 @@ impl Presence {
                     .iter()
                     .any(|(_, (before, _))| before.active.is_some())
             }) {
-                entry.pass_on();
+                entry.request_owed_read();
             }
         });
         for (session, transition) in &changed {

@@ -103,7 +103,7 @@ impl Presence {
     }
 
     /// Updates the privacy lists, record and remote presence of a session that has moved here from another member.
-    pub fn taken_up(self: &Arc<Self>, session: &Arc<SessionHandle>) {
+    pub fn session_moved_here(self: &Arc<Self>, session: &Arc<SessionHandle>) {
         // Its copy of the lists or the roster may be older than the stored ones.
         if session.privacy.get().is_some() {
             self.apply_lists_later(&session.bare);

@@ -213,7 +213,8 @@ impl Presence {
     /// Waits until the domain's server answers. Returns false if it never will, or if no session depends on it any more.
     async fn wait_until_reachable(&self, domain: &str) -> bool {
         for failures in 1.. {
-            let pause = (self.config.borrow().federation).pause(failures, random::chance());
+            let pause =
+                (self.config.borrow().federation).pause(failures, random::random_fraction());
             let stream_opened = self
                 .outages
                 .state

@@ -310,7 +310,7 @@ impl Presence {
     async fn show_new_contacts(self: Arc<Self>, viewer: Arc<SessionHandle>, own: AccountData) {
         let showing = async {
             for contact in own.contacts.iter().filter(|contact| contact.state.to()) {
-                viewer.mailbox.taken().await;
+                viewer.mailbox.wait_until_drained().await;
                 self.show_contact(&contact.jid, &viewer, &own, Prelude::Nothing)
                     .await;
             }

@@ -209,7 +209,7 @@ impl Presence {
         if decision.presence == PresenceUpdate::Current {
             effects.add_presence(&from, &to, decision.presence);
         }
-        if !self.carry_out(config, effects).await {
+        if !self.run_effects(config, effects).await {
             return Err(unconfirmed());
         }
         Ok(decision.route)
@@ -246,7 +246,7 @@ impl Presence {
         if let Some(decision) = received.map_err(|error| error.to_error())? {
             let mut effects = Effects::default();
             effects.add_received(from, to, decision);
-            self.carry_out(config, effects).await;
+            self.run_effects(config, effects).await;
         }
         Ok(())
     }
@@ -264,7 +264,7 @@ impl Presence {
 
     /// Runs the effects, and any that they cause. Returns false if a stanza for a local account failed. The two rosters can then
     /// disagree until the next subscription request.
-    pub async fn carry_out(self: &Arc<Self>, config: &Arc<Config>, mut effects: Effects) -> bool {
+    pub async fn run_effects(self: &Arc<Self>, config: &Arc<Config>, mut effects: Effects) -> bool {
         let mut is_complete = true;
         while let Some(effect) = effects.0.pop_front() {
             match effect {
@@ -278,7 +278,12 @@ impl Presence {
                     stanza,
                 } if self.remote_domains.has(&to.to_jid()) => {
                     tracing::debug!(%from, %to, request = request.as_str(), "to another server");
-                    if self.remote_domains.keep(stanza.clone()).await.is_err() {
+                    if self
+                        .remote_domains
+                        .deliver_via_outbox(stanza.clone())
+                        .await
+                        .is_err()
+                    {
                         // The roster has already changed, so make one attempt without the outbox.
                         self.remote_domains.tell(stanza);
                     }
@@ -349,7 +354,7 @@ impl Presence {
                     let mut effects = Effects::default();
                     effects.add_received(&from, &to, (reply, update));
                     let config = this.config.borrow().clone();
-                    this.carry_out(&config, effects).await;
+                    this.run_effects(&config, effects).await;
                 }
                 Some(None) => {}
                 None => tracing::warn!(%from, %to, "a delayed subscription stanza may be lost"),
@@ -464,7 +469,7 @@ impl Presence {
                 effects.add_stanza(account, &from, Request::Unsubscribed);
             }
         }
-        self.carry_out(&config, effects).await;
+        self.run_effects(&config, effects).await;
         self.rosters.forget(cache.id);
         Ok(())
     }

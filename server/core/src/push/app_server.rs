@@ -84,7 +84,7 @@ impl Outcome {
 
 /// A device, and what became of a test notification for it.
 #[derive(Debug)]
-pub struct Tested {
+pub struct DeviceTestResult {
     /// The resource that registered it.
     pub resource: String,
     /// The address of its app server, or the name of its push service.
@@ -182,7 +182,7 @@ impl Push {
     ///
     /// # Errors
     /// Fails if the account cannot be read.
-    pub async fn test(&self, account: &BareJid) -> Result<Vec<Tested>, Error> {
+    pub async fn test(&self, account: &BareJid) -> Result<Vec<DeviceTestResult>, Error> {
         let summary = Summary {
             at: clock::timestamp().0,
             kind: Visible::Message,
@@ -204,7 +204,7 @@ impl Push {
             if self.has_badge(known, device) {
                 summary.message.badge = self.badge(known).await;
             }
-            Tested {
+            DeviceTestResult {
                 resource: device.resource.clone(),
                 app_server: device.service().to_owned(),
                 enabled_at: device.enabled_at,

@@ -110,7 +110,7 @@ impl Wake {
         let joined = session.directed();
         let own = joined.iter().find(|own| own.bare_str() == from.bare_str());
         let mut room = RoomPushContext::remote(stanza);
-        room.is_private = !session.push.is_in_public(from.bare_str());
+        room.is_private = !session.push.is_in_public_room(from.bare_str());
         room.nick = own.and_then(Jid::resource).map(str::to_owned);
         select(account, stanza, Some(&room), now, is_recipient)
     }

@@ -256,7 +256,7 @@ impl Sender {
             Outcome::Postponed(_, delay) => return Some(*delay),
             Outcome::Throttled(_, delay) => {
                 // No new event ends this pause. The jitter keeps devices from all returning at once.
-                sleep(delay.mul_f64(1.0 + random::chance() / 5.0)).await;
+                sleep(delay.mul_f64(1.0 + random::random_fraction() / 5.0)).await;
                 return Some(Duration::ZERO);
             }
             Outcome::Accepted

@@ -47,7 +47,7 @@ impl Push {
         let room = sender.bare_str();
         let bookmark = account.push.as_ref()?.rooms.get(room);
         let states = account.states();
-        let state = states.lasting(room, bookmark, is_subscribed, clock::timestamp());
+        let state = states.persistent_parts(room, bookmark, is_subscribed, clock::timestamp());
         let is_counted =
             state.is_counted() && is_message(message) && account.allows(sender, PrivacyList::Skip);
         is_counted.then_some(wake)

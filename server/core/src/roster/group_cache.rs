@@ -79,7 +79,7 @@ impl GroupCache {
     /// Makes all members read a host's groups again soon.
     pub fn changed(&self, host: &str) {
         self.changed_locally(host);
-        self.peers.tell_all(|| {
+        self.peers.notify_all(|| {
             Some(messages::GroupsChanged {
                 host: host.to_owned(),
             })

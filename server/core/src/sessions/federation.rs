@@ -20,13 +20,16 @@ pub struct Outbound {
     /// The stanza as it will be written.
     pub stanza: Stanza,
     /// Its sequence number in the outbox, if it is stored there until the remote server confirms it.
-    pub kept: Option<i64>,
+    pub outbox_seq: Option<i64>,
 }
 
 impl Outbound {
     /// A stanza that gets one delivery attempt, without the outbox.
-    pub fn fleeting(stanza: Stanza) -> Outbound {
-        Outbound { stanza, kept: None }
+    pub fn best_effort(stanza: Stanza) -> Outbound {
+        Outbound {
+            stanza,
+            outbox_seq: None,
+        }
     }
 }
 
@@ -91,7 +94,7 @@ impl Outlet for ToServer {
             // A stanza that is shared by many recipients has no `to`.
             None => delivery.stanza.rewrite().to(self.to.clone()).build(),
         };
-        self.route.send(Outbound::fleeting(stanza))
+        self.route.send(Outbound::best_effort(stanza))
     }
 
     /// Waits for room in the queue, with a timeout: a server that accepts nothing for hours must not delay other recipients.

@@ -176,7 +176,7 @@ impl SessionHandle {
 
     /// Creates a handle without a resource for something that acts on behalf of an account or a host, but is not its client.
     /// Stanzas for it are sent through `route`.
-    pub fn acting(
+    pub fn on_behalf_of(
         bare: &BareJid,
         account: Option<AccountId>,
         route: Arc<dyn OutboundRoute>,

@@ -165,7 +165,7 @@ impl Ledger {
 
     /// Whether live delivery can skip this session, because its catch-up read the message between the commit and the live delivery.
     /// The session then holds the debt, or has read past it. Other sessions still get the message, even if it is paid.
-    pub fn spares(&self, position: i64, session: u64) -> bool {
+    pub fn can_skip_live(&self, position: i64, session: u64) -> bool {
         let has_read = || self.highest_claimed.get(&session) >= Some(&position);
         position <= self.highest_position
             && match self.unpaid.get(&position) {

@@ -466,7 +466,7 @@ impl Mailbox {
     }
 
     /// Waits until the session has taken nearly all that is queued, which it does only while its client reads.
-    pub async fn taken(&self) {
+    pub async fn wait_until_drained(&self) {
         if let Some(outlet) = &self.outlet {
             return outlet.half_empty().await;
         }

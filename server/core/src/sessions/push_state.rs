@@ -32,7 +32,7 @@ impl PushState {
     }
 
     /// Whether the session has joined this remote room, and it is known to be public.
-    pub fn is_in_public(&self, room: &str) -> bool {
+    pub fn is_in_public_room(&self, room: &str) -> bool {
         self.public_rooms.lock().iter().any(|one| one == room)
     }
 

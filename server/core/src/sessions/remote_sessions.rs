@@ -214,20 +214,20 @@ impl RemoteSessions {
     }
 
     /// The local session with this key, if it was described to another member.
-    pub fn abroad(&self, key: u64) -> Option<Arc<SessionHandle>> {
+    pub fn described_session(&self, key: u64) -> Option<Arc<SessionHandle>> {
         self.exported.lock().entries.get(&key)?.0.upgrade()
     }
 }
 
 /// A placeholder for a session whose home is not known yet, and that may have ended.
-pub fn absent(full: Jid) -> SessionHandle {
+pub fn placeholder_session(full: Jid) -> SessionHandle {
     let mailbox = Mailbox::forwarding(Arc::new(HomeForwarder::new(NOBODY, 0, 0, None)));
     SessionHandle::with(full, None, None, eider_base::clock::now(), mailbox)
 }
 
 impl Sessions {
     /// Describes a session for another member, and registers it so that the member's stanzas reach it.
-    pub fn who(&self, session: &Arc<SessionHandle>) -> SessionDescriptor {
+    pub fn describe(&self, session: &Arc<SessionHandle>) -> SessionDescriptor {
         let mut exported = self.remote_sessions.exported.lock();
         exported.prune(|(handle, _)| handle.strong_count() > 0);
         let new_entry = || (Arc::downgrade(session), session.bare.clone());
@@ -257,9 +257,10 @@ impl Sessions {
         if let Some(own) = self
             .peers
             .is_own(run)
-            .then(|| self.remote_sessions.abroad(who.key))
+            .then(|| self.remote_sessions.described_session(who.key))
         {
-            return own.unwrap_or_else(|| Arc::new(absent(who.full).with_key(who.key)));
+            return own
+                .unwrap_or_else(|| Arc::new(placeholder_session(who.full).with_key(who.key)));
         }
         let mut imported = self.remote_sessions.imported.lock();
         imported.prune(|sessions| sessions.iter().any(|(handle, _)| handle.strong_count() > 0));
@@ -295,7 +296,7 @@ impl Sessions {
                     address: address.clone(),
                     position,
                 };
-                self.peers.tell_run(run, &seated);
+                self.peers.notify_run(run, &seated);
             }
             None if self.peers.is_member() => session.seat(address, position),
             None => _ = session.add_directed(address.clone(), usize::MAX),
@@ -304,7 +305,7 @@ impl Sessions {
 
     /// Delivers a stanza that `run` has forwarded to a local session. Returns the session if it still exists.
     pub fn take_push(&self, run: Run, key: u64, push: &Push) -> Option<Arc<SessionHandle>> {
-        let Some(session) = self.remote_sessions.abroad(key) else {
+        let Some(session) = self.remote_sessions.described_session(key) else {
             let account = self
                 .remote_sessions
                 .exported
@@ -313,7 +314,7 @@ impl Sessions {
                 .get(&key)?
                 .1
                 .clone();
-            self.peers.tell_run(run, &messages::Gone { account, key });
+            self.peers.notify_run(run, &messages::Gone { account, key });
             return None;
         };
         let delivery = Delivery {
@@ -328,7 +329,7 @@ impl Sessions {
                     account: session.bare.clone(),
                     key,
                 };
-                self.peers.tell_run(run, &gone);
+                self.peers.notify_run(run, &gone);
             }
             Err(Refused::Full | Refused::Owed) => self.report_full(run, &session),
         }
@@ -348,12 +349,12 @@ impl Sessions {
             key: session.key,
             is_full: true,
         };
-        peers.tell_run(run, &report);
+        peers.notify_run(run, &report);
         tasks::spawn(async move {
-            session.mailbox.taken().await;
+            session.mailbox.wait_until_drained().await;
             session.mailbox.half_empty().await;
             report.is_full = false;
-            peers.tell_run(run, &report);
+            peers.notify_run(run, &report);
             full.lock().remove(&(run, session.key));
         });
     }

@@ -286,7 +286,7 @@ impl Resends {
     /// member. `is_new` selects those accounts.
     pub fn suspect_all(&self, is_new: impl Fn(&str) -> bool) {
         *self.suspects.lock() = Suspects::new(Instant::now(), eider_base::clock::timestamp());
-        self.federation.forget_read(is_new);
+        self.federation.forget_account_keys(is_new);
     }
 
     /// The initial state for a new session. `failed` lists the sessions that its stream could not resume.

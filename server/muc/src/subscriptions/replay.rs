@@ -192,7 +192,7 @@ impl Shared {
     fn report_gap(&self, session: &SessionHandle) {
         let failed = messages::ReplayFailed { key: session.key };
         match session.mailbox.home() {
-            Some(run) => self.sessions.peers.tell_run(run, &failed),
+            Some(run) => self.sessions.peers.notify_run(run, &failed),
             None => session.mailbox.add_gap(Gap::Messages),
         }
     }

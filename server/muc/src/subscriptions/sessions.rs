@@ -259,10 +259,10 @@ impl Rooms {
         for seat in seats {
             let (position, address) = (seat.position(), seat.address);
             match sessions.peers.enter(&address) {
-                Ok(_slot_guard) => self.come_back(session.clone(), address, position).await,
+                Ok(_slot_guard) => self.report_rejoin(session.clone(), address, position).await,
                 Err(slot) => {
                     let back = messages::Back {
-                        who: sessions.who(session),
+                        who: sessions.describe(session),
                         address,
                         position,
                     };

@@ -168,8 +168,8 @@ async fn a_client_whose_missed_messages_were_deleted_is_removed() {
             nick: nick.to_owned(),
             role: "participant".to_owned(),
             presence: Bytes::from_static(b"<presence/>"),
-            heard: Position(heard),
-            live: true,
+            sent_up_to: Position(heard),
+            knows_occupants: true,
         });
         clients.push(client);
     }
@@ -221,8 +221,8 @@ async fn empty_temporary_rooms_are_destroyed_after_a_crash() {
             nick: nick.to_owned(),
             role: "participant".to_owned(),
             presence: Bytes::from_static(b"<presence/>"),
-            heard: Position(0),
-            live: true,
+            sent_up_to: Position(0),
+            knows_occupants: true,
         });
         let written = storage.room_occupants_set(room, &inside).await;
         written.expect("written");

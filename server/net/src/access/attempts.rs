@@ -43,7 +43,7 @@ const MAX_FAILURE_DELAY: Duration = Duration::from_secs(4);
 /// once.
 const REPORT_THRESHOLD: u32 = 10;
 const REPORT_WINDOW: Duration = Duration::from_secs(3_600);
-/// The maximum number of entries that [`Attempts::stubborn`] returns.
+/// The maximum number of entries that [`Attempts::repeated_failures`] returns.
 const MAX_REPORTED: usize = 10;
 
 /// The current limits. 0 means no limit.
@@ -206,7 +206,7 @@ impl Attempts {
     }
 
     /// The accounts that have recently had repeated failures from one address, most failures first.
-    pub fn stubborn(&self, now: Instant) -> Vec<RepeatedFailures> {
+    pub fn repeated_failures(&self, now: Instant) -> Vec<RepeatedFailures> {
         let state = self.state.lock();
         let failures = state
             .failure_counts
@@ -264,7 +264,7 @@ impl Attempt {
     ///
     /// # Errors
     /// How long to wait before calling again. The attempt's turn may come earlier.
-    pub fn turn(&mut self, now: Instant) -> Result<(), Duration> {
+    pub fn try_take_turn(&mut self, now: Instant) -> Result<(), Duration> {
         if self.has_turn {
             return Ok(());
         }

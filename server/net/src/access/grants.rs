@@ -98,7 +98,7 @@ impl Rights {
     }
 
     /// The time at which the creator's links of this kind stop working, if there is one.
-    pub fn links_end(&self, kind: InvitationKind) -> Option<Timestamp> {
+    pub fn links_expire_at(&self, kind: InvitationKind) -> Option<Timestamp> {
         match self {
             Rights::Token { expires_at, .. } if kind == InvitationKind::Reset => Some(*expires_at),
             _ => None,
@@ -153,7 +153,10 @@ impl<'a> Grants<'a> {
         now: Timestamp,
     ) -> Result<(), GrantProblem> {
         self.check(creator, Some(&link.host))?;
-        if creator.links_end(link.kind).is_some_and(|end| end <= now) {
+        if creator
+            .links_expire_at(link.kind)
+            .is_some_and(|end| end <= now)
+        {
             return Err(GrantProblem::Expired);
         }
         let Ok(account) = BareJid::new(link.localpart.as_deref(), &link.host) else {

@@ -98,7 +98,7 @@ impl WrongProof {
 
 /// Finds the failed proofs that were made with this password, and returns the times at which they were counted. Deriving the keys
 /// takes milliseconds for each hash.
-pub fn made_with(proofs: &[WrongProof], password: &Password) -> Vec<Instant> {
+pub fn proofs_made_with(proofs: &[WrongProof], password: &Password) -> Vec<Instant> {
     let mut found = Vec::new();
     for form in password.forms() {
         let mut derived: Vec<ScramKeys> = Vec::new();

@@ -16,7 +16,7 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::sasl::{Failure, Mechanism, Password, ScramHash, ScramKeys};
 
 use super::StreamParts;
-use super::attempts::{StreamAttempts, made_with};
+use super::attempts::{StreamAttempts, proofs_made_with};
 use super::connection::{Connection, NegotiationEnd};
 use super::device_password::is_generated;
 use super::sasl::{Failed, Refusal};
@@ -132,7 +132,7 @@ impl LoginCheck<'_> {
         // limit on attempts.
         let checked = self.parts.passwords.run(move || {
             let is_correct = !is_wrong && keys.verify(&password);
-            (is_correct, made_with(&proofs, &password))
+            (is_correct, proofs_made_with(&proofs, &password))
         });
         checked.await.map_err(|overloaded| {
             Refusal::new(Failure::TemporaryAuthFailure, LoginOutcome::Unavailable)
@@ -208,7 +208,7 @@ impl LoginCheck<'_> {
         let deadline = Instant::now() + TURN_TIMEOUT;
         while let Some(attempt) = self.attempt.as_mut() {
             let now = Instant::now();
-            let Err(wait) = attempt.turn(now) else {
+            let Err(wait) = attempt.try_take_turn(now) else {
                 break;
             };
             if now + wait > deadline {

@@ -123,11 +123,11 @@ impl ClientStream {
     }
 
     /// Converts the stream for handover to the cluster member that its session is moving to. Unwritten output is lost.
-    pub fn going_on(
+    pub fn into_authenticated(
         self,
         identity: Identity,
         tls: Option<(ProtocolVersion, &'static str)>,
-        goes_on: MovedSession,
+        moved_session: MovedSession,
         deadline: Instant,
     ) -> Authenticated {
         let (version, suite) = tls.unwrap_or((ProtocolVersion::TLSv1_3, "unknown"));
@@ -138,20 +138,20 @@ impl ClientStream {
             context: self.context,
             identity,
             login: None,
-            grounds: LoginBasis::default(),
+            login_basis: LoginBasis::default(),
             peer: self.peer,
             deadline: deadline.into_std(),
             stream_id: String::new(),
-            tls: TlsInfo::of_handed_on(version, suite),
+            tls: TlsInfo::of_handover(version, suite),
             meter: *self.meter,
-            goes_on: Some(Box::new(goes_on)),
+            moved_session: Some(Box::new(moved_session)),
             inline: None,
         }
     }
 
-    /// Whether the socket is on another member that can take the client back ([`Transport::goes_back`]).
-    pub fn goes_back(&self) -> bool {
-        self.transport.goes_back()
+    /// Whether the socket is on another member that can take the client back ([`Transport::can_give_back`]).
+    pub fn can_give_back(&self) -> bool {
+        self.transport.can_give_back()
     }
 
     /// Reads once.
@@ -269,7 +269,7 @@ impl ClientStream {
     }
 
     /// The number of bytes that the transport has accepted since the stream began.
-    pub fn taken(&self) -> u64 {
+    pub fn bytes_written(&self) -> u64 {
         self.taken
     }
 

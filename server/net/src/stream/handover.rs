@@ -51,6 +51,7 @@ pub struct ForwardedStream {
     content_ns: String,
     lang: Option<String>,
     prefixes: Vec<(String, String)>,
+    /// Set if the stream follows a session that has moved. The name is part of the format between members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     goes_on: Option<Box<MovedSession>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -101,7 +102,7 @@ impl Authenticated {
     }
 
     /// Returns the serialised state followed by the buffered input, and the connection.
-    pub fn hand_on(self) -> (Bytes, Transport) {
+    pub fn into_handover(self) -> (Bytes, Transport) {
         let left = self.deadline.saturating_duration_since(Instant::now());
         let prefixes = self.context.prefixes.iter();
         let keys = self.login.as_ref().map(|login| &login.credentials);
@@ -121,9 +122,9 @@ impl Authenticated {
             prefixes: prefixes
                 .map(|(prefix, ns)| (prefix.to_string(), ns.to_string()))
                 .collect(),
-            goes_on: self.goes_on,
-            device_password: self.grounds.device_password,
-            client: self.grounds.client,
+            goes_on: self.moved_session,
+            device_password: self.login_basis.device_password,
+            client: self.login_basis.client,
             inline: self.inline,
         };
         let state = serde_json::to_vec(&state).expect("texts and numbers");
@@ -136,7 +137,7 @@ impl Authenticated {
 
     /// Rebuilds the stream at its home, and rereads the account. Returns `None` if the login is no longer valid or cannot be
     /// checked. The client then logs in again.
-    pub fn handed_on<'a>(
+    pub fn from_handover<'a>(
         mut bytes: Bytes,
         transport: Transport,
         home: &'a Home<'a>,
@@ -163,14 +164,14 @@ impl Authenticated {
                 transport,
                 framer: Framer::within(limits_after_login(home.config)),
                 buffered: BytesMut::from(bytes),
-                grounds: basis,
+                login_basis: basis,
                 login,
                 peer: state.peer,
                 deadline: Instant::now() + Duration::from_millis(state.left_ms),
                 tls: state.tls(),
                 context: state.context(),
                 stream_id: state.stream_id,
-                goes_on: state.goes_on,
+                moved_session: state.goes_on,
                 inline: state.inline,
                 identity,
                 meter,
@@ -231,7 +232,7 @@ impl ForwardedStream {
             .iter()
             .filter_map(|suite| suite.suite().as_str());
         let suite = suites.find(|name| *name == self.tls_suite);
-        TlsInfo::of_handed_on(self.tls_version.into(), suite.unwrap_or("unknown"))
+        TlsInfo::of_handover(self.tls_version.into(), suite.unwrap_or("unknown"))
     }
 }
 

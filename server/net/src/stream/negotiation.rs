@@ -465,13 +465,13 @@ impl<'a> Negotiation<'a> {
             context,
             identity,
             login,
-            grounds: basis,
+            login_basis: basis,
             peer: self.peer,
             deadline,
             stream_id: self.stream_id,
             tls: self.tls?,
             meter: Meter::new(class, std::time::Instant::now()),
-            goes_on: None,
+            moved_session: None,
             inline,
         })
     }

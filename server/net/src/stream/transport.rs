@@ -85,10 +85,10 @@ impl Transport {
         }))
     }
 
-    /// Wraps a client whose socket is on another member. `goes_back` is false if that member is too old to take it back.
-    pub fn relayed(bytes: impl Relayed + 'static, goes_back: bool) -> Transport {
+    /// Wraps a client whose socket is on another member. `can_give_back` is false if that member is too old to take it back.
+    pub fn relayed(bytes: impl Relayed + 'static, can_give_back: bool) -> Transport {
         Transport(Box::new(Inner {
-            backend: Backend::OtherMember(Box::new(bytes), goes_back),
+            backend: Backend::OtherMember(Box::new(bytes), can_give_back),
             may_write: None,
             recheck: None,
             _permits: None,
@@ -111,7 +111,7 @@ impl Transport {
     }
 
     /// Whether the socket is on another member that can take the client back and reroute it.
-    pub fn goes_back(&self) -> bool {
+    pub fn can_give_back(&self) -> bool {
         matches!(self.0.backend, Backend::OtherMember(_, true))
     }
 

@@ -48,19 +48,19 @@ async fn serve(State(config): State<ConfigWatch>, headers: HeaderMap, address: U
 }
 
 /// The link relation and URL of each endpoint, for a host in ASCII form.
-pub fn ways(config: &Config, host: &str) -> [(&'static str, String); 2] {
+pub fn endpoint_links(config: &Config, host: &str) -> [(&'static str, String); 2] {
     let authority = config.web_authority(host);
     ENDPOINTS.map(|(rel, scheme, path)| (rel, format!("{scheme}://{authority}{path}")))
 }
 
 /// A host's document on one line, as JSON or XML depending on `path`.
 pub fn file(config: &Config, host: &str, path: &str) -> String {
-    let ways = ways(config, host);
+    let endpoints = endpoint_links(config, host);
     if path == JSON {
-        let links = ways.map(|(rel, href)| json!({ "rel": rel, "href": href }));
+        let links = endpoints.map(|(rel, href)| json!({ "rel": rel, "href": href }));
         return json!({ "links": links }).to_string();
     }
-    let links = ways.map(|(rel, href)| format!("<Link rel='{rel}' href='{href}'/>"));
+    let links = endpoints.map(|(rel, href)| format!("<Link rel='{rel}' href='{href}'/>"));
     let links = links.concat();
     format!("<XRD xmlns='http://docs.oasis-open.org/ns/xri/xrd-1.0'>{links}</XRD>\n")
 }

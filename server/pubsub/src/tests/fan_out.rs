@@ -30,7 +30,7 @@ impl Recorder {
     }
 }
 
-impl Carrier for Recorder {
+impl Notifier for Recorder {
     fn carry<'a>(
         &'a self,
         to: &'a [Addressee],
@@ -250,7 +250,7 @@ async fn only_nodes_that_send_their_last_item_are_read_for_it() {
     let sending = async |call: &Call<'_>| {
         let nodes = service.engine.subscribed(call).await.expect("nodes");
         assert_eq!(nodes, ["n", "quiet"]);
-        service.engine.sending_last(call, &nodes).await
+        service.engine.nodes_sending_last_item(call, &nodes).await
     };
     let sending = with_call(&service, "romeo@b/y", sending).await;
     assert_eq!(sending.expect("nodes"), ["n"]);

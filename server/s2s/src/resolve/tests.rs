@@ -263,9 +263,9 @@ fn srv_records_are_shuffled_by_weight() {
     assert_eq!(order([0.5, 0.01, 0.9]), ["light", "heavy", "none"]);
     assert_eq!(order([0.0, 0.5, 0.5]), ["none", "heavy", "light"]);
     let many = (0..500).map(|at| record(1, &format!("m{at}.")));
-    assert_eq!(in_order(many.collect(), chance).len(), MAX_TARGETS);
+    assert_eq!(in_order(many.collect(), random_fraction).len(), MAX_TARGETS);
     let same = (0..500).map(|_| record(1, "same."));
-    assert_eq!(in_order(same.collect(), chance).len(), 1);
+    assert_eq!(in_order(same.collect(), random_fraction).len(), 1);
 }
 
 #[test]

@@ -179,7 +179,7 @@ impl<'a> Batch<'a> {
             // Only the remote server knows whether the recipient is online.
             let stanza = copy.rewrite().to(to.clone()).build();
             if slot_guard.is_some() {
-                let _ = (shared.remote_domains).deliver_locally(Outbound::fleeting(stanza));
+                let _ = (shared.remote_domains).deliver_locally(Outbound::best_effort(stanza));
             } else {
                 let is_kept = false;
                 let answer = peers.ask(slot, &messages::Outward { stanza, is_kept });

@@ -10,7 +10,7 @@ use std::time::Duration;
 use eider_base::slots::Run;
 use eider_core::peers::messages;
 use eider_core::spec::Component;
-use eider_pubsub::{Addressee, Carrier};
+use eider_pubsub::{Addressee, Notifier};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::stanza::Stanza;
 use futures_util::future::BoxFuture;
@@ -76,7 +76,7 @@ fn divide(batch: &Batch<'_>, indices: Vec<usize>) -> (Vec<usize>, Vec<(Run, Part
     (local, parts)
 }
 
-impl Carrier for Page<'_> {
+impl Notifier for Page<'_> {
     fn carry<'a>(
         &'a self,
         to: &'a [Addressee],

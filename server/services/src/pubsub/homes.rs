@@ -70,7 +70,7 @@ impl Shared {
             }
             Queued::Anywhere => {
                 self.wake_notifier.notify_one();
-                peers.tell_all(|| Some(messages::NoticesPending {}));
+                peers.notify_all(|| Some(messages::NoticesPending {}));
             }
         }
     }

@@ -292,14 +292,14 @@ impl Shared {
         let from = session.full.clone();
         let call = self.call(&service, &from, Some(session), false);
         let engine = self.pep.engine();
-        let turn = self.pep.turn().await;
+        let permit = self.pep.acquire_read_permit().await;
         let nodes = engine.subscribed(&call).await?;
-        drop(turn);
+        drop(permit);
         for nodes in nodes.chunks(LAST_ITEMS_NODES) {
-            let turn = self.pep.turn().await;
-            let nodes = engine.sending_last(&call, nodes).await?;
+            let permit = self.pep.acquire_read_permit().await;
+            let nodes = engine.nodes_sending_last_item(&call, nodes).await?;
             let notices = engine.last_items(&call, &session.full, &nodes).await?;
-            drop(turn);
+            drop(permit);
             self.send(notices, true).await;
         }
         Ok(())

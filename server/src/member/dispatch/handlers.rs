@@ -27,7 +27,7 @@ pub(super) fn spawn_handler<K: ReplyKind>(
     receipt: Receipt<K>,
     work: impl Future<Output = Option<K::Value>> + Send + 'static,
 ) {
-    drop(receipt.begun());
+    drop(receipt.mark_accepted());
     tasks::spawn(async move {
         if let Some(value) = work.await {
             receipt.answer(value);
@@ -153,9 +153,8 @@ impl Handle<Dispatcher> for messages::ShowAccount {
     async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         let presence = dispatcher.parts.presence.clone();
         spawn_handler(receipt, async move {
-            let (from, to) = (&self.from, &self.to);
             presence
-                .shown_locally(from, to, self.gone, self.is_news)
+                .send_presence_locally(&self.from, &self.to, self.gone, self.is_news)
                 .await;
             Some(())
         });
@@ -264,7 +263,8 @@ impl Handle<Dispatcher> for messages::Arrived {
 impl Handle<Dispatcher> for messages::Outward {
     async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         if self.is_kept {
-            return dispatcher.remote_domains.keep_locally(self.stanza, receipt);
+            let domains = &dispatcher.remote_domains;
+            return domains.deliver_via_outbox_locally(self.stanza, receipt);
         }
         dispatcher.send_outward(&self.stanza);
         receipt.done();
@@ -273,7 +273,8 @@ impl Handle<Dispatcher> for messages::Outward {
 
 impl Handle<Dispatcher> for messages::Returned {
     async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        receipt.answer(dispatcher.parts.router.keep_locally(&self.error).await);
+        let router = &dispatcher.parts.router;
+        receipt.answer(router.store_error_locally(&self.error).await);
     }
 }
 
@@ -474,7 +475,7 @@ impl Handle<Dispatcher> for messages::HalfEmpty {
 
 impl Handle<Dispatcher> for messages::Anonymous {
     async fn handle(self, dispatcher: Arc<Dispatcher>, source: Source, receipt: Receipt) {
-        dispatcher.anonymous.keep(source.run, self.session);
+        dispatcher.anonymous.hold_moving(source.run, self.session);
         receipt.done();
     }
 }
@@ -487,7 +488,7 @@ impl Handle<Dispatcher> for messages::Federation {
 
 impl Handle<Dispatcher> for messages::Talkers {
     async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt<Self::Reply>) {
-        receipt.answer(dispatcher.parts.sessions.peers.talkers());
+        receipt.answer(dispatcher.parts.sessions.peers.top_talkers());
     }
 }
 

@@ -28,7 +28,12 @@ impl Handle<Dispatcher> for messages::Unfollow {
 
 impl Handle<Dispatcher> for messages::ReplayFailed {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
-        if let Some(session) = home.parts.sessions.remote_sessions.abroad(self.key) {
+        if let Some(session) = home
+            .parts
+            .sessions
+            .remote_sessions
+            .described_session(self.key)
+        {
             session.mailbox.add_gap(Gap::Messages);
         }
         receipt.done();
@@ -39,7 +44,9 @@ impl Handle<Dispatcher> for messages::Back {
     async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
         let remote = home.parts.sessions.guest(source.run, self.who);
         let rooms = home.parts.router.rooms();
-        rooms.come_back(remote, self.address, self.position).await;
+        rooms
+            .report_rejoin(remote, self.address, self.position)
+            .await;
         receipt.done();
     }
 }
@@ -57,7 +64,10 @@ impl Handle<Dispatcher> for messages::RoomOrder {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         let router = home.parts.router.clone();
         spawn_handler(receipt, async move {
-            router.rooms().obey(&self.room, self.order.into()).await;
+            router
+                .rooms()
+                .run_order(&self.room, self.order.into())
+                .await;
             Some(())
         });
     }

@@ -16,8 +16,8 @@ use super::statement::month_of;
 use super::{Postgres, get, lock, members, migrate, partitions, scalar, tables};
 use crate::maintenance::{SWEEP_EXPIRED, SWEEP_REMOVAL_STEPS};
 use crate::{
-    AccountId, Description, Error, Finding, Maintenance, PoolState, Progress, TableCount,
-    Timestamp, UpkeepTurn,
+    AccountId, Description, Error, Finding, Maintenance, MaintenanceLock, PoolState, Progress,
+    TableCount, Timestamp,
 };
 
 /// Rows deleted in one transaction of a sweep.
@@ -148,14 +148,14 @@ impl Maintenance for Postgres {
         self.writer.release().await
     }
 
-    async fn upkeep_turn(&self) -> Result<Option<UpkeepTurn>, Error> {
+    async fn try_maintenance_lock(&self) -> Result<Option<MaintenanceLock>, Error> {
         if self.config.run.is_none() {
-            return Ok(Some(UpkeepTurn { _lock: None }));
+            return Ok(Some(MaintenanceLock { _lock: None }));
         }
         // Use a separate connection: maintenance itself needs the pool, which may have only one connection.
         let mut connection = self.console.connect_unpooled().await?;
         let taken = lock::take(&mut connection, lock::UPKEEP).await?;
-        Ok(taken.map(|_| UpkeepTurn {
+        Ok(taken.map(|_| MaintenanceLock {
             _lock: Some(Box::new(connection)),
         }))
     }

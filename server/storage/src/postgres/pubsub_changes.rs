@@ -277,8 +277,8 @@ async fn publish(
     lease.execute(statement).await?;
     let mut trimmed = Vec::new();
     if version == conditions.version {
-        set_max_age(lease, node_id, conditions.keep.seconds).await?;
-        trimmed = trim(lease, node_id, conditions.keep.items).await?;
+        set_max_age(lease, node_id, conditions.retention.seconds).await?;
+        trimmed = trim(lease, node_id, conditions.retention.items).await?;
     }
     Ok(Some(PublishOutcome { replaced, trimmed }))
 }

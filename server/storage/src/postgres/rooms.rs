@@ -74,8 +74,8 @@ fn occupant(row: &PgRow) -> Result<RoomOccupant, Error> {
         nick: get(row, 1)?,
         role: get(row, 2)?,
         presence: presence.into(),
-        heard: Position(get(row, 4)?),
-        live: flag(row, 5)?,
+        sent_up_to: Position(get(row, 4)?),
+        knows_occupants: flag(row, 5)?,
     })
 }
 
@@ -263,8 +263,11 @@ async fn destroy(lease: &mut Lease, room: i64, gone: Option<&RoomGone>) -> Resul
 fn set_occupants(room: i64, occupants: &[RoomOccupant]) -> Statement<'_> {
     let column = |of: fn(&RoomOccupant) -> &str| occupants.iter().map(of).collect::<Vec<_>>();
     let presences: Vec<&[u8]> = occupants.iter().map(|new| &new.presence[..]).collect();
-    let heard: Vec<i64> = occupants.iter().map(|new| new.heard.0).collect();
-    let live: Vec<i16> = occupants.iter().map(|new| new.live.into()).collect();
+    let sent_up_to: Vec<i64> = occupants.iter().map(|new| new.sent_up_to.0).collect();
+    let knows_occupants: Vec<i16> = occupants
+        .iter()
+        .map(|new| new.knows_occupants.into())
+        .collect();
     let sql = "WITH gone AS (DELETE FROM room_occupant WHERE room = $1 AND jid NOT IN (SELECT unnest($2::text[])))
                INSERT INTO room_occupant (room, jid, nick, role, presence, heard, live)
                SELECT r.id, u.* FROM room r,
@@ -277,8 +280,8 @@ fn set_occupants(room: i64, occupants: &[RoomOccupant]) -> Statement<'_> {
         .bind(column(|new| &new.nick))
         .bind(column(|new| &new.role))
         .bind(presences)
-        .bind(heard)
-        .bind(live)
+        .bind(sent_up_to)
+        .bind(knows_occupants)
 }
 
 #[async_trait]

@@ -15,33 +15,33 @@ const ANOTHER_MESSAGE: &str = "UPDATE stranger SET messages = messages + 1
     WHERE account = $1 AND jid = $2 AND at + 0 >= $3 AND state <> 0 AND messages < $4
     AND NOT EXISTS (SELECT 1 FROM pending_request p WHERE p.account = $1 AND p.sender = $2) RETURNING 1";
 
-fn another_message(approach: &StrangerAttempt) -> Statement<'_> {
-    let statement = bind_parties(ANOTHER_MESSAGE, approach).bind(approach.since());
-    statement.bind(i64::from(approach.messages_max))
+fn another_message(attempt: &StrangerAttempt) -> Statement<'_> {
+    let statement = bind_parties(ANOTHER_MESSAGE, attempt).bind(attempt.since());
+    statement.bind(i64::from(attempt.messages_max))
 }
 
 /// Starts a statement whose first parameters are the account and the stranger.
-fn bind_parties<'a>(sql: &'static str, approach: &'a StrangerAttempt) -> Statement<'a> {
-    let statement = sqlx::query(sql).bind(approach.account.0);
-    statement.bind(&approach.stranger)
+fn bind_parties<'a>(sql: &'static str, attempt: &'a StrangerAttempt) -> Statement<'a> {
+    let statement = sqlx::query(sql).bind(attempt.account.0);
+    statement.bind(&attempt.stranger)
 }
 
-fn counts(approach: &StrangerAttempt) -> Statement<'_> {
-    let statement = bind_parties(COUNTS, approach).bind(&approach.host);
+fn counts(attempt: &StrangerAttempt) -> Statement<'_> {
+    let statement = bind_parties(COUNTS, attempt).bind(&attempt.host);
     statement
-        .bind(approach.since())
-        .bind(approach.strangers_max > 0)
-        .bind(approach.has_shared_limit())
+        .bind(attempt.since())
+        .bind(attempt.strangers_max > 0)
+        .bind(attempt.has_shared_limit())
 }
 
 fn decide(
-    approach: &StrangerAttempt,
+    attempt: &StrangerAttempt,
     row: Option<&PgRow>,
 ) -> Result<(StrangerVerdict, Write), Error> {
     let Some(row) = row else {
-        return Ok(approach.decide(None));
+        return Ok(attempt.decide(None));
     };
-    Ok(approach.decide(Some(Counts {
+    Ok(attempt.decide(Some(Counts {
         state: get(row, 0)?,
         messages: get(row, 1)?,
         of_account: get(row, 2)?,
@@ -52,26 +52,26 @@ fn decide(
 }
 
 /// Decides on an attempt and counts it, under a lock per host, so that members cannot exceed the shared limit together.
-async fn count(lease: &mut Lease, approach: &StrangerAttempt) -> Result<StrangerVerdict, Error> {
+async fn count(lease: &mut Lease, attempt: &StrangerAttempt) -> Result<StrangerVerdict, Error> {
     let lock = sqlx::query("SELECT pg_advisory_xact_lock(hashtextextended($1, 23))");
-    lease.execute(lock.bind(&approach.host)).await?;
-    let row = lease.optional(counts(approach)).await?;
-    let (answer, write) = decide(approach, row.as_ref())?;
-    let now = approach.now.0;
+    lease.execute(lock.bind(&attempt.host)).await?;
+    let row = lease.optional(counts(attempt)).await?;
+    let (answer, write) = decide(attempt, row.as_ref())?;
+    let now = attempt.now.0;
     match write {
         Write::Nothing => {}
         Write::Put { state, messages } => {
-            let put = bind_parties(PUT, approach).bind(&approach.host).bind(now);
+            let put = bind_parties(PUT, attempt).bind(&attempt.host).bind(now);
             lease.execute(put.bind(state).bind(messages)).await?;
         }
         Write::AddMessage => {
-            if lease.execute(another_message(approach)).await? == 0 {
+            if lease.execute(another_message(attempt)).await? == 0 {
                 return Ok(StrangerVerdict::TooManyMessages);
             }
         }
         Write::SetLimitedAt => {
             let mark = sqlx::query(SET_LIMITED_AT)
-                .bind(approach.account.0)
+                .bind(attempt.account.0)
                 .bind(now);
             lease.execute(mark).await?;
         }
@@ -81,20 +81,17 @@ async fn count(lease: &mut Lease, approach: &StrangerAttempt) -> Result<Stranger
 
 #[async_trait]
 impl Strangers for Postgres {
-    async fn stranger_approach(
-        &self,
-        approach: &StrangerAttempt,
-    ) -> Result<StrangerVerdict, Error> {
-        check_key("address", &[&approach.stranger])?;
-        if approach.counts_message() && !self.write(another_message(approach)).await?.is_empty() {
+    async fn stranger_approach(&self, attempt: &StrangerAttempt) -> Result<StrangerVerdict, Error> {
+        check_key("address", &[&attempt.stranger])?;
+        if attempt.counts_message() && !self.write(another_message(attempt)).await?.is_empty() {
             return Ok(StrangerVerdict::Again);
         }
-        let row = self.optional(counts(approach)).await?;
-        if let (answer, Write::Nothing) = decide(approach, row.as_ref())? {
+        let row = self.optional(counts(attempt)).await?;
+        if let (answer, Write::Nothing) = decide(attempt, row.as_ref())? {
             return Ok(answer);
         }
         let mut lease = self.begin().await?;
-        let result = count(&mut lease, approach).await;
+        let result = count(&mut lease, attempt).await;
         lease.end(result).await
     }
 }

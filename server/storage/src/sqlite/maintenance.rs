@@ -13,8 +13,8 @@ use crate::backup_file::BackupFile;
 use crate::maintenance::{SWEEP_EXPIRED, SWEEP_REMOVAL_STEPS};
 use crate::progress::Meter;
 use crate::{
-    AccountId, Description, Error, Finding, Maintenance, PoolState, Progress, TableCount,
-    Timestamp, UpkeepTurn,
+    AccountId, Description, Error, Finding, Maintenance, MaintenanceLock, PoolState, Progress,
+    TableCount, Timestamp,
 };
 
 /// The number of pages that an online backup copies in one step.
@@ -128,8 +128,8 @@ impl Maintenance for Sqlite {
         Ok(())
     }
 
-    async fn upkeep_turn(&self) -> Result<Option<UpkeepTurn>, Error> {
-        Ok(Some(UpkeepTurn { _lock: None }))
+    async fn try_maintenance_lock(&self) -> Result<Option<MaintenanceLock>, Error> {
+        Ok(Some(MaintenanceLock { _lock: None }))
     }
 
     async fn prepare_ahead(&self, _now: Timestamp) -> Result<(), Error> {

@@ -214,8 +214,8 @@ pub(super) fn publish(
     )?;
     let mut trimmed = Vec::new();
     if version == conditions.version {
-        set_max_age(connection, key, conditions.keep.seconds)?;
-        trimmed = trim(connection, key, conditions.keep.items)?;
+        set_max_age(connection, key, conditions.retention.seconds)?;
+        trimmed = trim(connection, key, conditions.retention.items)?;
     }
     Ok(PublishOutcome { replaced, trimmed })
 }

@@ -59,8 +59,8 @@ fn occupant(row: &Row<'_>) -> rusqlite::Result<RoomOccupant> {
         nick: row.get(1)?,
         role: row.get(2)?,
         presence: blob(row, 3)?.into(),
-        heard: Position(row.get(4)?),
-        live: row.get(5)?,
+        sent_up_to: Position(row.get(4)?),
+        knows_occupants: row.get(5)?,
     })
 }
 
@@ -355,10 +355,18 @@ impl Rooms for Sqlite {
                     nick,
                     role,
                     presence,
-                    heard,
-                    live,
+                    sent_up_to,
+                    knows_occupants,
                 } = new;
-                let values = params![room.0, jid, nick, role, &presence[..], heard.0, live];
+                let values = params![
+                    room.0,
+                    jid,
+                    nick,
+                    role,
+                    &presence[..],
+                    sent_up_to.0,
+                    knows_occupants
+                ];
                 execute(connection, sql, values)?;
             }
             Ok(())

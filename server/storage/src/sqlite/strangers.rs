@@ -12,17 +12,10 @@ use crate::{Error, StrangerAttempt, StrangerVerdict, Strangers};
 const ADD_MESSAGE: &str =
     "UPDATE stranger SET messages = messages + 1 WHERE account = ?1 AND jid = ?2";
 
-fn decide(c: &Connection, approach: &StrangerAttempt) -> Result<(StrangerVerdict, Write), Error> {
-    let (account, since) = (approach.account.0, approach.since());
-    let (own, shared) = (approach.strangers_max > 0, approach.has_shared_limit());
-    let params = params![
-        account,
-        approach.stranger,
-        approach.host,
-        since,
-        own,
-        shared
-    ];
+fn decide(c: &Connection, attempt: &StrangerAttempt) -> Result<(StrangerVerdict, Write), Error> {
+    let (account, since) = (attempt.account.0, attempt.since());
+    let (own, shared) = (attempt.strangers_max > 0, attempt.has_shared_limit());
+    let params = params![account, attempt.stranger, attempt.host, since, own, shared];
     let counts = optional(c, &numbered(COUNTS), params, |row| {
         Ok(Counts {
             state: row.get(0)?,
@@ -33,16 +26,16 @@ fn decide(c: &Connection, approach: &StrangerAttempt) -> Result<(StrangerVerdict
             limited_at: row.get(5)?,
         })
     })?;
-    Ok(approach.decide(counts))
+    Ok(attempt.decide(counts))
 }
 
-fn count(c: &Connection, approach: &StrangerAttempt) -> Result<StrangerVerdict, Error> {
-    let (answer, write) = decide(c, approach)?;
-    let (account, jid, now) = (approach.account.0, &approach.stranger, approach.now.0);
+fn count(c: &Connection, attempt: &StrangerAttempt) -> Result<StrangerVerdict, Error> {
+    let (answer, write) = decide(c, attempt)?;
+    let (account, jid, now) = (attempt.account.0, &attempt.stranger, attempt.now.0);
     match write {
         Write::Nothing => {}
         Write::Put { state, messages } => {
-            let params = params![account, jid, approach.host, now, state, messages];
+            let params = params![account, jid, attempt.host, now, state, messages];
             execute(c, &numbered(PUT), params)?;
         }
         Write::AddMessage => {
@@ -57,16 +50,13 @@ fn count(c: &Connection, approach: &StrangerAttempt) -> Result<StrangerVerdict, 
 
 #[async_trait]
 impl Strangers for Sqlite {
-    async fn stranger_approach(
-        &self,
-        approach: &StrangerAttempt,
-    ) -> Result<StrangerVerdict, Error> {
-        check_key("address", &[&approach.stranger])?;
-        let owned = approach.clone();
+    async fn stranger_approach(&self, attempt: &StrangerAttempt) -> Result<StrangerVerdict, Error> {
+        check_key("address", &[&attempt.stranger])?;
+        let owned = attempt.clone();
         if let (answer, Write::Nothing) = self.read(move |c| decide(c, &owned)).await? {
             return Ok(answer);
         }
-        let owned = approach.clone();
+        let owned = attempt.clone();
         self.write(move |c| count(c, &owned)).await
     }
 }

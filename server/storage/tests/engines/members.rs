@@ -262,11 +262,15 @@ async fn positions_go_on_at_another_member() {
 async fn upkeep_is_done_by_one() {
     let server = server();
     let (first, second) = (open(&server, FIRST).await, open(&server, SECOND).await);
-    let turn = first.upkeep_turn().await.expect("asks").expect("gets it");
-    assert!(second.upkeep_turn().await.expect("asks").is_none());
+    let turn = first
+        .try_maintenance_lock()
+        .await
+        .expect("asks")
+        .expect("gets it");
+    assert!(second.try_maintenance_lock().await.expect("asks").is_none());
     first.sweep(NOW).await.expect("sweeps");
     drop(turn);
-    let is_free = async || second.upkeep_turn().await.expect("asks").is_some();
+    let is_free = async || second.try_maintenance_lock().await.expect("asks").is_some();
     until("the other gets its turn", is_free).await;
     first.close().await;
     second.close().await;

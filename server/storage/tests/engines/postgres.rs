@@ -88,7 +88,10 @@ async fn with_a_node(database: &str) -> (Arc<dyn Storage>, i64) {
         seconds: Some(5),
         ..KEEP
     };
-    let conditions = PublishConditions { keep, ..CONDITIONS };
+    let conditions = PublishConditions {
+        retention: keep,
+        ..CONDITIONS
+    };
     s.pubsub_publish(SERVICE, node, &item("a", 1), conditions, None)
         .await
         .expect("is published");

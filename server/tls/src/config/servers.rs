@@ -3,7 +3,7 @@
 //! Whether a remote server authenticates by certificate or by dialback is known only after the handshake. Also, rustls
 //! requires a client certificate to allow client authentication, which few CAs still include in server certificates. The
 //! handshake therefore accepts any certificate whose key the peer holds, and
-//! [`PeerChain::proves`](crate::PeerChain::proves) validates it afterwards. Sessions are never resumed, so each
+//! [`PeerChain::validate_for`](crate::PeerChain::validate_for) validates it afterwards. Sessions are never resumed, so each
 //! connection presents the certificate that is validated.
 
 use std::sync::Arc;

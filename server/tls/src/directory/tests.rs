@@ -50,7 +50,7 @@ impl TempDirectory {
                 .display()
                 .to_string()
         };
-        let files = self.read().passed_over.into_iter();
+        let files = self.read().ignored_files.into_iter();
         files
             .map(|file| (name(&file.path), (file.reason, file.is_fault)))
             .collect()
@@ -173,7 +173,7 @@ fn ordinary_forms_give_the_whole_chain() {
         }
         let directory = dir.read();
         let faults: Vec<_> = directory
-            .passed_over
+            .ignored_files
             .iter()
             .filter(|file| file.is_fault)
             .collect();
@@ -210,7 +210,13 @@ fn the_newest_valid_certificate_is_presented() {
         ("fullchain.pem", new),
         ("privkey.pem", new_key),
     ]);
-    let presented_file = |dir: &TempDirectory| dir.read().shown(HOST).expect("one").source.clone();
+    let presented_file = |dir: &TempDirectory| {
+        dir.read()
+            .certificate_for(HOST)
+            .expect("one")
+            .source
+            .clone()
+    };
     assert_eq!(presented_file(&dir), dir.0.join("fullchain.pem"));
     let (future, key) = authority.leaf_of(HOST, now + DAY, now + DAY * 90);
     dir.write(&[("future.pem", future + &key)]);
@@ -227,7 +233,13 @@ fn a_valid_wildcard_comes_before_an_expired_name() {
         ("chat.example.pem", old + &old_key),
         ("wildcard.pem", wildcard + &key),
     ]);
-    let presented_file = |dir: &TempDirectory| dir.read().shown(HOST).expect("one").source.clone();
+    let presented_file = |dir: &TempDirectory| {
+        dir.read()
+            .certificate_for(HOST)
+            .expect("one")
+            .source
+            .clone()
+    };
     assert_eq!(presented_file(&dir), dir.0.join("wildcard.pem"));
     let (reason, is_fault) = &dir.ignored_files()["chat.example.pem"];
     assert!(
@@ -365,7 +377,7 @@ fn an_unreadable_directory_is_not_treated_as_empty() {
     let mut config = Config::default();
     let mut read = |place: PathBuf| {
         config.tls.certificate_directory = Some(place);
-        Directory::read(&config, clock::now()).map(|directory| directory.passed_over)
+        Directory::read(&config, clock::now()).map(|directory| directory.ignored_files)
     };
     dir.write(&[("file", String::new())]);
     assert!(read(dir.0.join("file")).is_err());

@@ -59,7 +59,7 @@ impl Authority {
     }
 
     fn validate(&self, chain: &PeerChain, domain: &str) -> Result<(), CertificateRejection> {
-        chain.proves(domain, &self.trusted, clock::now())
+        chain.validate_for(domain, &self.trusted, clock::now())
     }
 }
 
@@ -132,7 +132,7 @@ fn key_usage_and_validity_period_are_checked() {
         assert_eq!(result, expected, "{purposes:?}");
     }
     let chain = authority.issue(&params(&["example.org"]));
-    let verify = |at| chain.proves("example.org", &authority.trusted, at);
+    let verify = |at| chain.validate_for("example.org", &authority.trusted, at);
     let day = |at| OffsetDateTime::from(at).date();
     let now = clock::now();
     assert_eq!(
@@ -197,7 +197,7 @@ fn a_self_signed_certificate_counts_if_the_operator_names_it() {
         config.federation.authorities = Some(file);
         let trusted = ServerAuthorities::load(&config).expect("loads");
         let verify = |certificate: &rcgen::Certificate, domain, at| {
-            PeerChain(vec![certificate.der().clone()]).proves(domain, &trusted, at)
+            PeerChain(vec![certificate.der().clone()]).validate_for(domain, &trusted, at)
         };
         let now = clock::now();
         assert_eq!(verify(&named, "friend.example", now), Ok(()));
@@ -312,11 +312,17 @@ async fn each_shows_its_certificate() {
         let (mut accepted, mut connected) =
             (accepted.expect("accepts"), connected.expect("connects"));
         let now = clock::now();
-        let result = connected.shown.proves("theirs.example", &trust_theirs, now);
+        let result = connected
+            .peer_chain
+            .validate_for("theirs.example", &trust_theirs, now);
         assert_eq!(result, Ok(()));
-        let result = accepted.shown.proves("ours.example", &trust_ours, now);
+        let result = accepted
+            .peer_chain
+            .validate_for("ours.example", &trust_ours, now);
         assert_eq!(result, Ok(()));
-        let result = accepted.shown.proves("ours.example", &trust_theirs, now);
+        let result = accepted
+            .peer_chain
+            .validate_for("ours.example", &trust_theirs, now);
         assert!(result.is_err(), "another authority, with the same name");
         let alpn = accepted.stream.get_ref().1.alpn_protocol();
         assert_eq!(alpn, direct.then_some(ALPN_SERVER));
@@ -370,7 +376,10 @@ async fn needs_its_key(params: &CertificateParams, is_expected: fn(&CertificateR
             );
             assert_eq!(accepted.is_ok(), has_key, "{version:?}: {accepted:?}");
             if let Ok(accepted) = accepted {
-                let result = accepted.shown.proves("example.org", &trusted, clock::now());
+                let result =
+                    accepted
+                        .peer_chain
+                        .validate_for("example.org", &trusted, clock::now());
                 assert!(result.as_ref().is_err_and(is_expected), "{result:?}");
             }
             let (ours, theirs) = duplex(16 * 1024);

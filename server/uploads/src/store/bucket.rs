@@ -163,11 +163,7 @@ impl Bucket {
 
     /// A signed URL for uploading a file of `size` bytes. It requires no extra headers. The content type is not signed, because
     /// some clients send none.
-    pub fn address_to_put<'a>(
-        &'a self,
-        id: &'a str,
-        size: u64,
-    ) -> BoxFuture<'a, io::Result<String>> {
+    pub fn upload_url<'a>(&'a self, id: &'a str, size: u64) -> BoxFuture<'a, io::Result<String>> {
         Box::pin(async move {
             let signed = self.sign(Duration::from_secs(UPLOAD_SLOT_SECONDS), |valid| {
                 let put = self.client.put_object().bucket(&self.name);

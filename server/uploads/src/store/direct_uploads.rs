@@ -14,7 +14,7 @@ use super::{BlobStore as _, Bucket, Error, is_specific_type};
 ///
 /// # Errors
 /// If the bucket or the database fails.
-pub async fn take_up(
+pub async fn finalize(
     bucket: &Bucket,
     storage: &dyn Storage,
     id: &str,

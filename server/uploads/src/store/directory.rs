@@ -191,7 +191,7 @@ impl BlobStore for Folder {
     async fn mark(&self, name: &str) -> io::Result<()> {
         let mut file = self.begin(name).await?;
         file.sync().await?;
-        file.keep().await
+        file.persist().await
     }
 
     async fn has(&self, id: &str) -> io::Result<bool> {
@@ -276,7 +276,7 @@ impl Part {
     }
 
     /// Renames the file to its final name. Durable on return.
-    pub async fn keep(mut self) -> io::Result<()> {
+    pub async fn persist(mut self) -> io::Result<()> {
         let Some(part) = self.path.clone() else {
             return Ok(());
         };
@@ -337,7 +337,7 @@ mod tests {
             assert_eq!(read(&folder, 0..1).await, None, "nobody sees a part");
             assert_eq!(names(&folder).await.len(), 1, "but maintenance does");
             if is_kept {
-                file.keep().await.unwrap();
+                file.persist().await.unwrap();
             } else {
                 drop(file);
             }

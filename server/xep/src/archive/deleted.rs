@@ -23,7 +23,7 @@ impl<'a> Deleted<'a> {
         archives: &'a Archives,
         asked: &ArchiveRequest<'a>,
     ) -> Result<Self, StanzaError> {
-        let requester = archives.cache.load_local(&asked.by.bare).await;
+        let requester = archives.cache.load_local(&asked.session.bare).await;
         Ok(Deleted {
             requester: requester.map_err(|error| storage_error(&error))?,
             ids: &archives.ids,

@@ -79,7 +79,7 @@ pub fn to_forward(reported: &str, reason: &str, text: &str) -> Element {
 }
 
 /// Keeps those of the `<forwarded/>` elements that fit into `bytes` together.
-pub fn fitting(forwarded: &mut Vec<Element>, mut bytes: usize) {
+pub fn retain_within(forwarded: &mut Vec<Element>, mut bytes: usize) {
     forwarded.retain(|one| {
         let left = bytes.checked_sub(one.to_xml().len());
         bytes = left.unwrap_or(bytes);

@@ -23,7 +23,7 @@ use crate::load::certs;
 use crate::load::connection::Endpoint;
 use crate::load::process::{self, Guard};
 use crate::load::server::{HOST, Site};
-use crate::load::transport::Way;
+use crate::load::transport::TransportKind;
 
 /// As long as a chat message of this program with its tags.
 const MESSAGE_BYTES: usize = 150;
@@ -127,7 +127,7 @@ impl Echo {
         let endpoint = Endpoint {
             address: relay.address,
             host: HOST.to_owned(),
-            way: Way::DirectTls,
+            transport_kind: TransportKind::DirectTls,
             tls: site.tls.clone(),
         };
         Ok((relay, endpoint))

@@ -99,8 +99,8 @@ async fn one_size(run: &mut Run<'_>, rows: u32) -> Result<f64> {
     add(LATENCY_RATIO, during / before, "times");
 
     // Autovacuum would do this later, so it is part of the cost.
-    main.ask_in(MAIN, "VACUUM archive_2026_01").await?;
-    archive.ask_in(ARCHIVE, "VACUUM archive").await?;
+    main.query_number_in(MAIN, "VACUUM archive_2026_01").await?;
+    archive.query_number_in(ARCHIVE, "VACUUM archive").await?;
     let end = WriteTotals::read(main).await?;
     let archive_end = WriteTotals::read(&archive).await?;
     // The chat's own writes are estimated from the baseline windows, and subtracted.
@@ -114,7 +114,7 @@ async fn one_size(run: &mut Run<'_>, rows: u32) -> Result<f64> {
         add(&name, bytes / moved, "B/row");
     }
     let size = "SELECT pg_total_relation_size('archive') + pg_total_relation_size('archive_words')";
-    let size = archive.ask_in(ARCHIVE, size).await? as f64;
+    let size = archive.query_number_in(ARCHIVE, size).await? as f64;
     add("archive database's size", size / moved, "B/row");
     Ok(peak)
 }
@@ -125,7 +125,7 @@ async fn fill(main: &Postgres, rows_each: u32) -> Result<()> {
     // Otherwise the server would compute the spans beside the chat.
     let began = Instant::now();
     let closed = "SELECT closed_below::bigint FROM archive_months";
-    while main.ask_in(MAIN, closed).await? == 0 {
+    while main.query_number_in(MAIN, closed).await? == 0 {
         ensure!(began.elapsed() < LOGIN_TIMEOUT, "past months stay open");
         sleep(Duration::from_millis(100)).await;
     }
@@ -148,7 +148,7 @@ async fn fill(main: &Postgres, rows_each: u32) -> Result<()> {
     // Statistics of the tables that are still empty would give them sequential scans until the next autovacuum.
     let vacuum = "VACUUM (FREEZE, ANALYZE) archive_2026_01, archive_span, archive_owner";
     for statement in [sql.as_str(), vacuum, "CHECKPOINT"] {
-        main.ask_in(MAIN, statement).await?;
+        main.query_number_in(MAIN, statement).await?;
     }
     Ok(())
 }
@@ -173,7 +173,7 @@ async fn chat_until_moved(
     let (mut windows, mut progress, mut last_progress_window) = (Vec::new(), 0, 0);
     while progress >= 0 {
         windows.push(window_p99(chat, server).await?);
-        let now = main.ask_in(MAIN, &sql).await?;
+        let now = main.query_number_in(MAIN, &sql).await?;
         if now != progress {
             (progress, last_progress_window) = (now, windows.len());
         }
@@ -191,8 +191,8 @@ async fn count_moved(
     rows_each: u32,
 ) -> Result<f64> {
     let count = "SELECT count(*) FROM archive WHERE month = 24312";
-    let stayed = main.ask_in(MAIN, count).await?;
-    let moved = archive.ask_in(ARCHIVE, count).await?;
+    let stayed = main.query_number_in(MAIN, count).await?;
+    let moved = archive.query_number_in(ARCHIVE, count).await?;
     let all = i64::from(accounts) * i64::from(rows_each);
     ensure!(
         stayed <= i64::from(accounts) && moved + stayed == all,
@@ -211,17 +211,20 @@ struct WriteTotals {
 impl WriteTotals {
     /// Reads them after a checkpoint, so that they include all changed pages.
     async fn read(server: &Postgres) -> Result<Self> {
-        server.ask("CHECKPOINT").await?;
+        server.query_number("CHECKPOINT").await?;
         // Statistics are published with a delay.
         sleep(Duration::from_secs(1)).await;
         let version = "SELECT current_setting('server_version_num')::bigint";
-        let pages = if server.ask(version).await? < 160_000 {
+        let pages = if server.query_number(version).await? < 160_000 {
             "SELECT buffers_checkpoint + buffers_clean + buffers_backend FROM pg_stat_bgwriter"
         } else {
             "SELECT (sum(writes) + sum(extends))::bigint FROM pg_stat_io WHERE object = 'relation'"
         };
         let wal = "SELECT (pg_current_wal_lsn() - '0/0')::bigint";
-        let bytes = [server.ask(wal).await?, 8192 * server.ask(pages).await?];
+        let bytes = [
+            server.query_number(wal).await?,
+            8192 * server.query_number(pages).await?,
+        ];
         Ok(Self {
             at: Instant::now(),
             bytes: bytes.map(|bytes| bytes as f64),

@@ -66,8 +66,8 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
         .collect();
     for pace in paces {
         for kind in run.options.kinds() {
-            for archive in [Archive::Off, Archive::Owed] {
-                if archive == Archive::Owed && kind != Kind::Eider {
+            for archive in [Archive::Off, Archive::DebtsOnly] {
+                if archive == Archive::DebtsOnly && kind != Kind::Eider {
                     continue;
                 }
                 let plan = Plan {
@@ -75,7 +75,9 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
                     ..Plan::accounts(2 * run.options.pairs)
                 };
                 let (server, note) = match (kind, archive) {
-                    (Kind::Eider, Archive::Owed) => ("eider, debts", "archive off, debts kept"),
+                    (Kind::Eider, Archive::DebtsOnly) => {
+                        ("eider, debts", "archive off, debts kept")
+                    }
                     (Kind::Eider, _) => ("eider", "archive and offline storage off: no debts"),
                     _ => (kind.name(), "no archive"),
                 };

@@ -201,7 +201,10 @@ async fn copy_account(run: &Run<'_>, server: &Server, engine: Engine, accounts: 
         Engine::Postgres => {
             // Autovacuum would otherwise do this during the measurement.
             for sql in [sql.as_str(), "VACUUM ANALYZE account, account_word"] {
-                run.site.postgres()?.ask_in(Kind::Eider.name(), sql).await?;
+                run.site
+                    .postgres()?
+                    .query_number_in(Kind::Eider.name(), sql)
+                    .await?;
             }
         }
     }

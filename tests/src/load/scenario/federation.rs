@@ -18,7 +18,7 @@ use crate::load::client::Features;
 use crate::load::measure::Subject;
 use crate::load::report::Row;
 use crate::load::server::{Archive, Engine, HOST, Kind, Plan, Server};
-use crate::load::transport::Way;
+use crate::load::transport::TransportKind;
 use crate::scripts::client::Client;
 use crate::scripts::elsewhere;
 
@@ -159,7 +159,13 @@ async fn idle_streams(run: &mut Run<'_>) -> Result<()> {
         .collect();
     let _streams: Vec<Client> = tasks.join_all().await.into_iter().collect::<Result<_>>()?;
     let mut idling = JoinSet::new();
-    let filled = idle::fill(run, Kind::Eider, Way::StartTls, count, &mut idling);
+    let filled = idle::fill(
+        run,
+        Kind::Eider,
+        TransportKind::StartTls,
+        count,
+        &mut idling,
+    );
     let (of_clients, clients_before_kib) = filled.await?;
     sleep(Duration::from_secs(run.options.idle_seconds.into())).await;
     for (name, server, before) in [
@@ -229,8 +235,8 @@ async fn connect_remote(authority: Arc<Authority>, s2s: SocketAddr, number: u32)
     sleep(Duration::from_millis(u64::from(number) * 10)).await;
     let mut attempts = 0;
     loop {
-        let certificate = elsewhere::shown(&authority, &domain, Certificate::Server)?;
-        match elsewhere::both_ways(s2s, certificate, (&domain, HOST)).await {
+        let certificate = elsewhere::issue_certificate(&authority, &domain, Certificate::Server)?;
+        match elsewhere::connect_bidirectional(s2s, certificate, (&domain, HOST)).await {
             Ok(stream) => return Ok(stream),
             Err(error) => ensure!(attempts < 30, "{domain} is not let in: {error:#}"),
         }

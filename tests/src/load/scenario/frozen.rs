@@ -41,10 +41,10 @@ async fn freeze_each_role(run: &mut Run<'_>) -> Result<()> {
         archive: Archive::On,
         ..Plan::accounts(ACCOUNTS)
     };
-    let members = Members::spread(run.site, &plan, 3, true).await?;
+    let members = Members::start_balanced(run.site, &plan, 3, true).await?;
     let cluster = &members.cluster;
     for (nth, role) in ROLES.into_iter().enumerate() {
-        let keeper = block_in_place(|| cluster.agreed())?;
+        let keeper = block_in_place(|| cluster.await_keeper())?;
         let leader = timeout(TIMEOUT, leader(cluster)).await??;
         let ordinary = (0..3).find(|member| ![leader, keeper].contains(member));
         let frozen = [ordinary.context("no ordinary member")?, leader, keeper][nth];
@@ -140,14 +140,14 @@ async fn send(sender: &mut Connection, to: &str) -> Result<()> {
 /// Lets the member find out that it is dead, and waits until its next run has its slots.
 async fn thaw(cluster: &Cluster, frozen: usize) -> Result<()> {
     let member = &cluster.members[frozen];
-    let exits = member.ended_itself();
+    let exits = member.restart_exits();
     member.freeze(false)?;
-    while member.ended_itself() == exits {
+    while member.restart_exits() == exits {
         sleep(POLL_INTERVAL).await;
     }
     block_in_place(|| {
         member.await_readiness()?;
-        cluster.spread()?;
+        cluster.await_balanced()?;
         cluster.wait_until_fault_tolerant()
     })
 }

@@ -10,7 +10,7 @@ use crate::load::client::{Clients, Features, shown};
 use crate::load::connection::Management;
 use crate::load::report::Row;
 use crate::load::server::{Kind, Plan, Server};
-use crate::load::transport::Way;
+use crate::load::transport::TransportKind;
 use crate::load::wire::attribute;
 
 /// The resumption time of sessions without push. It is short, so that the measured sessions have outlasted it.
@@ -31,7 +31,7 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     let ordinary = ORDINARY_SECONDS.to_string();
     server.environment("EIDER_STREAM_MANAGEMENT__RESUME_SECONDS", &ordinary);
     server.restart().await?;
-    let clients = server.clients_by(Way::DirectTls);
+    let clients = server.clients_by(TransportKind::DirectTls);
     // The first login allocates what all sessions share.
     clients.login(0, Features::ALL).await?.close().await?;
     let before = server.resident_kib();

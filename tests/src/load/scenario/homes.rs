@@ -77,7 +77,7 @@ struct Homes {
 
 impl Homes {
     async fn start(run: &Run<'_>, plan: &Plan, count: u8, mirrors: bool) -> Result<Homes> {
-        let members = Members::spread(run.site, plan, count, mirrors).await?;
+        let members = Members::start_balanced(run.site, plan, count, mirrors).await?;
         let unused = members.accounts_by_home(plan.accounts).await?;
         Ok(Homes { members, unused })
     }

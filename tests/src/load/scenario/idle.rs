@@ -13,7 +13,7 @@ use crate::load::client::Features;
 use crate::load::connection::Connection;
 use crate::load::report::Row;
 use crate::load::server::{Kind, Plan, Server};
-use crate::load::transport::Way;
+use crate::load::transport::TransportKind;
 
 struct Idle {
     name: &'static str,
@@ -30,12 +30,12 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     let mut pumps = JoinSet::new();
     let mut idle = Vec::new();
     for kind in run.options.kinds() {
-        let mut ways = vec![(Way::StartTls, kind.name())];
+        let mut transport_kinds = vec![(TransportKind::StartTls, kind.name())];
         if kind == Kind::Eider {
-            ways.push((Way::WebSocket, BY_WEBSOCKET));
+            transport_kinds.push((TransportKind::WebSocket, BY_WEBSOCKET));
         }
-        for (way, name) in ways {
-            match fill(run, kind, way, count, &mut pumps).await {
+        for (transport_kind, name) in transport_kinds {
+            match fill(run, kind, transport_kind, count, &mut pumps).await {
                 Ok((server, before_kib)) => idle.push(Idle {
                     name,
                     server,
@@ -80,14 +80,14 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
 pub async fn fill(
     run: &Run<'_>,
     kind: Kind,
-    way: Way,
+    transport_kind: TransportKind,
     count: u32,
     pumps: &mut JoinSet<()>,
 ) -> Result<(Server, u64)> {
     let server = Server::start(kind, run.site, &Plan::accounts(count)).await?;
     let login_timeout = Duration::from_secs(300);
     // The first login causes one-time allocations, and is not counted.
-    let clients = server.clients_by(way);
+    let clients = server.clients_by(transport_kind);
     let first = clients.login(0, Features::ALL).await?;
     first.close().await?;
     tokio::time::sleep(Duration::from_secs(1)).await;

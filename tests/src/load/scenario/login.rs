@@ -10,15 +10,15 @@ use crate::load::client::{Clients, Features};
 use crate::load::measure::{Meter, Recorder, Subject, Workers, window};
 use crate::load::report::Row;
 use crate::load::server::{Kind, Plan, Server};
-use crate::load::transport::Way;
+use crate::load::transport::TransportKind;
 
 pub(super) const ACCOUNTS: u32 = 2000;
 
 /// Every chosen server, over STARTTLS and over direct TLS.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     for kind in run.options.kinds() {
-        for way in [Way::StartTls, Way::DirectTls] {
-            match login_row(run, kind, way).await {
+        for transport_kind in [TransportKind::StartTls, TransportKind::DirectTls] {
+            match login_row(run, kind, transport_kind).await {
                 Ok(row) => run.report.add(row),
                 Err(error) => failed("login", kind.name(), &error),
             }
@@ -27,9 +27,13 @@ pub async fn measure(run: &mut Run<'_>) -> Result<()> {
     Ok(())
 }
 
-pub(super) async fn login_row(run: &Run<'_>, kind: Kind, way: Way) -> Result<Row> {
+pub(super) async fn login_row(
+    run: &Run<'_>,
+    kind: Kind,
+    transport_kind: TransportKind,
+) -> Result<Row> {
     let mut server = Server::start(kind, run.site, &Plan::accounts(ACCOUNTS)).await?;
-    let clients = server.clients_by(way);
+    let clients = server.clients_by(transport_kind);
     let meter = Arc::new(Meter::default());
     let mut workers = Workers::new();
     let at_once = run.options.at_once.max(1);
@@ -41,8 +45,8 @@ pub(super) async fn login_row(run: &Run<'_>, kind: Kind, way: Way) -> Result<Row
             meter.recorder(),
         ));
     }
-    let row =
-        Row::new(format!("login, {}", way.name()), kind.name()).note(format!("{at_once} at once"));
+    let row = Row::new(format!("login, {}", transport_kind.name()), kind.name())
+        .note(format!("{at_once} at once"));
     window(
         &mut Subject::Server(&mut server),
         run.options.timing(),

@@ -136,7 +136,7 @@ async fn growth(run: &mut Run<'_>, engine: Engine, subscribers: u32) -> Result<(
 async fn notify_row(run: &Run<'_>, kind: Kind, subscribers: u32, is_stored: bool) -> Result<Row> {
     let plan = Plan {
         archive: if is_stored {
-            Archive::Owed
+            Archive::DebtsOnly
         } else {
             Archive::Off
         },
@@ -242,7 +242,10 @@ async fn fill(run: &Run<'_>, server: &Server, plan: &Plan, count: u32, last: &st
              SELECT count(*) FROM made"
         );
         let postgres = run.site.postgres()?;
-        return postgres.ask_in(Kind::Eider.name(), &sql).await.map(drop);
+        return postgres
+            .query_number_in(Kind::Eider.name(), &sql)
+            .await
+            .map(drop);
     }
     let storage = server.storage(run.site, plan).await?;
     let node = storage.pubsub_node(PUBSUB, NODE).await?;

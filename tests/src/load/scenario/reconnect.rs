@@ -18,7 +18,7 @@ use crate::load::fast::Device;
 use crate::load::measure::{Meter, Recorder, Subject, Workers, window};
 use crate::load::report::Row;
 use crate::load::server::{Kind, Plan, Server};
-use crate::load::transport::Way;
+use crate::load::transport::TransportKind;
 
 /// The row of reconnects.
 const FAST: &str = "FAST with resumption, direct TLS";
@@ -39,12 +39,12 @@ struct Phone {
 
 /// Measures both kinds of login, each with a server of its own.
 pub async fn measure(run: &mut Run<'_>) -> Result<()> {
-    let mut scram = login::login_row(run, Kind::Eider, Way::DirectTls).await?;
+    let mut scram = login::login_row(run, Kind::Eider, TransportKind::DirectTls).await?;
     SCRAM.clone_into(&mut scram.scenario);
     run.report.add(scram);
 
     let mut server = Server::start(Kind::Eider, run.site, &Plan::accounts(ACCOUNTS)).await?;
-    let clients = server.clients_by(Way::DirectTls);
+    let clients = server.clients_by(TransportKind::DirectTls);
     let at_once = run.options.at_once.clamp(1, ACCOUNTS);
     let groups = (0..at_once).map(|first| hibernate(&clients, first, at_once));
     let groups = try_join_all(groups).await?;

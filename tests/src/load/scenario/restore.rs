@@ -47,9 +47,9 @@ async fn add_rows(run: &mut Run<'_>, engine: Engine) -> Result<()> {
     if engine == Engine::Postgres {
         let postgres = run.site.postgres()?;
         postgres
-            .ask_in(Kind::Eider.name(), "VACUUM ANALYZE")
+            .query_number_in(Kind::Eider.name(), "VACUUM ANALYZE")
             .await?;
-        postgres.ask("CHECKPOINT").await?;
+        postgres.query_number("CHECKPOINT").await?;
     }
     let backup = seconds(eider, directory, "backup")?;
     match engine {

@@ -17,7 +17,7 @@ use crate::load::client::Clients;
 use crate::load::report::{Report, Row};
 use crate::load::server::{Archive, HOST, Members, Plan, Rosters};
 use crate::load::stats::per_op_us;
-use crate::load::transport::Way;
+use crate::load::transport::TransportKind;
 
 /// Ends the name of a row that compares the CPU time per operation of the two sizes.
 pub const RATIO: &str = "CPU each against a tenth";
@@ -78,7 +78,7 @@ async fn run_size(
         archive: Archive::On,
         ..Plan::accounts(2)
     };
-    let members = Members::spread(run.site, &plan, 3, true).await?;
+    let members = Members::start_balanced(run.site, &plan, 3, true).await?;
     // Disconnected sessions must outlast the run, and a room holds 5,000 by default.
     let limits = format!(
         "[stream_management]\nresume_seconds = 3600\n[[hosts]]\nname = '{HOST}'\nrooms.occupants = {size}\n"
@@ -206,7 +206,7 @@ fn clients_of(members: &Members, account: u32) -> Clients {
     let member = running[account as usize % running.len()];
     let mut clients = members.clients_at(member);
     let port = members.cluster.members[member].direct_port;
-    clients.endpoint.way = Way::DirectTls;
+    clients.endpoint.transport_kind = TransportKind::DirectTls;
     clients.endpoint.address.set_port(port);
     clients
 }

@@ -40,7 +40,7 @@ pub(super) fn host(plan: &Plan) -> String {
     let host = plan.host;
     let (archive, force, offline) = match plan.archive {
         Archive::Off => ("never", "off", false),
-        Archive::Owed => ("never", "off", true),
+        Archive::DebtsOnly => ("never", "off", true),
         Archive::On => ("always", "none", true),
     };
     format!(

@@ -17,7 +17,7 @@ use crate::load::postgres::SETTINGS;
 use crate::load::process;
 use crate::load::receivers::Receivers;
 use crate::load::stats::CpuTime;
-use crate::load::transport::Way;
+use crate::load::transport::TransportKind;
 
 /// Three members tolerate one failure.
 const MEMBERS: u8 = 3;
@@ -66,9 +66,14 @@ impl Members {
     }
 
     /// Starts `count` members, each with its share of the accounts.
-    pub async fn spread(site: &Site, plan: &Plan, count: u8, mirrors: bool) -> Result<Self> {
+    pub async fn start_balanced(
+        site: &Site,
+        plan: &Plan,
+        count: u8,
+        mirrors: bool,
+    ) -> Result<Self> {
         let members = Self::start_with(site, plan, count, &format!("mirrors = {mirrors}")).await?;
-        block_in_place(|| members.cluster.spread())?;
+        block_in_place(|| members.cluster.await_balanced())?;
         Ok(members)
     }
 
@@ -173,7 +178,7 @@ impl Members {
 
     fn run_spread(site: &Site, cluster: Cluster) -> Result<Self> {
         let members = Self::run(site, cluster, MEMBERS)?;
-        block_in_place(|| members.cluster.spread())?;
+        block_in_place(|| members.cluster.await_balanced())?;
         Ok(members)
     }
 
@@ -181,13 +186,13 @@ impl Members {
         let home = block_in_place(|| {
             cluster.run(&(0..running.into()).collect::<Vec<_>>())?;
             cluster.wait_until_fault_tolerant()?;
-            cluster.agreed()
+            cluster.await_keeper()
         })?;
         let first = &cluster.members[0];
         let endpoint = Endpoint {
             address: (first.address, first.port).into(),
             host: HOST.to_owned(),
-            way: Way::StartTls,
+            transport_kind: TransportKind::StartTls,
             tls: site.tls.clone(),
         };
         Ok(Self {
@@ -217,7 +222,7 @@ impl Members {
     /// How often members have exited to restart, for example after losing their lease.
     pub fn self_exits(&self) -> u32 {
         let members = self.cluster.members.iter();
-        members.map(|member| member.ended_itself()).sum()
+        members.map(|member| member.restart_exits()).sum()
     }
 
     /// The process IDs of the running members.

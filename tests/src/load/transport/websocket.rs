@@ -17,7 +17,7 @@ use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
 use super::WEBSOCKET_PATH;
 use crate::load::wire::{Event, Scanner, attribute};
-use crate::scripts::websocket::alone;
+use crate::scripts::websocket::with_default_namespace;
 
 const FRAMING: &str = "urn:ietf:params:xml:ns:xmpp-framing";
 /// Small, because thousands of clients share one process.
@@ -62,7 +62,7 @@ fn first_message(bytes: &[u8]) -> Option<(String, usize)> {
             let to = attribute(bytes, "to").unwrap_or_default();
             format!("<open xmlns='{FRAMING}' to='{to}' version='1.0'/>")
         }
-        Event::Element(range) => alone(std::str::from_utf8(&bytes[range]).ok()?),
+        Event::Element(range) => with_default_namespace(std::str::from_utf8(&bytes[range]).ok()?),
         Event::Close => format!("<close xmlns='{FRAMING}'/>"),
     };
     Some((message, scanner.consumable()))

@@ -1,8 +1,8 @@
 //! Checks that membership changes are safe and converge while members randomly join, fail and leave.
 //!
 //! A *view* is what the leader knows about all members, and a *step* is the one change that it derives from it. `settle` applies
-//! steps until none is left. `steady` is how long a member has been responding and caught up, and `few` is how long there have
-//! been fewer than six members.
+//! steps until none is left. `steady` is how long a member has been responding and caught up, and `small_for` is how long there
+//! have been fewer than six members.
 
 use super::*;
 use crate::membership::step::MIN_MEMBERS_TO_KEEP_FIVE;
@@ -43,7 +43,7 @@ impl History {
                 let zone = ["a", "b", "c"][self.random.below(3) as usize];
                 let id = MemberId(self.next_id);
                 self.next_id += 1;
-                let new = Seen {
+                let new = ObservedMember {
                     steady: Duration::ZERO,
                     ..ready(zone)
                 };
@@ -86,8 +86,8 @@ impl History {
             }
         }
         let present = self.view.present(Duration::ZERO, &Rules::default());
-        self.view.few = if present < MIN_MEMBERS_TO_KEEP_FIVE {
-            self.view.few + interval
+        self.view.small_for = if present < MIN_MEMBERS_TO_KEEP_FIVE {
+            self.view.small_for + interval
         } else {
             Duration::ZERO
         };
@@ -139,7 +139,7 @@ fn random_histories_converge() {
                 *seen = ready(&seen.zone);
             }
         }
-        view.few = Duration::ZERO;
+        view.small_for = Duration::ZERO;
         view.leader = *view.current_voters().first().expect("a voter");
         let mut converged = view.settle();
         assert_eq!(converged.next(), Next::Idle, "seed {seed}");
@@ -150,7 +150,7 @@ fn random_histories_converge() {
             3..=7 => assert!(voters == 3 || voters == 5, "seed {seed}: {converged:?}"),
             _ => assert_eq!(voters, 5, "seed {seed}: {converged:?}"),
         }
-        converged.few = Duration::from_secs(600);
+        converged.small_for = Duration::from_secs(600);
         if present < MIN_MEMBERS_TO_KEEP_FIVE {
             converged = converged.settle();
             assert!(converged.current_voters().len() <= 3, "seed {seed}");

@@ -43,7 +43,7 @@ impl Export {
         let marker = create(&root.join(INCOMPLETE)).await?.into_std().await;
         let files = Files::of(&self.config);
         if let Some(files) = &files {
-            files.look(&*self.storage).await;
+            files.check(&*self.storage).await;
         }
         let copier = Copier {
             files,

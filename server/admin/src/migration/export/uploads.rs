@@ -32,10 +32,10 @@ impl Copier {
         let Some(files) = &self.files else {
             return "this server has no upload store".to_owned();
         };
-        let trouble = files.trouble().borrow().clone();
-        trouble.map_or_else(
+        let problem = files.problem().borrow().clone();
+        problem.map_or_else(
             || "the upload store lacks it".to_owned(),
-            |trouble| trouble.why,
+            |problem| problem.why,
         )
     }
 

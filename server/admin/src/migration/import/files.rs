@@ -39,7 +39,7 @@ async fn copy(store: &dyn BlobStore, id: &str, path: &Path, size: u64) -> io::Re
         part.write(&chunk[..read]).await?;
     }
     part.sync().await?;
-    part.keep().await
+    part.persist().await
 }
 
 /// Builds the database row for a file.
@@ -173,7 +173,7 @@ pub async fn file(context: &Context, request: ImportFile) -> Result<ImportOutcom
         );
     };
     if files.store().is_none() {
-        files.look(storage).await;
+        files.check(storage).await;
     }
     let failed = |why: String| {
         Failure::new(
@@ -181,10 +181,10 @@ pub async fn file(context: &Context, request: ImportFile) -> Result<ImportOutcom
             format!("cannot store {}: {why}", path.display()),
         )
     };
-    let trouble = || files.trouble().borrow().clone().map(|trouble| trouble.why);
+    let problem = || files.problem().borrow().clone().map(|problem| problem.why);
     let store = files
         .store()
-        .ok_or_else(|| failed(trouble().unwrap_or_default()))?;
+        .ok_or_else(|| failed(problem().unwrap_or_default()))?;
     let copied = copy(store, &upload.id, path, upload.size).await;
     copied.map_err(|error| failed(error.to_string()))?;
     record(context, &upload).await.map_err(failure)?;

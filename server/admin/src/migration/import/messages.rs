@@ -315,6 +315,6 @@ fn notify_sessions(owner: &Owner<'_>, positions: &[i64]) {
         for position in positions {
             entry.ledger.add(*position, Holders::new());
         }
-        entry.pass_on();
+        entry.request_owed_read();
     });
 }

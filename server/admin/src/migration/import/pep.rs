@@ -220,12 +220,12 @@ async fn publish(
     };
     let node = find_or_create_node(storage, limits, service, name, &encode(&owner_only)).await?;
     let conditions = PublishConditions {
-        keep: retention(&config_of(&node), limits),
+        retention: retention(&config_of(&node), limits),
         version: node.version,
         service_bytes: limits.pep_bytes,
         replaces_others: true,
     };
-    if conditions.keep.items == 0 {
+    if conditions.retention.items == 0 {
         return Err("its node does not store items".to_owned().into());
     }
     storage

@@ -53,7 +53,7 @@ pub async fn send(
     };
     let evidence = super::messages(context, report).await?;
     let mut messages = Vec::from_iter(evidence.into_iter().map(|one| one.forwarded));
-    reporting::fitting(&mut messages, MESSAGES_BYTES);
+    reporting::retain_within(&mut messages, MESSAGES_BYTES);
     let (reported, reason) = (&report.reported, &report.reason);
     let body = format!(
         "A user of {host} has reported {reported} ({reason}). The details are attached (XEP-0377)."

@@ -118,7 +118,7 @@ async fn register_direct_uploads(
 ) -> Result<(), Error> {
     let arrivals = stream::iter(bucket.arrivals().await?);
     let registrations =
-        arrivals.map(async |id| direct_uploads::take_up(bucket, storage, &id, quota).await);
+        arrivals.map(async |id| direct_uploads::finalize(bucket, storage, &id, quota).await);
     let mut registrations = std::pin::pin!(registrations.buffer_unordered(ARRIVALS_AT_ONCE));
     let mut result = Ok(());
     // One failure must not stop the others.
@@ -146,7 +146,7 @@ async fn settle_old_slots(
             .upload_unfinished(before, time, SLOTS_PER_STEP)
             .await?;
         for (id, _) in &slots {
-            if let Err(error) = direct_uploads::take_up(bucket, storage, id, quota).await {
+            if let Err(error) = direct_uploads::finalize(bucket, storage, id, quota).await {
                 failed.push(id.clone());
                 result = Err(error.into());
             }
@@ -281,7 +281,7 @@ mod tests {
         for id in files {
             let mut file = folder.begin(id).await.unwrap();
             file.sync().await.unwrap();
-            file.keep().await.unwrap();
+            file.persist().await.unwrap();
         }
         for id in ["aa1", "aa5", "aa5.0.part"] {
             let file = File::options().write(true).open(path.join("aa").join(id));

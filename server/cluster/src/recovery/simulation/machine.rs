@@ -178,7 +178,7 @@ impl Process {
         sleep(RESTART_DELAY).await;
         let mut settings = Settings::new("member");
         settings.info.addresses = vec![address(self.number)];
-        settings.rules.steady = Duration::from_secs(1);
+        settings.rules.promote_after = Duration::from_secs(1);
         settings.segment_bytes = 256 << 10;
         let opened = raft_store::open(settings, self.parts()).await;
         let (store, mut fatal) = opened.expect("the store opens");
@@ -198,7 +198,7 @@ impl Process {
                 () = lease.lost() => {}
                 _ = fatal.wait() => {}
             }
-        } else if let Some(own) = store.belonging().cluster {
+        } else if let Some(own) = store.founding_status().cluster {
             is_obsolete |= was_replaced(&*self.database, own).await == Ok(true);
         }
         self.world.restart(self.number, is_obsolete);
@@ -223,12 +223,12 @@ impl Process {
     async fn join(&self, store: &Store) -> Option<Run> {
         let incarnation = loop {
             match store.ready(Instant::now() + Duration::from_secs(5)).await {
-                Err(raft_store::Error::NoQuorum) if store.belonging().other.is_none() => {}
+                Err(raft_store::Error::NoQuorum) if store.founding_status().other.is_none() => {}
                 ready => break ready.ok()?.0,
             }
         };
         let run = Run {
-            cluster: store.belonging().cluster?.0,
+            cluster: store.founding_status().cluster?.0,
             incarnation,
         };
         matches!(admit(&*self.database, run).await, Ok(Admission::Admitted)).then_some(run)
@@ -242,7 +242,7 @@ impl Process {
             AUTO_RECOVER_TIMEOUT,
         );
         loop {
-            let local = match store.belonging().cluster {
+            let local = match store.founding_status().cluster {
                 _ if store.incarnation().is_some() => LocalState::Registered,
                 Some(cluster) => LocalState::Waiting(cluster),
                 None => LocalState::Empty,

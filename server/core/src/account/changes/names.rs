@@ -124,7 +124,7 @@ impl AccountChanges {
     /// Revokes the rights that refer to an account by name (console sessions, API tokens, hooks), if `change` disables or removes
     /// it. This runs before the change is stored, so that a crash cannot leave rights to the name's next owner.
     pub(super) async fn end_grants(&self, account: &Account, change: &Change) -> Result<(), Error> {
-        if change.ends() != Some(Kick::AccountGone) {
+        if change.kick_reason() != Some(Kick::AccountGone) {
             return Ok(());
         }
         let (storage, host, name) = (&*self.storage, &account.host, &account.localpart);

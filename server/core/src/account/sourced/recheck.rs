@@ -134,7 +134,7 @@ impl SourcedAccounts {
                 KNOWS_NOBODY
             })
         });
-        source.set_doubt(suspected_fault.clone());
+        source.set_suspected_fault(suspected_fault.clone());
         if let Some(suspected_fault) = suspected_fault {
             return Err(suspected_fault);
         }

@@ -29,7 +29,9 @@ impl Outcome {
         (hides_resource, hides_all): (bool, bool),
     ) -> Outcome {
         let message = match next {
-            Next::Deliver(message) | Next::Commit(message) if !message.over_bound => Some(message),
+            Next::Deliver(message) | Next::Commit(message) if !message.over_offline_limit => {
+                Some(message)
+            }
             _ => None,
         };
         let recipients = message.and_then(|message| message.recipients);
@@ -123,7 +125,7 @@ impl Pipeline {
         match (rule.action, &mut next) {
             (Action::Drop, _) => dropped(next),
             (Action::Notify, Next::Deliver(message) | Next::Commit(message))
-                if !message.over_bound =>
+                if !message.over_offline_limit =>
             {
                 message.notification = reply;
                 next

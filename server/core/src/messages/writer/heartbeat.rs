@@ -79,13 +79,13 @@ impl Heartbeat {
     }
 
     /// Whether the writer's loop has run recently.
-    pub fn beats(&self, now: Instant) -> bool {
+    pub fn is_alive(&self, now: Instant) -> bool {
         let state = self.0.lock();
         !state.ended && now.saturating_duration_since(state.last_iteration) < STUCK_AFTER
     }
 
     /// What keeps messages from being stored, if anything.
-    pub fn trouble(&self, now: Instant) -> Option<WriterProblem> {
+    pub fn problem(&self, now: Instant) -> Option<WriterProblem> {
         let state = self.0.lock();
         let since = |then| now.saturating_duration_since(then);
         let (outcome, at) = state.last;
@@ -109,32 +109,32 @@ mod tests {
     fn a_stuck_failing_or_exited_writer_is_reported() {
         let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
-        let pulse = Heartbeat::new(start);
-        assert_eq!(pulse.trouble(at(9)), None);
-        assert!(pulse.beats(at(9)) && !pulse.beats(at(10)));
+        let heartbeat = Heartbeat::new(start);
+        assert_eq!(heartbeat.problem(at(9)), None);
+        assert!(heartbeat.is_alive(at(9)) && !heartbeat.is_alive(at(10)));
         assert_eq!(
-            pulse.trouble(at(12)),
+            heartbeat.problem(at(12)),
             Some(WriterProblem::Stuck(at(12) - start))
         );
-        pulse.note(Outcome::Unknown, at(12));
-        pulse.note(Outcome::Unknown, at(14));
+        heartbeat.note(Outcome::Unknown, at(12));
+        heartbeat.note(Outcome::Unknown, at(14));
         let unknown = WriterProblem::Unknown(Duration::from_secs(3));
-        assert_eq!(pulse.trouble(at(15)), Some(unknown));
-        pulse.recovered(at(15));
+        assert_eq!(heartbeat.problem(at(15)), Some(unknown));
+        heartbeat.recovered(at(15));
         assert!(
-            pulse.trouble(at(15)).is_some(),
+            heartbeat.problem(at(15)).is_some(),
             "a lookup decides, nothing else"
         );
-        pulse.note(Outcome::Failed, at(15));
+        heartbeat.note(Outcome::Failed, at(15));
         assert!(matches!(
-            pulse.trouble(at(16)),
+            heartbeat.problem(at(16)),
             Some(WriterProblem::Failed(_))
         ));
-        assert!(pulse.beats(at(16)), "it goes on trying");
-        pulse.recovered(at(16));
-        assert_eq!(pulse.trouble(at(16)), None);
-        pulse.end();
-        assert_eq!(pulse.trouble(at(16)), Some(WriterProblem::Ended));
-        assert!(!pulse.beats(at(16)));
+        assert!(heartbeat.is_alive(at(16)), "it goes on trying");
+        heartbeat.recovered(at(16));
+        assert_eq!(heartbeat.problem(at(16)), None);
+        heartbeat.end();
+        assert_eq!(heartbeat.problem(at(16)), Some(WriterProblem::Ended));
+        assert!(!heartbeat.is_alive(at(16)));
     }
 }

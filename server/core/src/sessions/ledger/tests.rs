@@ -143,13 +143,13 @@ fn a_debt_without_holders_can_be_claimed() {
 fn live_delivery_skips_a_debt_that_a_catch_up_claimed() {
     let mut ledger = Ledger::new(Acknowledged::default());
     assert!(ledger.claim(1, 1, ALL_CONNECTED));
-    assert!(ledger.spares(1, 1));
-    assert!(!ledger.spares(1, 2));
-    assert!(!ledger.spares(2, 1));
+    assert!(ledger.can_skip_live(1, 1));
+    assert!(!ledger.can_skip_live(1, 2));
+    assert!(!ledger.can_skip_live(2, 1));
     assert!(ledger.caught_up(1, 0));
     ledger.pay(1);
-    assert!(ledger.spares(1, 1));
-    assert!(!ledger.spares(1, 2));
+    assert!(ledger.can_skip_live(1, 1));
+    assert!(!ledger.can_skip_live(1, 2));
     ledger.add(1, Holders::new());
     assert!(ledger.is_settled());
 }

@@ -334,7 +334,7 @@ impl FederatedResends {
     }
 
     /// Drops the local streams' cached keys for this sender, which may lack messages from a stream on another member.
-    pub fn forget_of_streams(&self, from: &Jid, to: &Jid) {
+    pub fn forget_stream_keys(&self, from: &Jid, to: &Jid) {
         let mut state = self.state.lock();
         if let Some(period) = state.stream_period(from, to, Instant::now()) {
             let is_other = |sender: &BareJid| sender.as_str() != from.bare_str();
@@ -343,7 +343,7 @@ impl FederatedResends {
     }
 
     /// Drops the cached keys of these accounts, which may lack messages that other homes have stored since.
-    pub fn forget_read(&self, is_new: impl Fn(&str) -> bool) {
+    pub fn forget_account_keys(&self, is_new: impl Fn(&str) -> bool) {
         let State {
             reported, domains, ..
         } = &mut *self.state.lock();
@@ -358,7 +358,7 @@ impl FederatedResends {
 
     /// Checks whether a message is a duplicate, and passes the result to `then`. That runs under the lock, so that no other stream
     /// can deliver the same message in between. `will_store` is whether the message will be stored if it is new.
-    pub fn look<R>(
+    pub fn with_duplicate_check<R>(
         &self,
         stanza: &Stanza,
         account: AccountId,

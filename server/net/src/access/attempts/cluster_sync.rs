@@ -49,7 +49,7 @@ impl Attempts {
     }
 
     /// This member's own results since the last call.
-    pub fn news(&self, now: Instant) -> String {
+    pub fn take_new_reports(&self, now: Instant) -> String {
         let reports = self.state.lock().unsent_reports.replace(Vec::new());
         json_lines(&reports.unwrap_or_default(), now)
     }

@@ -104,7 +104,7 @@ impl Simulation {
                         return Some(client.retry_delay);
                     }
                 };
-                if let Err(wait) = attempt.turn(now) {
+                if let Err(wait) = attempt.try_take_turn(now) {
                     let left = client.timeout.min(TURN_TIMEOUT).checked_sub(now - since);
                     if left.is_none_or(|left| wait > left) {
                         return Some(client.retry_delay);

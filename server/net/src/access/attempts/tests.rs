@@ -20,7 +20,9 @@ fn may_try(
     from: IpAddr,
     now: Instant,
 ) -> Result<(), Duration> {
-    attempts.begin(account, from, &LIMITS, now)?.turn(now)
+    attempts
+        .begin(account, from, &LIMITS, now)?
+        .try_take_turn(now)
 }
 
 fn fail(attempts: &Arc<Attempts>, account: &str, from: IpAddr, now: Instant) {
@@ -225,7 +227,10 @@ fn repeated_failures_are_reported_by_account_and_address() {
     let start = Instant::now();
     let at = |minutes: u64| start + MINUTE * u32::try_from(minutes).expect("few");
     for minute in 0..10 {
-        assert!(attempts.stubborn(at(minute)).is_empty(), "people mistype");
+        assert!(
+            attempts.repeated_failures(at(minute)).is_empty(),
+            "people mistype"
+        );
         let attempt = attempts.begin("a@x", IP_A, &limits, at(minute));
         let mut round = attempt.expect("allowed");
         for _ in 0..3 {
@@ -237,6 +242,6 @@ fn repeated_failures_are_reported_by_account_and_address() {
         address: IP_A,
         tries: 10,
     };
-    assert_eq!(attempts.stubborn(at(10)), [found]);
-    assert!(attempts.stubborn(at(60)).is_empty());
+    assert_eq!(attempts.repeated_failures(at(10)), [found]);
+    assert!(attempts.repeated_failures(at(60)).is_empty());
 }

@@ -86,8 +86,8 @@ pub async fn fill(s: &Arc<dyn Storage>) -> AccountId {
     s.search_put(alice, &groups::entry(" 0alice"), Some(true))
         .await
         .unwrap();
-    let approach = super::account_status::stranger_attempt(alice, "stranger@far.example");
-    s.stranger_approach(&approach).await.unwrap();
+    let attempt = super::account_status::stranger_attempt(alice, "stranger@far.example");
+    s.stranger_approach(&attempt).await.unwrap();
     fill_logins(s, alice).await;
     s.meta_set("secret", &[0, 255, 7]).await.unwrap();
     s.pubsub_create("alice@example.org", "n", b"{}", 9, NOW)

@@ -149,7 +149,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("ping", "internal"),
     ("describe", "internal"),
     ("release", "internal"),
-    ("upkeep_turn", "internal"),
+    ("try_maintenance_lock", "internal"),
     ("prepare_ahead", "internal"),
     ("reclaim_space", "internal"),
     ("archive_due", "internal"),

@@ -18,15 +18,18 @@ pub const KEEP: PubsubRetention = PubsubRetention {
 };
 /// Conditions that allow any publication to a node that still has its first configuration.
 pub const CONDITIONS: PublishConditions = PublishConditions {
-    keep: KEEP,
+    retention: KEEP,
     version: 1,
     service_bytes: u64::MAX,
     replaces_others: true,
 };
 
 pub fn max_items(items: u32) -> PublishConditions {
-    let keep = PubsubRetention { items, ..KEEP };
-    PublishConditions { keep, ..CONDITIONS }
+    let retention = PubsubRetention { items, ..KEEP };
+    PublishConditions {
+        retention,
+        ..CONDITIONS
+    }
 }
 
 /// Looks up a node's id by its name.
@@ -82,7 +85,7 @@ pub async fn node_life(bench: &mut Bench) {
             .unwrap()
             .unwrap();
     }
-    let three = max_items(3).keep;
+    let three = max_items(3).retention;
     assert_eq!(
         s.pubsub_configure(PEP, node.id, b"{}", 1, three, PubsubExtraChanges::default())
             .await
@@ -423,8 +426,11 @@ pub async fn items_go_when_their_time_is_over(bench: &mut Bench) {
     for (name, seconds) in [("a", Some(60)), ("b", None), ("c", Some(5))] {
         s.pubsub_create(PEP, name, b"{}", 9, NOW).await.unwrap();
         let node = node_id(s, PEP, name).await;
-        let keep = PubsubRetention { seconds, ..KEEP };
-        let conditions = PublishConditions { keep, ..CONDITIONS };
+        let retention = PubsubRetention { seconds, ..KEEP };
+        let conditions = PublishConditions {
+            retention,
+            ..CONDITIONS
+        };
         for n in [0, 10] {
             s.pubsub_publish(PEP, node, &item(&n.to_string(), n), conditions, None)
                 .await
@@ -459,7 +465,7 @@ pub async fn items_stay_for_as_long_as_was_configured_last(bench: &mut Bench) {
     let node = node_id(s, PEP, "n").await;
     let keep = |seconds| PubsubRetention { seconds, ..KEEP };
     let short = PublishConditions {
-        keep: keep(Some(5)),
+        retention: keep(Some(5)),
         ..CONDITIONS
     };
     let publish = async |id, n| {

@@ -140,8 +140,8 @@ pub async fn a_sweep_reaches_every_destroyed_room(bench: &mut Bench) {
 pub async fn a_sweep_forgets_occupants_who_were_strangers(bench: &mut Bench) {
     let s = &bench.storage;
     let eve = super::account(s, "eve").await;
-    let approach = super::account_status::stranger_attempt(eve, "hall@rooms.example.org/Anna");
-    s.stranger_approach(&approach).await.unwrap();
+    let attempt = super::account_status::stranger_attempt(eve, "hall@rooms.example.org/Anna");
+    s.stranger_approach(&attempt).await.unwrap();
     for (seconds, left) in [(6 * 86_400, 1), (6 * 86_400 + 1, 0)] {
         while s.sweep(at_second(seconds)).await.unwrap() > 0 {}
         assert_eq!(s.stranger_list(eve, "", 9).await.unwrap().len(), left);
@@ -154,8 +154,8 @@ fn occupant(jid: &str) -> RoomOccupant {
         nick: "secondwitch".into(),
         role: "visitor".into(),
         presence: Bytes::from_static(b"<presence/>"),
-        heard: Position(7),
-        live: true,
+        sent_up_to: Position(7),
+        knows_occupants: true,
     }
 }
 
@@ -205,8 +205,8 @@ pub async fn room_changes_are_stored(bench: &mut Bench) {
         nick: "thirdwitch".into(),
         role: "participant".into(),
         presence: Bytes::new(),
-        heard: Position(8),
-        live: false,
+        sent_up_to: Position(8),
+        knows_occupants: false,
         ..occupant("bob@example.org/b")
     }];
     s.room_occupants_set(coven, &renamed).await.unwrap();

@@ -38,7 +38,7 @@ const KEEP: PubsubRetention = PubsubRetention {
     seconds: None,
 };
 const CONDITIONS: PublishConditions = PublishConditions {
-    keep: KEEP,
+    retention: KEEP,
     version: 1,
     service_bytes: u64::MAX,
     replaces_others: true,

@@ -18,7 +18,7 @@ async fn an_upload_url_signs_only_length_and_host() {
         ..eider_config::Bucket::default()
     };
     let (bucket, id) = (Bucket::new("files", &settings), new_id());
-    let address = bucket.address_to_put(&id, 3).await.unwrap();
+    let address = bucket.upload_url(&id, 3).await.unwrap();
     let prefix = format!("https://s3.example.org/files/eider/arrivals/{id}?");
     assert!(address.starts_with(&prefix), "{address}");
     for part in ["SignedHeaders=content-length%3Bhost&", "Expires=300&"] {
@@ -67,7 +67,7 @@ async fn the_name_can_be_part_of_the_host() {
         Some(Addressing::VirtualHosted),
         None,
     );
-    let address = bucket.address_to_put(&new_id(), 3).await.unwrap();
+    let address = bucket.upload_url(&new_id(), 3).await.unwrap();
     assert!(
         address.starts_with("https://files.s3.example.org/arrivals/"),
         "{address}"

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::load::client::{Clients, localpart};
 use crate::load::measure::Subject;
-use crate::load::postgres::ask;
+use crate::load::postgres::query_number;
 use crate::load::process;
 use crate::load::scram::PASSWORD;
 use crate::load::server::{Archive, Engine, Kind, Members, Nodes, Plan, ROOMS, Site};
@@ -148,8 +148,8 @@ impl Deployment {
         let wal_bytes = "SELECT (pg_current_wal_lsn() - '0/0')::bigint";
         Ok(Counters {
             at: Instant::now(),
-            commits: ask(&url, commits).await? as f64,
-            wal_bytes: ask(&url, wal_bytes).await? as f64,
+            commits: query_number(&url, commits).await? as f64,
+            wal_bytes: query_number(&url, wal_bytes).await? as f64,
             bytes: process::bytes_through(port)? as f64,
         })
     }

@@ -15,11 +15,11 @@ use crate::harness::postgres::Postgres;
 use crate::harness::{Cluster, Kind, Server};
 use crate::load::client::Clients;
 use crate::load::connection::Endpoint;
-use crate::load::postgres::ask;
+use crate::load::postgres::query_number;
 use crate::load::receivers::Receivers;
 use crate::load::server::{HOST, Nodes, Site};
 use crate::load::stats::CpuTime;
-use crate::load::transport::Way;
+use crate::load::transport::TransportKind;
 use crate::load::{certs, process};
 
 /// How Eider is deployed.
@@ -42,7 +42,7 @@ enum Snapshot {
 
 impl Snapshot {
     async fn of_postgres(url: &str) -> Result<Snapshot> {
-        ask(url, "VACUUM ANALYZE").await?;
+        query_number(url, "VACUUM ANALYZE").await?;
         let mut connection = PgConnection::connect(url).await?;
         sqlx::raw_sql("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
             .execute(&mut connection)
@@ -113,7 +113,7 @@ impl Service {
             let endpoint = Endpoint {
                 address,
                 host: HOST.to_owned(),
-                way: Way::StartTls,
+                transport_kind: TransportKind::StartTls,
                 tls: tls.clone(),
             };
             service.clients.push(Clients {
@@ -126,8 +126,8 @@ impl Service {
             None => first.run(),
             Some(cluster) => {
                 cluster.run(&[0, 1, 2])?;
-                cluster.agreed()?;
-                cluster.spread().map(drop)
+                cluster.await_keeper()?;
+                cluster.await_balanced().map(drop)
             }
         })?;
         service.receivers.connect(first.address).await?;
@@ -210,8 +210,8 @@ impl Service {
              INSERT INTO push_due (account, device, at, summary) SELECT -n, 1, 0, '' FROM generate_series(1, {rows}) n;
              DELETE FROM push_due"
         );
-        ask(url, &traffic).await?;
-        ask(url, "VACUUM ANALYZE hook_event, push_due")
+        query_number(url, &traffic).await?;
+        query_number(url, "VACUUM ANALYZE hook_event, push_due")
             .await
             .map(drop)
     }

@@ -57,7 +57,7 @@ pub async fn run(trial: &mut Trial<'_>, size: u32) -> Result<()> {
     let used = clients * PER_CLIENT;
     let resumable = trial.phase(title, used, run_all(visits)).await?;
 
-    let keeper = block_in_place(|| members.cluster.agreed())?;
+    let keeper = block_in_place(|| members.cluster.await_keeper())?;
     trial.kill(keeper, clients).await?;
     let returns = (0..clients).zip(resumable).map(|(account, old)| {
         let clients = clients_of(members, account);
@@ -72,7 +72,7 @@ pub async fn run(trial: &mut Trial<'_>, size: u32) -> Result<()> {
     let restart = async {
         block_in_place(|| {
             members.cluster.run(&[keeper])?;
-            members.cluster.spread()
+            members.cluster.await_balanced()
         })
     };
     let title = (

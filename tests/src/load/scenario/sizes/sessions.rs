@@ -42,14 +42,14 @@ pub async fn run(trial: &mut Trial<'_>, size: u32) -> Result<()> {
         .phase(title, size, send(members, size, &all, 0))
         .await?;
 
-    let keeper = block_in_place(|| members.cluster.agreed())?;
+    let keeper = block_in_place(|| members.cluster.await_keeper())?;
     trial.kill(keeper, size).await?;
     resume_sample(trial, "resume after the failover", &resumable, 0).await?;
 
     let restart = async {
         block_in_place(|| {
             members.cluster.run(&[keeper])?;
-            members.cluster.spread()
+            members.cluster.await_balanced()
         })?;
         settled(members, size).await
     };

@@ -21,7 +21,7 @@ use crate::load::process;
 use crate::load::scram::{Hash, ITERATIONS, Keys, SALT};
 use crate::load::server::Site;
 use crate::load::stats::CpuTime;
-use crate::load::transport::Way;
+use crate::load::transport::TransportKind;
 use crate::load::wire::attribute;
 
 /// Commits are durable. Checkpoints and vacuums run only when the scenario asks for them.
@@ -56,8 +56,8 @@ impl Service {
                 member.use_binary(binary);
             }
             cluster.run(&[0, 1, 2])?;
-            cluster.agreed()?;
-            cluster.spread()?;
+            cluster.await_keeper()?;
+            cluster.await_balanced()?;
             anyhow::Ok(cluster)
         })?;
         let file = cluster.members[0].directory.join("accounts.xml");
@@ -68,7 +68,7 @@ impl Service {
             endpoint: Endpoint {
                 address: (member.address, member.port).into(),
                 host: HOST.to_owned(),
-                way: Way::StartTls,
+                transport_kind: TransportKind::StartTls,
                 tls: site.tls.clone(),
             },
             keys: site.keys.clone(),

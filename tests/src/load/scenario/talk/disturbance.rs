@@ -62,11 +62,11 @@ impl Disturbance {
                     cluster.stop_together(&[member])?;
                     cluster.run(&[member])?;
                     cluster.wait_until_fault_tolerant()?;
-                    cluster.spread()?;
+                    cluster.await_balanced()?;
                 }
             }
             Self::Kill => {
-                let keeper = cluster.agreed()?;
+                let keeper = cluster.await_keeper()?;
                 cluster.members[keeper].kill();
                 thread::sleep(DURATION);
                 cluster.run(&[keeper])?;
@@ -104,7 +104,7 @@ impl Disturbance {
     /// Fills in the throughput during the disturbance, the worst second's p99, and the time from its end until the recovery.
     pub async fn measure(self, crowd: &Crowd, capacity: u32, row: Row) -> Result<Row> {
         let members = crowd.target.members().context("this is not a cluster")?;
-        block_in_place(|| members.cluster.spread())?;
+        block_in_place(|| members.cluster.await_balanced())?;
         let exits_before = members.self_exits();
         let rate = capacity.div_ceil(2);
         crowd.tally.reset();

@@ -8,7 +8,9 @@ use super::*;
 /// Two cluster members, both of which queue their results for sharing.
 fn two_members(now: Instant) -> [Arc<Attempts>; 2] {
     let members = [(), ()].map(|()| Arc::new(Attempts::default()));
-    members.iter().for_each(|member| drop(member.news(now)));
+    members
+        .iter()
+        .for_each(|member| drop(member.take_new_reports(now)));
     members
 }
 
@@ -30,7 +32,7 @@ fn fail(member: &Arc<Attempts>, account: &str, from: IpAddr, now: Instant) {
 
 /// How long a new attempt must wait before its password is checked.
 fn wait_time(member: &Arc<Attempts>, account: &str, from: IpAddr, now: Instant) -> Duration {
-    let turn = begin(member, account, from, now).turn(now);
+    let turn = begin(member, account, from, now).try_take_turn(now);
     turn.err().unwrap_or_default()
 }
 
@@ -88,7 +90,7 @@ fn a_limit_applies_and_expires_on_all_members() {
         fail(&member_a, "a@x", IP_A, start + seconds(second));
     }
     let later = start + seconds(10);
-    let reports = member_a.news(later);
+    let reports = member_a.take_new_reports(later);
     // Duplicate reports count once.
     for _ in 0..2 {
         receive(&member_b, &reports, later);
@@ -106,7 +108,11 @@ fn a_limit_applies_and_expires_on_all_members() {
         seconds(290),
         "an address"
     );
-    assert_eq!(member_b.news(later).lines().count(), 2, "its own alone");
+    assert_eq!(
+        member_b.take_new_reports(later).lines().count(),
+        2,
+        "its own alone"
+    );
     let after_window = start + seconds(300);
     assert_eq!(
         wait_time(&member_b, "a@x", IP_B, after_window),
@@ -125,7 +131,7 @@ fn many_tries_at_once_end_with_their_window() {
         fail(&member_b, "a@x", IP_B, now);
     }
     let later = start + seconds(1);
-    receive(&member_b, &member_a.news(later), later);
+    receive(&member_b, &member_a.take_new_reports(later), later);
     let wait = wait_time(&member_b, "a@x", IP_A, later);
     assert!(wait > seconds(299) && wait < seconds(300), "{wait:?}");
 }
@@ -138,12 +144,12 @@ fn a_login_forgives_and_makes_an_address_known_at_all_members() {
     fail(&member_a, "a@x", IP_A, now + seconds(1));
     receive(
         &member_b,
-        &member_a.news(now + seconds(1)),
+        &member_a.take_new_reports(now + seconds(1)),
         now + seconds(1),
     );
     let later = now + seconds(2);
     begin(&member_b, "a@x", IP_A, later).succeeded(later);
-    receive(&member_a, &member_b.news(later), later);
+    receive(&member_a, &member_b.take_new_reports(later), later);
     for second in 3..6 {
         fail(&member_a, "a@x", IP_B, now + seconds(second));
     }
@@ -169,14 +175,14 @@ fn a_repeated_password_counts_once_on_all_members() {
     assert_eq!(mark, member_b.mark(b"salt", &"old"));
     let mut round = begin(&member_a, "a@x", IP_A, now);
     round.failed(None, now).expect("counted");
-    receive(&member_b, &member_a.news(now), now);
+    receive(&member_b, &member_a.take_new_reports(now), now);
     round.retract_failure(now);
     let later = now + seconds(1);
     round.failed(Some(mark), later).expect("counted");
-    receive(&member_b, &member_a.news(later), later);
+    receive(&member_b, &member_a.take_new_reports(later), later);
     let pause = begin(&member_b, "a@x", IP_A, later).repeat_delay(mark, later);
     assert_eq!(pause, Some(Duration::ZERO));
-    receive(&member_a, &member_b.news(later), later);
+    receive(&member_a, &member_b.take_new_reports(later), later);
     let pause = begin(&member_a, "a@x", IP_A, later).repeat_delay(mark, later);
     assert_eq!(pause, Some(seconds(1)), "for the second time");
     for member in [&member_a, &member_b] {
@@ -196,7 +202,7 @@ fn a_flood_does_not_fill_memory() {
         let from = IpAddr::from((number << 64).to_be_bytes());
         fail(&member_a, &format!("{number}@x"), from, now);
     }
-    let reports = member_a.news(now);
+    let reports = member_a.take_new_reports(now);
     assert_eq!(reports.lines().count(), MAX_ENTRIES);
     receive(&member_b, &reports, now);
     receive(&member_b, &member_a.all(now), now);
