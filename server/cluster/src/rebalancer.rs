@@ -1,15 +1,16 @@
-//! Moves slots (groups of accounts, rooms or domains) to the members that `placement.rs` chooses. A *run* is one process of a
-//! member, and a slot's *home* is the run that serves it. A failed run is *fenced* first: the database refuses its writes.
+//! Moves slots to the runs that `placement.rs` chooses. A failed run is *fenced* first: the database refuses its writes.
 //!
 //! Each member runs three tasks. One opens the slots that the slot table assigns to this run, one takes over the slots of failed
 //! runs, and one gives away slots that another member should have. Every change is a compare-and-set on the slot table.
 //! `docs/internals/failover.md` lists the steps of a move and of a failover.
 //!
-//! The *keeper* is the one elected run with the cluster's singleton services. The table entry `KEEPERS` means "whichever run is
-//! the keeper". Slots are *spread* over all members unless one has `cluster.spread` off; then they all go to the keeper. A
-//! slot's *successor* (in `View::heirs`) is the run that should take it over if its home fails.
+//! The table entry `KEEPERS` means "whichever run is the keeper". Slots are *spread* over all members unless one has
+//! `cluster.spread` off; then they all go to the keeper. `View::heirs` has each slot's successor.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod serving;
+mod state;
+
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,9 +23,11 @@ use raft_store::{Expect, WriteOutcome};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
+pub use self::serving::Serving;
+use self::state::{BatchOutcome, HandoverState, HomeHealth, LocalState};
 use crate::keeper::{Home, KeeperElection, RETRY, STORE_TIMEOUT, TURN, spawn_essential};
 use crate::keeper_record::{KeeperLocation, State};
-use crate::placement::{ClusterSnapshot, LiveRun, SlotReadiness};
+use crate::placement::{ClusterSnapshot, LiveRun};
 use crate::slot_table::{KEEPERS, KEY, Table};
 
 /// The number of slots that move together. Their clients pause until the sessions of the whole batch are saved and restored.
@@ -35,43 +38,6 @@ const CLOSE_TIMEOUT_MAX: Duration = Duration::from_secs(8);
 /// For this many turns (periods of `TURN`) after a failure, only a slot's successor may take it over. Each later turn admits one
 /// more candidate.
 const SUCCESSOR_TURNS: usize = 3;
-
-/// The callbacks through which the rebalancer opens and closes a member's slots. `member/` implements them.
-pub trait Serving: Home {
-    /// Whether a member can take slots, according to the record that it has published.
-    fn slot_readiness(&self, member: MemberId) -> SlotReadiness;
-
-    /// Prepares to serve these slots, whose previous homes can no longer write. `runs` are the live runs. Returns false if this
-    /// member is shutting down instead.
-    fn open(self: Arc<Self>, slots: Slots, runs: BTreeSet<Run>) -> BoxFuture<'static, bool>;
-
-    /// Switches to this view, and starts serving the slots that [`Serving::open`] has prepared.
-    fn follow(self: Arc<Self>, view: View, opened: Slots) -> BoxFuture<'static, ()>;
-
-    /// Stops serving these slots, which are either all for names or all for domains. Returns those whose writes have all
-    /// finished. The others did not become idle within `time_limit`, and are opened again later.
-    fn close(self: Arc<Self>, slots: Slots, time_limit: Duration) -> BoxFuture<'static, Slots>;
-}
-
-/// The slots and the view of this run. One lock protects them, so that opening and giving away do not interleave.
-#[derive(Default)]
-struct LocalState {
-    /// Slots that are served here or are being given away.
-    served: Slots,
-    view: View,
-    /// The snapshot from which the view was computed.
-    view_snapshot: Option<ClusterSnapshot>,
-}
-
-/// The state of the task that gives slots away.
-struct HandoverState {
-    /// How long the next batch may take to become idle.
-    time_limit: Duration,
-    /// The last snapshot in which there was nothing to give away.
-    settled: Option<ClusterSnapshot>,
-    /// Slots that were too busy to move with their batch. They are tried last, or every batch would wait for them again.
-    busy: Slots,
-}
 
 /// Opens, takes over and gives away the slots of one run.
 pub struct Rebalancer {
@@ -171,6 +137,7 @@ impl Rebalancer {
 
     /// Replaces the table if it is still at this revision. Returns false if the write failed or its outcome is unknown.
     async fn write(&self, mut snapshot: ClusterSnapshot, revision: Revision) -> bool {
+        // A run without a lease cannot return, so the table need not list it as fenced or leaving.
         if let Some(up) = self.election.live() {
             let is_up = |run: &Run| up.values().any(|up| up.0 == *run);
             snapshot.table.fenced.retain(is_up);
@@ -259,7 +226,7 @@ impl Rebalancer {
             return self.record_successors(&local.view);
         }
         let mut view = snapshot.view(self.run);
-        // A member's record can be missing for a moment. Only the death of its run may close its channel.
+        // Dropping a run from `view.runs` closes the channel to it. Keep a live run whose member's record is briefly missing.
         let is_alive = |run: &&Run| snapshot.live_runs.contains_key(run);
         view.runs.extend(local.view.runs.iter().filter(is_alive));
         self.record_successors(&view);
@@ -312,26 +279,26 @@ impl Rebalancer {
         }
     }
 
-    /// `Some(true)` if a run has failed, `Some(false)` if it is unreachable or cut off but may be alive, and `None` if it is
-    /// healthy.
-    async fn has_ended(&self, snapshot: &ClusterSnapshot, run: Run) -> Option<bool> {
+    async fn health(&self, snapshot: &ClusterSnapshot, run: Run) -> HomeHealth {
         if !snapshot.live_runs.contains_key(&run) {
-            return Some(true);
+            return HomeHealth::Failed;
         }
         let run = Incarnation(run);
         if self.election.link(run.0).is_some() && !self.election.is_cut_off(run).await {
-            return None;
+            HomeHealth::Healthy
+        } else if self.election.has_ended(run).await {
+            HomeHealth::Failed
+        } else {
+            HomeHealth::Suspect
         }
-        Some(self.election.has_ended(run).await)
     }
 
-    /// If a home has failed, fences it and takes those of its slots that this run may take. Returns false if it is healthy.
+    /// If a home has failed, fences it and takes those of its slots that this run may take. Returns whether to check again soon.
     async fn check_home(&self, snapshot: &ClusterSnapshot, run: Run) -> bool {
-        let has_ended = self.has_ended(snapshot, run).await;
-        if has_ended != Some(true) {
+        let health = self.health(snapshot, run).await;
+        if health != HomeHealth::Failed {
             self.failed_since.lock().remove(&run);
-            // A home that is only unreachable keeps its slots, but is checked again soon.
-            return has_ended.is_some();
+            return health == HomeHealth::Suspect;
         }
         let since = *self
             .failed_since
@@ -380,8 +347,8 @@ impl Rebalancer {
             }
         }
         if turns < SUCCESSOR_TURNS {
-            // Give the other successors more time: they need as long as this one did, or twice that after a conflict with our
-            // write. On a slow network they would otherwise lose their slots to members without the mirrors.
+            // Restart the turns after as much time again as this takeover took, because the other successors' writes may have
+            // conflicted with ours. On a slow network they would otherwise lose their slots to members without the mirrors.
             let allowance = began.elapsed().min(2 * STORE_TIMEOUT);
             self.failed_since
                 .lock()
@@ -400,8 +367,8 @@ impl Rebalancer {
         let candidates = snapshot.candidates();
         let is_claimable = |slot: &Slot| {
             let successor = successors[slot.index()];
-            // Whether to wait for a successor: either this run knows of none, but a surviving home could be it, or the known
-            // one still accepts slots.
+            // Whether to wait for a successor. A run that started recently has recorded none, although a surviving run may have
+            // the slot's mirrors. A recorded successor counts as long as it accepts slots.
             let has_successor = (successor == NOBODY && has_survivors)
                 || (successor != run && candidates.is_candidate(successor));
             // How many candidates may take the slot by now: none during the successor's turns, then one more each turn.
@@ -426,7 +393,7 @@ impl Rebalancer {
     /// Gives away misplaced slots whenever there are any.
     async fn balance(self: Arc<Self>) {
         while !self.election.is_leaving() {
-            if self.give_batch().await != Some(true) {
+            if self.give_batch().await != BatchOutcome::Moved {
                 // Nothing moved, so wait until `follow` has read the next snapshot.
                 self.wake_balance.notified().await;
             }
@@ -444,8 +411,12 @@ impl Rebalancer {
                 if snapshot.is_some_and(|snapshot| snapshot.live_runs.len() > 1)
                     && self.change(STORE_TIMEOUT, mark_leaving).await
                 {
-                    while Instant::now() < deadline && self.give_batch().await.is_some() {}
+                    while Instant::now() < deadline
+                        && self.give_batch().await != BatchOutcome::NothingToMove
+                    {
+                    }
                 }
+                // Wait for a batch that `balance` is still moving.
                 drop(self.handover.lock().await);
             };
             // Without a majority the write never completes. Closed slots stay closed, so giving up is safe whether or not it is
@@ -478,16 +449,16 @@ impl Rebalancer {
         }
     }
 
-    /// Gives away one batch of slots, and returns whether that made progress. `None` if there is nothing to give away.
-    async fn give_batch(&self) -> Option<bool> {
+    /// Gives away one batch of slots.
+    async fn give_batch(&self) -> BatchOutcome {
         let HandoverState {
             time_limit,
             settled,
             busy,
         } = &mut *self.handover.lock().await;
-        let snapshot = self
-            .snapshot()
-            .filter(|snapshot| settled.as_ref() != Some(snapshot))?;
+        let Some(snapshot) = self.snapshot().filter(|new| settled.as_ref() != Some(new)) else {
+            return BatchOutcome::NothingToMove;
+        };
         let mut misplaced = self.misplaced(&snapshot);
         misplaced.sort_by_key(|(slot, _)| busy.contains(slot));
         *settled = misplaced.is_empty().then(|| snapshot.clone());
@@ -495,10 +466,13 @@ impl Rebalancer {
             self.possible_moves(&snapshot, misplaced, &self.local.lock().await.served);
         if !kept_here.is_empty() {
             // Only the entry changes, between `KEEPERS` and the keeper's own run, so the slots need not close.
-            return Some(self.reassign(&kept_here, &Slots::new()).await);
+            return match self.reassign(&kept_here, &Slots::new()).await {
+                true => BatchOutcome::Moved,
+                false => BatchOutcome::NotMoved,
+            };
         }
         if moving.is_empty() {
-            return None;
+            return BatchOutcome::NothingToMove;
         }
         let began = Instant::now();
         let closed = self
@@ -507,7 +481,7 @@ impl Rebalancer {
             .close(moving.clone(), *time_limit)
             .await;
         let mut local = self.local.lock().await;
-        // Write even if no slot moves, because closed slots accept work again only at a new revision.
+        // Write even if no slot moves: senders whose messages the closed slots refused resend them at the table's next revision.
         while !self.reassign(&moving, &closed).await {}
         local.served.retain(|slot| !moving.contains(slot));
         local.view_snapshot = None;
@@ -521,11 +495,12 @@ impl Rebalancer {
             tracing::warn!(busy, ms, "slots are too busy to move; retrying later");
             *time_limit = CLOSE_TIMEOUT_MAX.min(*time_limit * 2);
             sleep(TURN).await;
+            BatchOutcome::NotMoved
         } else {
             tracing::info!(slots, busy, ms, "moved slots to other members");
             *time_limit = CLOSE_TIMEOUT_MIN;
+            BatchOutcome::Moved
         }
-        Some(!closed.is_empty())
     }
 
     /// The run that a table entry stands for, if it is alive and reachable.

@@ -1,0 +1,45 @@
+//! The state of the rebalancer's tasks, and the results of their steps.
+
+use std::time::Duration;
+
+use eider_base::slots::{Slots, View};
+
+use crate::placement::ClusterSnapshot;
+
+/// The state of another run that has slots.
+#[derive(PartialEq, Eq)]
+pub(super) enum HomeHealth {
+    Healthy,
+    /// It is unreachable or cut off, but may be alive, so it keeps its slots.
+    Suspect,
+    Failed,
+}
+
+/// The result of an attempt to give away one batch of slots.
+#[derive(PartialEq, Eq)]
+pub(super) enum BatchOutcome {
+    Moved,
+    /// The slots were busy, or the slot table could not be written.
+    NotMoved,
+    NothingToMove,
+}
+
+/// The slots and the view of this run. One lock protects them, so that opening and giving away do not interleave.
+#[derive(Default)]
+pub(super) struct LocalState {
+    /// Slots that are served here or are being given away.
+    pub served: Slots,
+    pub view: View,
+    /// The snapshot from which the view was computed.
+    pub view_snapshot: Option<ClusterSnapshot>,
+}
+
+/// The state of the task that gives slots away.
+pub(super) struct HandoverState {
+    /// How long the next batch may take to become idle.
+    pub time_limit: Duration,
+    /// The last snapshot in which there was nothing to give away.
+    pub settled: Option<ClusterSnapshot>,
+    /// Slots that were too busy to move with their batch. They are tried last, or every batch would wait for them again.
+    pub busy: Slots,
+}
