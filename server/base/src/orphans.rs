@@ -25,7 +25,7 @@ pub fn reap_if_init() {
             let earlier = std::mem::take(&mut seen);
             for (id, group) in zombies() {
                 let since = earlier.get(&id).copied().unwrap_or_else(Instant::now);
-                // A program leads its own process group, or is in the server's.
+                // A program that the server has started leads its own process group, or is in that of process 1.
                 if (group == id || group <= 1) && since.elapsed() < GRACE {
                     seen.insert(id, since);
                 } else {

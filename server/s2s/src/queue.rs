@@ -24,7 +24,7 @@ pub const SUSPECTS: usize = 200;
 /// The queue limits.
 #[derive(Debug, Clone, Copy)]
 pub struct QueueLimits {
-    /// Stanzas per pair.
+    /// Stanzas per pair of a local and a remote domain.
     pub stanzas: usize,
     /// Bytes per pair.
     pub bytes: usize,

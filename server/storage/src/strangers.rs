@@ -9,12 +9,14 @@ use crate::{AccountId, Error, Timestamp};
 
 /// How long a stranger counts towards the limits.
 const WINDOW_SECONDS: u64 = 86_400;
-/// The precision of an account's `limited_at`.
+/// The precision of an account's `limited_at`: the time at which it last wrote to too many strangers.
 const LIMITED_AT_SECONDS: u64 = 60;
 
-/// The values of the column `state`: the shared limit has refused the stranger, or an ordinary or a new account has reached it.
+/// A value of the column `state`: the limit that new accounts share has refused the stanza.
 const REFUSED: i64 = 0;
+/// An ordinary account has written to the stranger.
 const REACHED: i64 = 1;
+/// A new account has written to the stranger, which counts towards the shared limit.
 const REACHED_AS_NEW: i64 = 2;
 
 /// An account's attempt to send a stanza to a stranger, with the limits that apply. A limit of 0 means no limit.
@@ -131,7 +133,8 @@ pub(crate) const PUT: &str =
 /// Parameters: account, now.
 pub(crate) const SET_LIMITED_AT: &str = "UPDATE account SET limited_at = $2 WHERE id = $1";
 /// Run before an account is removed; parameter: the account. Unless it was disabled, its strangers still count for its host,
-/// without their addresses. Otherwise a spammer could free the shared limit by removing each account after use.
+/// without their addresses and under the negated account id. Otherwise a spammer could free the shared limit by removing each
+/// account after use.
 pub(crate) const KEEP_COUNTING: &str =
     "INSERT INTO stranger (account, jid, host, at, state, messages)
      SELECT -s.account, CAST(row_number() OVER () AS TEXT), s.host, s.at, s.state, 0

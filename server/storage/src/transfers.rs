@@ -176,8 +176,9 @@ pub(crate) struct Stored {
 pub(crate) struct Charge {
     /// The new total of bytes charged to the transfer.
     pub total: i64,
-    /// The bytes and the transfers to add to each counter.
-    pub more: (i64, i64),
+    /// The increments of each quota counter.
+    pub added_bytes: i64,
+    pub added_transfers: i64,
 }
 
 impl Transfer {
@@ -229,7 +230,8 @@ impl Transfer {
         }
         Ok(Charge {
             total: total as i64,
-            more: (total as i64 - charged, stored.record.is_none().into()),
+            added_bytes: total as i64 - charged,
+            added_transfers: stored.record.is_none().into(),
         })
     }
 }

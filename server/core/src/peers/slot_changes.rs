@@ -163,11 +163,13 @@ impl Peers {
         let Some(shared) = &self.0 else {
             return Vec::new();
         };
-        let mark = shared.gates.lock().mark();
+        let last_number = shared.gates.lock().last_number();
         let remaining = || {
             shared.with_gates(|gates, view| {
                 let is_remote = |to: Slot| ![shared.own, NOBODY].contains(&view.home(to));
-                let unaccepted = gates.unaccepted(mark).filter(|(_, to)| is_remote(*to));
+                let unaccepted = gates
+                    .unaccepted(last_number)
+                    .filter(|(_, to)| is_remote(*to));
                 unaccepted
                     .map(|(from, _)| from)
                     .filter(&is_awaited)

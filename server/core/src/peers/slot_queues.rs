@@ -1,9 +1,9 @@
 //! The queues of messages to other cluster members. Each slot (a group of accounts and rooms) has one queue, called its *gate*.
 //! It sends to the slot's *home*: the *run*, or process of a member, that serves the slot.
 //!
-//! Each message is kept until it is answered, and never overtakes an earlier one for the same slot. A gate either sends to one
-//! run or holds its messages. It switches to another run only after the first has answered everything or is dead. This file does
-//! no I/O.
+//! A home first *accepts* a message, and may send the *answer* later. Until it is accepted, a message is kept for repetition.
+//! Except for [`Waiting::First`], it never overtakes an earlier one for the same slot. A gate either sends to one run or holds its
+//! messages. It switches to another run only after the first has accepted everything or is dead. This file does no I/O.
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
@@ -20,7 +20,7 @@ use super::reply::Reply;
 const NO_HOME_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a message waits for its answer once a home may have received it.
 pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
-/// While the gates hold more than this, [`Waiting::Lasting`] messages time out too, so that they leave room for message stanzas.
+/// While the gates hold more than this, every kind of message times out, so that there is room for message stanzas.
 const LASTING_BYTES: usize = 16 * 1024 * 1024;
 /// Messages with a number below this are sent before all others for their slot.
 const FIRST_ORDINARY_NUMBER: u64 = 1 << 62;
@@ -33,9 +33,9 @@ pub type Waiter = Box<dyn FnOnce(Reply) + Send>;
 pub enum Waiting {
     /// In order, until it times out.
     Limited,
-    /// In order, without a timeout.
+    /// In order, without a timeout below `LASTING_BYTES`. For messages whose loss nothing would repair, such as presence.
     Lasting,
-    /// Ahead of the others, without a timeout.
+    /// Like `Lasting`, but ahead of the others. For the messages that a change of the slots' homes causes.
     First,
 }
 
@@ -43,11 +43,12 @@ pub enum Waiting {
 struct Pending {
     /// The slot whose gate waits for this message, if any.
     slot: Option<Slot>,
-    /// The slot of its [author](super::Route::author).
+    /// The slot of the account or room on whose behalf it is sent: its [author](super::Route::author).
     author_slot: Option<Slot>,
     message: Bytes,
     /// The run that it was sent to, or [`NOBODY`] while it is held.
     run: Run,
+    /// Whether a run that has died may have handled it. The next home then checks for a duplicate.
     is_repeated: bool,
     waiting: Waiting,
     since: Instant,
@@ -57,10 +58,11 @@ struct Pending {
 /// A *gate*: the outgoing queue of one slot. It exists only while the slot has messages.
 #[derive(Default)]
 struct Gate {
-    /// The run that the unanswered messages were sent to, and the revision of the view at that time.
+    /// The run that the unaccepted messages were sent to, and the revision of the view at that time.
     run: Run,
     revision: u64,
-    unanswered: u32,
+    unaccepted: u32,
+    /// The numbers of the messages that have not been sent.
     held: BTreeSet<u64>,
     /// Whether `run` has refused a message, because it does not serve the slot at `revision`.
     was_refused: bool,
@@ -89,7 +91,8 @@ impl Gates {
     fn add_pending(
         &mut self,
         waiting: Waiting,
-        [from, slot]: [Option<Slot>; 2],
+        author_slot: Option<Slot>,
+        slot: Option<Slot>,
         message: Bytes,
         waiter: Waiter,
     ) -> u64 {
@@ -102,7 +105,7 @@ impl Gates {
         self.bytes += message.len();
         let pending = Pending {
             slot,
-            author_slot: from,
+            author_slot,
             message,
             run: NOBODY,
             is_repeated: false,
@@ -114,22 +117,22 @@ impl Gates {
         base + self.last_number
     }
 
-    /// Queues a message from an author in the slot `from` for `slot`. [`Gates::open`] sends it.
+    /// Queues a message for `slot`. [`Gates::open`] sends it.
     pub fn hold(
         &mut self,
-        from: Option<Slot>,
+        author_slot: Option<Slot>,
         slot: Slot,
         message: Bytes,
         waiting: Waiting,
         waiter: Waiter,
     ) {
-        let number = self.add_pending(waiting, [from, Some(slot)], message, waiter);
+        let number = self.add_pending(waiting, author_slot, Some(slot), message, waiter);
         self.gates.entry(slot).or_default().held.insert(number);
     }
 
     /// Registers a waiter for a message that is sent directly to a run, and returns the number for that message.
     pub fn expect(&mut self, run: Run, waiter: Waiter) -> u64 {
-        let number = self.add_pending(Waiting::Limited, [None; 2], Bytes::new(), waiter);
+        let number = self.add_pending(Waiting::Limited, None, None, Bytes::new(), waiter);
         self.pending
             .entry(number)
             .and_modify(|entry| entry.run = run);
@@ -142,11 +145,12 @@ impl Gates {
             return;
         };
         let home = view.home(slot);
-        if gate.unanswered == 0 {
+        if gate.unaccepted == 0 {
             if gate.held.is_empty() {
                 self.gates.remove(&slot);
                 return output.is_busy(slot, false);
             }
+            // A refusal holds only for the revision at which it was given.
             gate.was_refused &= gate.revision == view.revision;
             (gate.run, gate.revision) = (home, view.revision);
         }
@@ -164,7 +168,7 @@ impl Gates {
                 is_repeated: pending.is_repeated,
             };
             pending.run = home;
-            gate.unanswered += 1;
+            gate.unaccepted += 1;
             output.send(home, &Frame::Ask(number, address, pending.message.clone()));
         }
     }
@@ -187,7 +191,7 @@ impl Gates {
         if let Some(gate) = self.gates.get_mut(&slot)
             && !gate.held.remove(&number)
         {
-            gate.unanswered -= 1;
+            gate.unaccepted -= 1;
         }
         self.open(slot, view, output);
     }
@@ -212,12 +216,12 @@ impl Gates {
         let slot = pending.slot.filter(|_| pending.run != NOBODY)?;
         pending.run = NOBODY;
         let gate = self.gates.get_mut(&slot)?;
-        gate.unanswered -= 1;
+        gate.unaccepted -= 1;
         gate.held.insert(number);
         Some((slot, gate))
     }
 
-    /// Handles the death of a run: its unanswered messages are held again for the next home. Returns the waiters of the messages
+    /// Handles the death of a run: its unaccepted messages are held again for the next home. Returns the waiters of the messages
     /// that cannot be repeated, because the run had accepted them or they were addressed to the run itself.
     pub fn dead(&mut self, run: Run) -> Vec<Waiter> {
         let sent_to_run = self
@@ -266,22 +270,23 @@ impl Gates {
         let timed_out = timed_out.into_iter();
         let waiters = timed_out.filter_map(|number| self.end(number, view, output));
         let waiters = waiters.collect();
-        for gate in self.gates.values_mut().filter(|gate| gate.unanswered == 0) {
+        for gate in self.gates.values_mut().filter(|gate| gate.unaccepted == 0) {
             gate.was_refused = false;
         }
         self.open_all(view, output);
         waiters
     }
 
-    /// The position of the newest message, for [`Gates::unaccepted`].
-    pub fn mark(&self) -> u64 {
+    /// The number of the newest message, for [`Gates::unaccepted`].
+    pub fn last_number(&self) -> u64 {
         self.last_number
     }
 
-    /// The source and target slots of the messages up to `mark` that no home has accepted yet.
-    pub fn unaccepted(&self, mark: u64) -> impl Iterator<Item = (Option<Slot>, Slot)> {
+    /// The author's and the target's slot of each message up to `last_number` that no home has accepted yet. A slot waits for
+    /// its authors' messages before it moves, so that their later messages from the new home cannot overtake them.
+    pub fn unaccepted(&self, last_number: u64) -> impl Iterator<Item = (Option<Slot>, Slot)> {
         let earlier = (self.pending.iter())
-            .filter(move |(number, _)| *number % FIRST_ORDINARY_NUMBER <= mark);
+            .filter(move |(number, _)| *number % FIRST_ORDINARY_NUMBER <= last_number);
         earlier.filter_map(|(_, pending)| Some((pending.author_slot, pending.slot?)))
     }
 }

@@ -49,7 +49,9 @@ async fn store(
     lease.execute(statement).await?;
     for (name, host) in new.counters() {
         let statement = sqlx::query(ADD_USAGE).bind(new.month).bind(name).bind(host);
-        let statement = statement.bind(charge.more.0).bind(charge.more.1);
+        let statement = statement
+            .bind(charge.added_bytes)
+            .bind(charge.added_transfers);
         lease.execute(statement).await?;
     }
     hooks::insert(lease, events).await?;

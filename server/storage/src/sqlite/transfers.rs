@@ -44,7 +44,13 @@ impl Transfers for Sqlite {
             ];
             execute(connection, WRITE_RECORD, values)?;
             for (name, host) in new.counters() {
-                let values = params![new.month, name, host, charge.more.0, charge.more.1];
+                let values = params![
+                    new.month,
+                    name,
+                    host,
+                    charge.added_bytes,
+                    charge.added_transfers
+                ];
                 execute(connection, ADD_USAGE, values)?;
             }
             hooks::insert(connection, &events)?;

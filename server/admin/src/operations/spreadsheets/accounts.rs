@@ -1,4 +1,6 @@
-//! Finds the existing accounts that the rows of a list refer to.
+//! Finds the existing accounts that the rows of a list refer to, and reads all accounts of a host for `--match-groups`.
+//!
+//! A row without a user name gets an address that is derived from the person's name, so it could match a namesake's account.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -13,7 +15,7 @@ use crate::operations::users::UserList;
 use crate::protocol::{AccountInfo, Failure};
 use crate::spreadsheet::{Person, Problems, Sheet};
 
-/// The most accounts, including disabled ones, among which leavers are looked for.
+/// The most accounts of a host, including disabled ones, that `--match-groups` compares with a list.
 const ACCOUNTS_MAX: u32 = 20_000;
 
 /// An existing account.
@@ -40,7 +42,8 @@ async fn find(context: &Context, address: &str) -> Result<Option<ExistingAccount
     }))
 }
 
-/// Finds a row's account. If there is none, but version 0.2 has created another for this row, the row gets that one.
+/// Finds a row's account. Version 0.2 derived other addresses from some names (`person.former`). If one of those exists, belongs
+/// to no other row, and has the person's name in either version's spelling, it replaces the row's address.
 async fn find_person(
     context: &Context,
     person: &mut Person,
@@ -66,7 +69,7 @@ async fn find_person(
     Ok(None)
 }
 
-/// Returns the existing accounts of a list by their addresses, and skips the rows whose name leads to a disabled one.
+/// Returns the existing accounts of a list by their addresses. Skips a row whose derived address belongs to a disabled account.
 pub(super) async fn identify(
     context: &Context,
     sheet: &mut Sheet,
@@ -77,6 +80,7 @@ pub(super) async fn identify(
         .chain(&sheet.disabled)
         .map(|person| person.account.clone())
         .collect();
+    // Rows that the list marks as disabled are not imported. They only need their addresses corrected.
     for person in &mut sheet.disabled {
         find_person(context, person, &listed).await?;
     }
@@ -150,6 +154,7 @@ impl HostAccounts {
             .filter_map(|info| BareJid::parse(&info.account).ok())
         {
             tokio::task::coop::consume_budget().await;
+            // The administrators that an account source names were added above.
             if rules.administers(&jid, Some(host), false)
                 || !rules.administered_elsewhere(&jid).is_empty()
             {
