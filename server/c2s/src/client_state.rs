@@ -6,6 +6,7 @@ use eider_core::sessions::mailbox::{Delivery, Origin};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
+use eider_xmpp::payload::hints::is_only_chat_state;
 use eider_xmpp::payload::muc::sub;
 use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
 
@@ -166,7 +167,7 @@ fn message_urgency(message: &Stanza, from: &Jid) -> Urgency {
         let inner = sub::unwrap(message).filter(|inner| !sub::is_event(inner));
         return inner.map_or(Urgency::Important, |inner| urgency(&inner));
     }
-    if only_chat_state(message) {
+    if is_only_chat_state(message) {
         return Urgency::Discardable;
     }
     // The user's own read markers and PEP events remove notifications, so they must not wait.
@@ -195,20 +196,6 @@ fn received_carbon(message: &Stanza) -> Option<Stanza> {
         .child("forwarded", ns::FORWARD)?
         .child("message", ns::CLIENT)?;
     Stanza::parse_stored(copied.to_xml().into()).ok()
-}
-
-/// Whether a message is a chat state, such as a typing notification, without any other content.
-pub(crate) fn only_chat_state(stanza: &Stanza) -> bool {
-    let mut states = 0;
-    for child in stanza.children() {
-        match child.ns.as_ref() {
-            ns::CHAT_STATES => states += 1,
-            ns::HINTS | ns::STANZA_ID | ns::OCCUPANT_ID => {}
-            _ if child.name == "thread" => {}
-            _ => return false,
-        }
-    }
-    states > 0
 }
 
 #[cfg(test)]

@@ -8,10 +8,10 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use eider_base::clock;
+use eider_xmpp::payload::hints::is_only_chat_state;
 use eider_xmpp::stanza::Kind;
 
 use super::{Progress, Session, SessionEnd};
-use crate::client_state::only_chat_state;
 use crate::inbox::{Entry, Item, State};
 use crate::router::{Step, StepOutcome};
 
@@ -162,7 +162,7 @@ impl Session {
             self.after_presence();
         }
         if entry.counted {
-            self.is_ack_urgent |= !only_chat_state(&entry.stanza);
+            self.is_ack_urgent |= !is_only_chat_state(&entry.stanza);
             self.count_handled();
         }
     }

@@ -50,15 +50,23 @@ pub fn has_marker(stanza: &Stanza) -> bool {
 
 /// Whether a stanza is a receipt or a chat marker without any other content.
 pub fn is_only_marker(stanza: &Stanza) -> bool {
-    let belongs_to_marker = |child: Child<'_>| {
-        is_marker(&child.ns, child.name)
-            || matches!(
-                &*child.ns,
-                ns::HINTS | ns::STANZA_ID | ns::OCCUPANT_ID | ns::CHAT_STATES
-            )
-            || child.is("thread", ns::CLIENT)
-    };
+    let belongs_to_marker =
+        |child: Child<'_>| is_marker(&child.ns, child.name) || is_incidental(&child);
     stanza.kind() == Kind::Message && stanza.children().all(belongs_to_marker) && has_marker(stanza)
+}
+
+/// Whether a message is a chat state, such as a typing notification, without any other content.
+pub fn is_only_chat_state(stanza: &Stanza) -> bool {
+    stanza.children().all(|child| is_incidental(&child))
+        && stanza.children().any(|child| child.ns == ns::CHAT_STATES)
+}
+
+/// Whether an element may accompany any message without being its content.
+fn is_incidental(child: &Child<'_>) -> bool {
+    matches!(
+        &*child.ns,
+        ns::HINTS | ns::STANZA_ID | ns::OCCUPANT_ID | ns::CHAT_STATES
+    ) || child.is("thread", ns::CLIENT)
 }
 
 fn is_marker(namespace: &str, name: &str) -> bool {
