@@ -105,3 +105,24 @@ pub fn is_encrypted(stanza: &Stanza) -> bool {
 pub fn readable_text(stanza: &Stanza) -> Option<String> {
     (!is_encrypted(stanza)).then(|| body_text(stanza)).flatten()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn message(children: &str) -> Stanza {
+        Stanza::parse_stored(format!("<message>{children}</message>").into()).unwrap()
+    }
+
+    #[test]
+    fn a_thread_is_content_only_in_a_foreign_namespace() {
+        let state = "<composing xmlns='http://jabber.org/protocol/chatstates'/>";
+        let receipt = "<received xmlns='urn:xmpp:receipts' id='1'/>";
+        let (thread, foreign) = ("<thread>1</thread>", "<thread xmlns='urn:example:forum'/>");
+        assert!(is_only_chat_state(&message(&format!("{state}{thread}"))));
+        assert!(is_only_marker(&message(&format!("{receipt}{thread}"))));
+        assert!(!is_only_chat_state(&message(&format!("{state}{foreign}"))));
+        assert!(!is_only_marker(&message(&format!("{receipt}{foreign}"))));
+        assert!(!is_only_chat_state(&message(thread)));
+    }
+}
