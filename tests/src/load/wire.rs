@@ -108,6 +108,11 @@ pub fn attribute<'a>(element: &'a [u8], name: &str) -> Option<&'a str> {
     }
 }
 
+/// Whether a stanza is an error, such as a message that has bounced.
+pub fn is_error(stanza: &[u8]) -> bool {
+    attribute(stanza, "type") == Some("error")
+}
+
 /// The text of the first element with this start tag, up to the next tag.
 pub fn text_after<'a>(element: &'a [u8], tag: &str) -> Option<&'a str> {
     let at = memchr::memmem::find(element, tag.as_bytes())? + tag.len();

@@ -16,7 +16,7 @@ use crate::load::measure::{Meter, Recorder, Subject, Workers, measure_for, windo
 use crate::load::pacer::{Pacer, Schedule};
 use crate::load::report::Row;
 use crate::load::server::{Archive, Kind, Plan, Server};
-use crate::load::wire::{contains, text_after};
+use crate::load::wire::{is_error, text_after};
 
 /// The message text. In the body it follows the scheduled send time.
 const TEXT: &str = "Shall we meet at the harbour at seven, or is that too late for you?";
@@ -222,7 +222,7 @@ impl Pair {
                 }
             })?;
             self.from.drain(|stanza| {
-                if contains(stanza, "type='error'") {
+                if is_error(stanza) {
                     bounced = Some(String::from_utf8_lossy(stanza).into_owned());
                 }
             })?;

@@ -12,7 +12,7 @@ use futures_util::task::AtomicWaker;
 
 use crate::load::connection::Connection;
 use crate::load::measure::{Meter, Recorder, Workers};
-use crate::load::wire::contains;
+use crate::load::wire::is_error;
 
 /// The stanzas that are broadcast.
 #[derive(Clone, Copy)]
@@ -95,7 +95,7 @@ async fn send_rounds(
                 outcome?;
                 let mut refused = None;
                 sender.drain(|stanza| {
-                    if contains(stanza, "type='error'") {
+                    if is_error(stanza) {
                         refused = Some(String::from_utf8_lossy(stanza).into_owned());
                     }
                 })?;

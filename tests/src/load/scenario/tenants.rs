@@ -18,7 +18,7 @@ use crate::load::pacer::Pacer;
 use crate::load::process::bytes_through;
 use crate::load::report::Row;
 use crate::load::server::{Archive, Members, Plan};
-use crate::load::wire::{contains, text_after};
+use crate::load::wire::{contains, is_error, text_after};
 
 const USERS: u32 = 50;
 const MEMBERS: usize = 3;
@@ -168,7 +168,7 @@ impl User {
             self.connection.drain(|stanza| {
                 let body = text_after(stanza, "<body");
                 let due = body.and_then(|body| body.split(' ').next()?.parse::<u64>().ok());
-                if contains(stanza, "type='error'") {
+                if is_error(stanza) {
                     bounced = Some(String::from_utf8_lossy(stanza).into_owned());
                 } else if let Some(due) = due
                     && (!contains(stanza, "groupchat")
