@@ -1,5 +1,6 @@
 """All that is tested of the chart. `run` starts this with the server's program, in namespaces that end with it."""
 
+import json
 import os
 import subprocess
 import sys
@@ -23,6 +24,8 @@ from images import load_eider
 from kubelet import start_node
 from kubernetes import GATEWAY, Kubernetes
 from steps import run, step
+
+CONTAINER_LOGS = Path("/var/log/containers")
 
 
 def main() -> None:
@@ -99,8 +102,25 @@ def explain(directory: Path) -> None:
     for log in directory.glob("*.log"):
         tell("tail", "--lines=5", log)
     tell("kubectl", "get", "--all-namespaces", "pods,events")
-    for log in Path("/var/log/containers").glob("*.log"):
+    for log in CONTAINER_LOGS.glob("*.log"):
         tell("tail", "--lines=15", log)
+    report_failed_containers()
+
+
+def report_failed_containers() -> None:
+    """Prints why containers have exited, in the form that the summary of `tests/run` repeats."""
+    command = ["kubectl", "get", "--all-namespaces", "pods", "--output=json"]
+    listed = subprocess.run(command, capture_output=True, check=False)
+    for pod in json.loads(listed.stdout)["items"] if listed.returncode == 0 else []:
+        for container in pod["status"].get("containerStatuses", []):
+            ended = container["state"].get("terminated") or container["lastState"].get("terminated")
+            if not ended or ended["exitCode"] == 0:
+                continue
+            name = f"{pod['metadata']['namespace']}/{pod['metadata']['name']}"
+            print(f"error: {name} exited with {ended['exitCode']} at {ended['finishedAt']}")
+            container_id = ended.get("containerID", "").removeprefix("containerd://")
+            for log in CONTAINER_LOGS.glob(f"*-{container_id}.log"):
+                print(*log.read_text().splitlines()[-4:], sep="\n", flush=True)
 
 
 if __name__ == "__main__":
