@@ -118,10 +118,10 @@ async fn a_full_cgroup_refuses_logins_until_sessions_leave_as_root() -> Result<(
     require_root("a cgroup")?;
     eider_base::lifecycle::raise_file_limit();
     let cgroup = Cgroup::create(if is_long() { 256 << 20 } else { 64 << 20 })?;
-    // These clients answer no pings.
+    // These clients answer no pings, and their thousands of logins should be cheap.
     let options = "keepalive.interval_seconds = 3600
                    limits.sessions_per_account = 10000
-                   login = { attempts_per_account = 0, attempts_per_address = 0 }";
+                   login = { attempts_per_account = 0, attempts_per_address = 0, iterations = 4096 }";
     let server = Server::plan(Kind::Eider, options)?;
     cgroup.run(&server)?;
     let users: Vec<_> = (0..ACCOUNTS).map(|number| format!("u{number}")).collect();
