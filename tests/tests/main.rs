@@ -55,6 +55,7 @@ mod spreadsheets;
 mod start;
 mod talk;
 mod tidy;
+mod tools;
 mod upkeep;
 mod uploads;
 mod visibility;

@@ -179,6 +179,20 @@ fn specifications_have_scripts() {
     report(findings);
 }
 
+/// The library in `tests/src` is not compiled as a test, so a unit test there would never run.
+#[test]
+fn the_test_tools_have_no_unit_tests_in_their_library() {
+    // The storage crate's tests include these by path, and run their unit tests.
+    let included = ["tests/src/harness/port.rs", "tests/src/harness/template.rs"];
+    let misplaced = sources(".rs").into_iter().filter(|source| {
+        source.name.starts_with("tests/src/")
+            && source.text.contains("#[cfg(test)]")
+            && !included.contains(&source.name.as_str())
+    });
+    let advice = |source: Source| format!("{}: move its tests to tests/tests/tools", source.name);
+    report(misplaced.map(advice).collect());
+}
+
 #[test]
 fn files_are_short() {
     let mut findings = Vec::new();

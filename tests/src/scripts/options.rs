@@ -136,56 +136,10 @@ pub fn filter_is_shared() -> bool {
     runs_other_tests(&std::fs::read_to_string(parent).unwrap_or_default())
 }
 
-fn runs_other_tests(command_line: &str) -> bool {
+/// Whether this command line, with NUL between its words, is a `cargo` that does not select only the scripts.
+pub fn runs_other_tests(command_line: &str) -> bool {
     let mut words = command_line.split(['\0', '=']);
     let is_cargo = words.next().and_then(|path| path.rsplit('/').next()) == Some("cargo");
     let words: Vec<&str> = words.take_while(|word| *word != "--").collect();
     is_cargo && !words.windows(2).any(|pair| pair == ["--test", "scripts"])
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn parse(line: &str) -> Result<Options> {
-        Options::parse(line.split_whitespace().map(str::to_owned))
-    }
-
-    #[test]
-    fn words_select_passes_or_scripts() {
-        let options = parse("bosh --exact --nocapture").unwrap();
-        assert_eq!(options.passes, [Pass::Bosh]);
-        assert!(options.selects("xep-0045") && !options.long);
-
-        let options = parse("xep-0045 --test-threads 1 --skip=admin --skip cluster").unwrap();
-        assert_eq!(options.passes, [Pass::Tcp, Pass::WebSocket, Pass::Bosh]);
-        assert!(options.selects("xep-0045-enter"));
-        assert!(!options.selects("xep-0045-admin") && !options.selects("xep-0060"));
-
-        let options = parse("--members").unwrap();
-        assert!(options.passes == [Pass::Cluster] && options.long);
-    }
-
-    #[test]
-    fn only_the_default_run_samples() {
-        assert!(parse("--quiet").unwrap().samples());
-        for line in ["bosh", "xep-0045", "--members"] {
-            assert!(!parse(line).unwrap().samples(), "{line}");
-        }
-    }
-
-    #[test]
-    fn unknown_options_are_rejected() {
-        assert!(parse("--member").is_err());
-        assert!(parse("--format").is_err());
-    }
-
-    #[test]
-    fn a_filter_is_shared_only_when_cargo_runs_other_tests() {
-        let shared = |line: &str| runs_other_tests(&line.replace(' ', "\0"));
-        assert!(shared("/usr/bin/cargo test --workspace roster"));
-        assert!(!shared("cargo test --test scripts -- roster"));
-        assert!(!shared("cargo test --test=scripts roster"));
-        assert!(!shared("bash"));
-    }
 }

@@ -257,22 +257,3 @@ fn expand(
     }
     Ok(())
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn rows_become_scripts() {
-        let text = "# config: a = 1\nromeo/x logs in\ndefine say $what\n    romeo/x sends\n        <$what/>\n\
-            rows\n    one | say message\n    two | say iq | romeo/x gets nothing\n";
-        let scripts = parse("f", text).unwrap();
-        assert_eq!(scripts.len(), 2);
-        assert_eq!(scripts[1].name, "f: two");
-        assert_eq!(scripts[1].row, 1);
-        assert_eq!(scripts[1].config, "a = 1\n");
-        assert_eq!(scripts[1].steps.len(), 3);
-        assert_eq!(scripts[1].steps[1].body, "<iq/>");
-        assert!(scripts[1].accounts.contains("romeo"));
-    }
-}

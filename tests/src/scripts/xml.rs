@@ -328,26 +328,3 @@ fn unescape(text: &str) -> Result<String> {
     out.push_str(rest);
     Ok(out)
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn takes_items_as_they_complete() {
-        let mut buffer = b"<?xml version='1.0'?><stream:stream xmlns='jabber:client' \
-            xmlns:stream='http://etherx.jabber.org/streams' id='1'><message a='&lt;&#x41;'>"
-            .to_vec();
-        let header = take(&mut buffer).unwrap().unwrap();
-        assert!(matches!(header, Item::Header(ref node) if node.attr("id") == Some("1")));
-        assert_eq!(take(&mut buffer).unwrap(), None);
-        buffer.extend_from_slice(b"x &amp; <b xmlns='urn:b'/></message></stream:stream>");
-        let Some(Item::Node(node)) = take(&mut buffer).unwrap() else {
-            panic!("no element");
-        };
-        assert_eq!(node.attr("a"), Some("<A"));
-        assert_eq!(node.text(), "x & ");
-        assert!(node.child("b", "urn:b").is_some());
-        assert_eq!(take(&mut buffer).unwrap(), Some(Item::End));
-    }
-}

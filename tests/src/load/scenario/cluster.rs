@@ -1,7 +1,7 @@
 //! The recommended deployment: three members on PostgreSQL behind a load balancer, with the archive on. It is compared with an
 //! ejabberd cluster, with another build of Eider, and with a bare TLS relay plus the same rows inserted bare.
 
-mod deployment;
+pub mod deployment;
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,7 +3,7 @@
 //! After a start, Eider checks the messages of *young* sessions for duplicates. The same sessions are therefore measured twice:
 //! in their first five minutes, and after them.
 
-mod capacity;
+pub mod capacity;
 mod counters;
 mod crowd;
 mod disturbance;

@@ -14,8 +14,8 @@ use crate::load::server::{Archive, Engine, Kind, Members, Nodes, Plan, ROOMS, Si
 /// Where a client connects, and where its account has its home. ejabberd has no homes.
 #[derive(Clone, Copy)]
 pub struct Place {
-    socket: usize,
-    home: usize,
+    pub socket: usize,
+    pub home: usize,
 }
 
 impl Place {
@@ -152,21 +152,5 @@ impl Deployment {
             wal_bytes: query_number(&url, wal_bytes).await? as f64,
             bytes: process::bytes_through(port)? as f64,
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn two_of_three_clients_are_away_and_two_of_three_messages_cross() {
-        let places = pairs(50);
-        let away = places.iter().filter(|place| place.socket != place.home);
-        assert_eq!(away.count(), 66);
-        let count =
-            |crosses: fn(&[Place]) -> bool| places.chunks(2).filter(|pair| crosses(pair)).count();
-        assert_eq!(count(|pair| pair[0].home != pair[1].home), 33);
-        assert_eq!(count(|pair| pair[0].socket != pair[1].socket), 33);
     }
 }

@@ -23,14 +23,14 @@ const LOWEST_RATE: u32 = 10;
 
 /// The highest rate that has passed, and the lowest that has failed.
 #[derive(Default)]
-struct Bounds {
-    passed: Option<u32>,
-    failed: Option<u32>,
+pub struct Bounds {
+    pub passed: Option<u32>,
+    pub failed: Option<u32>,
 }
 
 impl Bounds {
     /// The rate to try next, or `None` at the end of the search.
-    fn next_rate(&self, first: u32) -> Option<u32> {
+    pub fn next_rate(&self, first: u32) -> Option<u32> {
         let rate = match (self.passed.map(f64::from), self.failed.map(f64::from)) {
             (None, None) => f64::from(first),
             (Some(passed), None) => (passed * GROWTH).ceil(),
@@ -73,7 +73,11 @@ async fn try_rate(
 }
 
 /// Measures each rate for `step`. Returns the highest one that passed, and its row.
-pub async fn search(phase: &Phase<'_>, crowd: &mut Crowd, step: Duration) -> (Option<u32>, Row) {
+pub(super) async fn search(
+    phase: &Phase<'_>,
+    crowd: &mut Crowd,
+    step: Duration,
+) -> (Option<u32>, Row) {
     let mut bounds = Bounds::default();
     let mut best = phase.row(CAPACITY);
     let end = loop {
@@ -94,26 +98,4 @@ pub async fn search(phase: &Phase<'_>, crowd: &mut Crowd, step: Duration) -> (Op
     best.database_us = None;
     let capacity = f64::from(bounds.passed.unwrap_or_default());
     (bounds.passed, best.value(capacity, "msg/s;").note(end))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_search_ends_near_the_capacity_from_above_and_below() {
-        for capacity in [0, 11, 399, 400, 1_700, 9_000] {
-            let mut bounds = Bounds::default();
-            for _ in 0..12 {
-                match bounds.next_rate(400) {
-                    Some(rate) if rate <= capacity => bounds.passed = Some(rate),
-                    Some(rate) => bounds.failed = Some(rate),
-                    None => {}
-                }
-            }
-            assert_eq!(bounds.next_rate(400), None, "{capacity}");
-            let found = bounds.passed.unwrap_or_default();
-            assert!(100 * found >= 94 * capacity, "{found} of {capacity}");
-        }
-    }
 }
