@@ -13,13 +13,13 @@ mod address_book;
 mod channel;
 mod connection;
 mod dial;
+mod encoding;
 mod frame;
 mod handshake;
 mod manager;
 pub(crate) mod messages;
 mod outbox;
 mod peer;
-mod wire;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -35,7 +35,7 @@ use crate::config::Parts;
 use crate::ids::{BootNonce, ClusterId, Incarnation, MemberId};
 use crate::log::{LogId, Vote};
 use crate::transport::BoxFuture;
-use messages::{Lane, Reply, Request};
+use messages::{ConnectionClass, Reply, Request};
 
 /// The first message from each side of a connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -86,7 +86,7 @@ pub(crate) enum LinkError {
 /// Sends requests to other members.
 pub(crate) trait Link: Send + Sync {
     /// Sends a request and waits up to `limit` for its reply. Requests to one peer may overtake each other only if their
-    /// [`Request::lane`] differs.
+    /// [`Request::class`] differs.
     fn call(
         &self,
         to: MemberId,

@@ -19,9 +19,9 @@ use tokio::time::{sleep, timeout};
 
 use super::channel::{Channels, Inbox, ProtocolViolation};
 use super::frame::{self, CONTROL, Control, FIRST_CHANNEL, REPLY, REQUEST};
-use super::messages::{Lane, Reply, Request};
+use super::messages::{ConnectionClass, Reply, Request};
 use super::outbox::Outbox;
-use super::{Hello, LinkError, Serve, wire};
+use super::{Hello, LinkError, Serve, encoding};
 use crate::clock::Clock;
 use crate::codec;
 use crate::ids::{BootNonce, Incarnation, MemberId};
@@ -38,7 +38,7 @@ const MAX_RETAINED_RATIO: usize = 8;
 const PING_INTERVAL: Duration = Duration::from_millis(500);
 /// A connection that receives nothing for this long is closed.
 const DEAD_AFTER: Duration = Duration::from_secs(2);
-/// The same for [`Lane::Traffic`], whose pings wait behind the application's tasks.
+/// The same for [`ConnectionClass::Traffic`], whose pings wait behind the application's tasks.
 const TRAFFIC_DEAD_AFTER: Duration = Duration::from_secs(15);
 /// Time allowed for writing queued frames after a close.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
@@ -71,7 +71,7 @@ pub(super) trait ConnectionEvents: Send + Sync {
 pub(super) struct Connection {
     pub(super) peer: MemberId,
     pub(super) nonce: BootNonce,
-    pub(super) lane: Lane,
+    pub(super) class: ConnectionClass,
     pub(super) out: Outbox,
     pub(super) channels: Channels,
     calls: Mutex<Calls>,
@@ -102,11 +102,11 @@ pub(super) enum NotSent {
 }
 
 impl Connection {
-    pub(super) fn new(peer: MemberId, nonce: BootNonce, lane: Lane) -> Arc<Self> {
+    pub(super) fn new(peer: MemberId, nonce: BootNonce, class: ConnectionClass) -> Arc<Self> {
         Arc::new(Self {
             peer,
             nonce,
-            lane,
+            class,
             out: Outbox::default(),
             channels: Channels::default(),
             calls: Mutex::default(),
@@ -120,7 +120,7 @@ impl Connection {
 
     /// Sends a request, waiting for capacity if necessary. Dropping the receiver discards the reply.
     pub(super) async fn ask(&self, request: &Request) -> Result<oneshot::Receiver<Reply>, NotSent> {
-        let mut body = wire::encode_request(request, frame::begin(REQUEST, Some(0)))
+        let mut body = encoding::encode_request(request, frame::begin(REQUEST, Some(0)))
             .map_err(NotSent::TooLarge)?;
         frame::close(&mut body);
         self.out.room().await;
@@ -262,7 +262,7 @@ impl Connection {
             last_used: now,
         };
         if let Err(error) = reader.run().await {
-            tracing::debug!(peer = %self.peer, lane = ?self.lane, %error, "a connection has ended");
+            tracing::debug!(peer = %self.peer, class = ?self.class, %error, "a connection has ended");
         }
         self.close();
         context.events.ended(&self);
@@ -379,8 +379,8 @@ impl Reader<'_> {
             CONTROL => self.handle_control(Control::decode(body)?),
             REQUEST => {
                 let (number, body) = frame::numbered(body)?;
-                let request = wire::decode_request(&body)?;
-                if request.lane() != self.connection.lane {
+                let request = encoding::decode_request(&body)?;
+                if request.class() != self.connection.class {
                     return Err(CloseReason::ProtocolViolation);
                 }
                 let reply = self.context.serve.serve(self.connection.peer, request);
@@ -392,7 +392,7 @@ impl Reader<'_> {
             }
             REPLY => {
                 let (number, body) = frame::numbered(body)?;
-                let reply = wire::decode_reply(&body)?;
+                let reply = encoding::decode_reply(&body)?;
                 let waiting = self.connection.calls.lock().waiting.remove(&number);
                 // A reply without a request is a protocol violation.
                 let waiting = waiting.ok_or(CloseReason::ProtocolViolation)?;
@@ -418,13 +418,16 @@ impl Reader<'_> {
             }
             Control::Refused(reason) => {
                 connection.calls.lock().refusal = Some(reason);
-                if let Some(why) = wire::reason(reason) {
+                if let Some(why) = encoding::reason(reason) {
                     self.context.serve.refused(connection.peer, why);
                 }
                 return Err(CloseReason::Closed);
             }
             Control::Open { .. } | Control::Credit { .. }
-                if !matches!(connection.lane, Lane::Calls | Lane::Traffic) =>
+                if !matches!(
+                    connection.class,
+                    ConnectionClass::Calls | ConnectionClass::Traffic
+                ) =>
             {
                 return Err(CloseReason::ProtocolViolation);
             }
@@ -443,9 +446,9 @@ impl Reader<'_> {
                     .handle_open(number, token, name, floor)?;
             }
             Control::Credit { number, bytes } => connection.channels.add_credit(number, bytes)?,
-            Control::Hello(lane, hello) => {
-                let same = (lane, hello.member, hello.nonce)
-                    == (connection.lane, connection.peer, connection.nonce);
+            Control::Hello(class, hello) => {
+                let same = (class, hello.member, hello.nonce)
+                    == (connection.class, connection.peer, connection.nonce);
                 if !same {
                     return Err(CloseReason::ProtocolViolation);
                 }
@@ -459,7 +462,7 @@ impl Reader<'_> {
     }
 
     fn send_reply(&mut self, number: u64, reply: &Reply) -> Result<(), CloseReason> {
-        let mut body = wire::encode_reply(reply, frame::begin(REPLY, Some(number)))?;
+        let mut body = encoding::encode_reply(reply, frame::begin(REPLY, Some(number)))?;
         frame::close(&mut body);
         self.connection.out.put(&body);
         Ok(())
@@ -472,13 +475,13 @@ impl Reader<'_> {
         if busy {
             self.last_used = now;
         }
-        if self.connection.lane == Lane::Snapshot
+        if self.connection.class == ConnectionClass::Snapshot
             && now.saturating_sub(self.last_used) >= SNAPSHOT_IDLE_TIMEOUT
         {
             return Err(CloseReason::Idle);
         }
-        let dead_after = match self.connection.lane {
-            Lane::Traffic => TRAFFIC_DEAD_AFTER,
+        let dead_after = match self.connection.class {
+            ConnectionClass::Traffic => TRAFFIC_DEAD_AFTER,
             _ => DEAD_AFTER,
         };
         if now.saturating_sub(self.last_received) >= dead_after {

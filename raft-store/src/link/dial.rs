@@ -1,4 +1,4 @@
-//! Dials one peer at its known addresses, with backoff. Each [`Lane`] (kind of traffic) gets its own connection.
+//! Dials one peer at its known addresses, with backoff. Each [`ConnectionClass`] gets its own connection.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use tokio::time::{sleep, timeout};
 use super::LinkError;
 use super::handshake::Failed;
 use super::manager::Shared;
-use super::messages::Lane;
+use super::messages::ConnectionClass;
 use super::peer::{Peer, ToDial};
 
 /// Minimum interval between dials of one peer.
@@ -33,14 +33,14 @@ impl Shared {
             next: 0,
         };
         loop {
-            let (lane, urgent) = match peer.to_dial(self.stays_connected(peer.id)) {
+            let (class, urgent) = match peer.to_dial(self.stays_connected(peer.id)) {
                 ToDial::Forget if self.forget(&peer) => return,
                 ToDial::Forget | ToDial::Nothing => {
                     backoff.pause = MIN_INTERVAL;
                     peer.wake_dialler.notified().await;
                     continue;
                 }
-                ToDial::Lane { lane, urgent } => (lane, urgent),
+                ToDial::Connection { class, urgent } => (class, urgent),
             };
             let delay = if urgent { MIN_INTERVAL } else { backoff.pause };
             let since = backoff
@@ -55,12 +55,17 @@ impl Shared {
                 }
                 continue;
             }
-            self.dial(&peer, lane, &mut backoff).await;
+            self.dial(&peer, class, &mut backoff).await;
         }
     }
 
     /// Tries the most likely address, and then one other.
-    async fn dial(self: &Arc<Self>, peer: &Arc<Peer>, lane: Lane, backoff: &mut Backoff) {
+    async fn dial(
+        self: &Arc<Self>,
+        peer: &Arc<Peer>,
+        class: ConnectionClass,
+        backoff: &mut Backoff,
+    ) {
         peer.dial_begins();
         let known = self.book.of(peer.id);
         let mut tried = known.iter().take(1).collect::<Vec<_>>();
@@ -74,11 +79,11 @@ impl Shared {
                 sleep(self.clock().wait(MIN_INTERVAL)).await;
             }
             backoff.last = Some(self.clock().now());
-            let filled = peer.changed.wait(|| peer.live(lane).map(drop));
+            let filled = peer.changed.wait(|| peer.live(class).map(drop));
             outcome = tokio::select! {
                 biased;
                 () = filled => Ok(()),
-                outcome = self.dial_at(peer, lane, address) => outcome,
+                outcome = self.dial_at(peer, class, address) => outcome,
             };
             if outcome.is_ok() {
                 break;
@@ -101,7 +106,7 @@ impl Shared {
     async fn dial_at(
         self: &Arc<Self>,
         peer: &Arc<Peer>,
-        lane: Lane,
+        class: ConnectionClass,
         address: &str,
     ) -> Result<(), LinkError> {
         let connecting = self.parts.transport.connect(address);
@@ -111,7 +116,7 @@ impl Shared {
             Err(_) => Err(Failed::TimedOut),
             Ok(Err(error)) => Err(error.into()),
             Ok(Ok(connected)) if connected.member != peer.id => Err(Failed::WrongMember),
-            Ok(Ok(connected)) => self.introduce(peer, lane, connected.stream).await,
+            Ok(Ok(connected)) => self.introduce(peer, class, connected.stream).await,
         };
         match result {
             Ok(_) | Err(Failed::Crossed) => Ok(()),

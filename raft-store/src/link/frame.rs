@@ -2,8 +2,8 @@
 
 use bytes::{Buf, Bytes, BytesMut};
 
-use super::wire;
-use super::{Hello, Lane};
+use super::encoding;
+use super::{ConnectionClass, Hello};
 use crate::codec::{Error, Reader, Writer};
 use crate::limits::{FRAME_BYTES, HELLO_BYTES};
 
@@ -121,7 +121,7 @@ pub(super) fn next(
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Control {
     /// The first message from each side. It is repeated when its contents change.
-    Hello(Lane, Hello),
+    Hello(ConnectionClass, Hello),
     /// Why the sender closes the connection: the code of a [`super::Refused`], or [`CROSSED`].
     Refused(u8),
     /// Answered at once by a [`Control::Pong`] with the same number.
@@ -148,9 +148,9 @@ impl Control {
     pub(super) fn frame(&self) -> Vec<u8> {
         let mut to = Writer::with_buffer(begin(CONTROL, None), HELLO_BYTES);
         match self {
-            Self::Hello(lane, hello) => {
+            Self::Hello(class, hello) => {
                 to.u8(1);
-                wire::put_hello(&mut to, *lane, hello);
+                encoding::put_hello(&mut to, *class, hello);
             }
             Self::Refused(reason) => {
                 to.u8(2);
@@ -190,8 +190,8 @@ impl Control {
         let from = &mut Reader::new(body);
         let control = match from.u8("control")? {
             1 => {
-                let (lane, hello) = wire::hello(from)?;
-                Self::Hello(lane, hello)
+                let (class, hello) = encoding::hello(from)?;
+                Self::Hello(class, hello)
             }
             2 => Self::Refused(from.u8("reason")?),
             3 => Self::Ping(from.u64("ping")?),

@@ -16,9 +16,9 @@ use tokio::time::timeout;
 use super::connection::{Connection, ReaderContext};
 use super::frame::{self, CONTROL, CROSSED, Control};
 use super::manager::Shared;
-use super::messages::Lane;
+use super::messages::ConnectionClass;
 use super::peer::{Peer, Runs};
-use super::{Hello, LinkError, Refused, wire};
+use super::{Hello, LinkError, Refused, encoding};
 use crate::codec;
 use crate::limits::HELLO_BYTES;
 use crate::transport::{Connected, Stream};
@@ -54,7 +54,7 @@ pub(super) enum Failed {
 
 impl Failed {
     fn from_reason(reason: u8) -> Self {
-        match (reason, wire::reason(reason)) {
+        match (reason, encoding::reason(reason)) {
             (CROSSED, _) => Self::Crossed,
             (_, Some(reason)) => Self::Refused(reason),
             (_, None) => Self::Unknown,
@@ -96,29 +96,29 @@ impl Shared {
     pub(super) async fn introduce(
         self: &Arc<Self>,
         peer: &Arc<Peer>,
-        lane: Lane,
+        class: ConnectionClass,
         mut stream: Box<dyn Stream>,
     ) -> Result<Hello, Failed> {
         let mut buffer = BytesMut::new();
         let exchange = async {
-            peer.note_hello_sent(lane, self.clock().now());
-            let hello = Control::Hello(lane, self.serve.hello());
+            peer.note_hello_sent(class, self.clock().now());
+            let hello = Control::Hello(class, self.serve.hello());
             stream.write_all(&hello.frame()).await?;
             stream.flush().await?;
             read_first_frame(&mut stream, &mut buffer).await
         };
         let answer = timeout(self.clock().wait(HELLO_TIMEOUT), exchange).await;
         let hello = match answer.map_err(|_| Failed::TimedOut)?? {
-            Control::Hello(their_lane, hello) if their_lane == lane => hello,
+            Control::Hello(their_class, hello) if their_class == class => hello,
             Control::Refused(reason) => {
-                if let Some(why) = wire::reason(reason) {
+                if let Some(why) = encoding::reason(reason) {
                     self.serve.refused(peer.id, why);
                 }
                 return Err(Failed::from_reason(reason));
             }
             _ => return Err(Failed::NoHello),
         };
-        let connection = Connection::new(peer.id, hello.nonce, lane);
+        let connection = Connection::new(peer.id, hello.nonce, class);
         let verdict = self.check_hello(peer, &hello).await;
         let installed = verdict.and_then(|()| peer.install(&connection, hello.clone(), None));
         if let Err(reason) = installed {
@@ -137,13 +137,13 @@ impl Shared {
         let mut buffer = BytesMut::new();
         let first = read_first_frame(&mut stream, &mut buffer);
         let first = timeout(self.clock().wait(HELLO_TIMEOUT), first).await;
-        let Control::Hello(lane, hello) = first.map_err(|_| Failed::TimedOut)?? else {
+        let Control::Hello(class, hello) = first.map_err(|_| Failed::TimedOut)?? else {
             return Err(Failed::NoHello);
         };
         let (peer, _guard) = self.hold(member);
-        let connection = Connection::new(member, hello.nonce, lane);
+        let connection = Connection::new(member, hello.nonce, class);
         // Queued now, so that it is the first frame sent.
-        connection.send_control(&Control::Hello(lane, self.serve.hello()));
+        connection.send_control(&Control::Hello(class, self.serve.hello()));
         let verdict = self.check_hello(&peer, &hello).await;
         let accepted = Some((self.me, self.clock().now()));
         let installed = verdict.and_then(|()| peer.install(&connection, hello.clone(), accepted));
@@ -157,7 +157,7 @@ impl Shared {
 
     /// Decides whether to admit a peer's run. The error is the reason byte.
     async fn check_hello(&self, peer: &Peer, hello: &Hello) -> Result<(), u8> {
-        let refuse = |reason| Err(wire::reason_byte(reason));
+        let refuse = |reason| Err(encoding::reason_byte(reason));
         if hello.member != peer.id {
             return refuse(Refused::Certificate);
         }
@@ -202,7 +202,7 @@ impl Shared {
     /// Sends the reason for a refusal, and logs it at most once a minute.
     async fn send_refusal(&self, peer: &Peer, mut stream: Box<dyn Stream>, reason: u8) {
         if reason != CROSSED && peer.refusal_log.allows(self.clock().now()) {
-            let reason = wire::reason(reason);
+            let reason = encoding::reason(reason);
             tracing::warn!(peer = %peer.id, ?reason, "refused a connection from a peer");
         }
         let sending = async {
@@ -238,7 +238,7 @@ impl Shared {
             events: self.clone(),
         };
         let runtime = self.traffic_runtime.get();
-        let runtime = runtime.filter(|_| connection.lane == Lane::Traffic);
+        let runtime = runtime.filter(|_| connection.class == ConnectionClass::Traffic);
         let _entered = runtime.map(Handle::enter);
         let writer = connection.clone().write(writing, self.parts.clock.clone());
         self.parts.tasks.spawn(writer);

@@ -1,4 +1,4 @@
-//! Accepts, dials and closes a member's connections. There is one per peer and [`Lane`] (kind of traffic).
+//! Accepts, dials and closes a member's connections. There is one per peer and [`ConnectionClass`].
 //!
 //! A *run* is one process of a member, numbered by its incarnation. A peer's *floor* is its oldest run that may still be alive.
 //! The *hello* is the first message on a connection, and identifies its sender.
@@ -16,9 +16,9 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::channel::{Channel, ChannelError, Channels, Dropped};
 use super::connection::{Connection, ConnectionEvents, NotSent};
 use super::frame::Control;
-use super::messages::{Lane, Reply, Request};
+use super::messages::{ConnectionClass, Reply, Request};
 use super::peer::{Peer, PeerGuard, ToDial};
-use super::{AddressBook, Hello, Link, LinkError, Refused, Serve, wire};
+use super::{AddressBook, Hello, Link, LinkError, Refused, Serve, encoding};
 use crate::clock::Clock;
 use crate::config::Parts;
 use crate::ids::{Incarnation, MemberId};
@@ -26,7 +26,7 @@ use crate::limits::{AWAITING_HELLO, AWAITING_HELLO_PER_MEMBER};
 use crate::notifier::Notifier;
 use crate::transport::{BoxFuture, Connected};
 
-/// A member opens the channel with this name to say that it knows [`Lane::Traffic`]. Nothing is sent on it.
+/// A member opens the channel with this name to say that it knows [`ConnectionClass::Traffic`]. Nothing is sent on it.
 const TRAFFIC_OFFER: &str = "raft-store/traffic";
 
 pub(super) fn start(parts: &Parts, serve: Arc<dyn Serve>, book: AddressBook) -> Arc<dyn Link> {
@@ -71,7 +71,7 @@ pub(super) struct Shared {
     closed: AtomicBool,
     closing: Notifier,
     dropped: Dropped,
-    /// Runs the connections of [`Lane::Traffic`].
+    /// Runs the connections of [`ConnectionClass::Traffic`].
     pub(super) traffic_runtime: OnceLock<Handle>,
 }
 
@@ -194,22 +194,22 @@ impl Shared {
         }
     }
 
-    /// Returns the connection on `lane`, dialling if there is none.
+    /// Returns the connection of `class`, dialling if there is none.
     async fn connection(
         self: &Arc<Self>,
         to: MemberId,
-        lane: Lane,
+        class: ConnectionClass,
     ) -> Result<Arc<Connection>, LinkError> {
         if to == self.me {
             return Err(LinkError::Unreachable);
         }
         let known = self.peers.lock().get(&to).cloned();
-        if let Some(connection) = known.and_then(|peer| peer.live(lane)) {
+        if let Some(connection) = known.and_then(|peer| peer.live(class)) {
             return Ok(connection);
         }
         let (peer, _guard) = self.hold(to);
-        let (_wanted, dial) = peer.want(lane, true);
-        let outcome = || match (self.is_closed(), peer.live(lane)) {
+        let (_wanted, dial) = peer.want(class, true);
+        let outcome = || match (self.is_closed(), peer.live(class)) {
             (true, _) => Some(Err(LinkError::Unreachable)),
             (false, Some(connection)) => Some(Ok(connection)),
             (false, None) => peer.dial_error(dial).map(Err),
@@ -227,7 +227,7 @@ impl Shared {
         let mut may_retry = true;
         let (connection, reply) = loop {
             let sending = async {
-                let connection = self.connection(to, request.lane()).await?;
+                let connection = self.connection(to, request.class()).await?;
                 let sent = connection.ask(request).await;
                 Ok::<_, LinkError>((connection, sent))
             };
@@ -241,7 +241,7 @@ impl Shared {
         };
         match timeout_at(deadline, reply).await {
             Ok(Ok(reply)) => Ok(reply),
-            _ => Err(match connection.refused().and_then(wire::reason) {
+            _ => Err(match connection.refused().and_then(encoding::reason) {
                 Some(reason) => LinkError::Refused(reason),
                 None => LinkError::NoReply,
             }),
@@ -259,8 +259,8 @@ impl Shared {
             return Err(LinkError::Unreachable);
         }
         let (peer, _guard) = self.hold(member);
-        if peer.live(Lane::Raft).is_none() {
-            let result = self.introduce(&peer, Lane::Raft, stream).await;
+        if peer.live(ConnectionClass::Raft).is_none() {
+            let result = self.introduce(&peer, ConnectionClass::Raft, stream).await;
             peer.clear_hello_sent();
             match result {
                 Ok(hello) => return Ok(hello),
@@ -285,7 +285,9 @@ fn refusal_of(error: &io::Error) -> Option<Refused> {
 
 impl ConnectionEvents for Shared {
     fn hello_again(&self, connection: &Connection, hello: Hello) -> Result<(), u8> {
-        self.serve.check_hello(&hello).map_err(wire::reason_byte)?;
+        self.serve
+            .check_hello(&hello)
+            .map_err(encoding::reason_byte)?;
         self.book.note_hello(connection.peer, &hello.addresses);
         if let Some(peer) = self.peers.lock().get(&connection.peer) {
             peer.renew(connection, hello);
@@ -314,33 +316,33 @@ impl ConnectionEvents for Shared {
 }
 
 impl Shared {
-    /// Waits for a connection on this lane, however many dials that takes.
+    /// Waits for a connection of this class, however many dials that takes.
     async fn await_connection(
         self: &Arc<Self>,
         to: MemberId,
-        lane: Lane,
+        class: ConnectionClass,
     ) -> Result<Arc<Connection>, ChannelError> {
         let (peer, _guard) = self.hold(to);
-        let (_wanted, _) = peer.want(lane, true);
+        let (_wanted, _) = peer.want(class, true);
         let live = || {
             if self.is_closed() {
                 Some(None)
             } else {
-                peer.live(lane).map(Some)
+                peer.live(class).map(Some)
             }
         };
         let connection = peer.changed.wait(live).await;
         connection.ok_or(ChannelError::Unreachable)
     }
 
-    /// Opens a channel on [`Lane::Traffic`], or on [`Lane::Calls`] if the peer is too old to support that.
+    /// Opens a channel on [`ConnectionClass::Traffic`], or on [`ConnectionClass::Calls`] if the peer is too old to support that.
     async fn open_for_traffic(
         self: &Arc<Self>,
         name: &str,
         to: MemberId,
         own: Incarnation,
     ) -> Result<Channel, ChannelError> {
-        let calls = self.await_connection(to, Lane::Calls).await?;
+        let calls = self.await_connection(to, ConnectionClass::Calls).await?;
         let offer = Channels::open(&calls, TRAFFIC_OFFER, own)?;
         let channel = Channels::open(&calls, name, own)?;
         // The peer opens the two in the same order, so an offer has arrived by now or will never come.
@@ -354,7 +356,7 @@ impl Shared {
         let traffic = tokio::select! {
             biased;
             () = calls.ended() => return Err(ChannelError::Unreachable),
-            traffic = self.await_connection(to, Lane::Traffic) => traffic?,
+            traffic = self.await_connection(to, ConnectionClass::Traffic) => traffic?,
         };
         Channels::open(&traffic, name, own)
     }
@@ -382,8 +384,10 @@ impl Link for Manager {
     fn connected(&self, to: MemberId) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let (peer, _guard) = self.0.hold(to);
-            let (_wanted, _) = peer.want(Lane::Raft, false);
-            peer.changed.wait(|| peer.live(Lane::Raft).map(drop)).await;
+            let (_wanted, _) = peer.want(ConnectionClass::Raft, false);
+            peer.changed
+                .wait(|| peer.live(ConnectionClass::Raft).map(drop))
+                .await;
         })
     }
 
@@ -404,8 +408,8 @@ impl Link for Manager {
             let verdict = peer.hello().map(|theirs| self.0.serve.check_hello(&theirs));
             for connection in peer.connections() {
                 match verdict {
-                    Some(Err(reason)) => connection.refuse(wire::reason_byte(reason)),
-                    _ => connection.send_control(&Control::Hello(connection.lane, hello.clone())),
+                    Some(Err(reason)) => connection.refuse(encoding::reason_byte(reason)),
+                    _ => connection.send_control(&Control::Hello(connection.class, hello.clone())),
                 }
             }
         }
@@ -418,7 +422,10 @@ impl Link for Manager {
         own: Incarnation,
     ) -> BoxFuture<'a, Result<Channel, ChannelError>> {
         Box::pin(async move {
-            let calls = self.0.await_connection(peer, Lane::Calls).await?;
+            let calls = self
+                .0
+                .await_connection(peer, ConnectionClass::Calls)
+                .await?;
             Channels::open(&calls, name, own)
         })
     }

@@ -6,9 +6,9 @@ use crate::entry::{Proposal, Registration};
 use crate::ids::{Incarnation, MemberId};
 use crate::log::{Entry, LogId, Vote};
 
-/// A kind of traffic. Each lane has its own connection, so that requests on different lanes do not delay each other.
+/// What a connection carries. Each class has its own connection, so that requests of different classes do not delay each other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Lane {
+pub(crate) enum ConnectionClass {
     /// Consensus, in order.
     Raft,
     /// Requests on behalf of the store's callers, and lease renewals.
@@ -167,23 +167,23 @@ pub(crate) enum Renewed {
 }
 
 impl Request {
-    pub(crate) fn lane(&self) -> Lane {
+    pub(crate) fn class(&self) -> ConnectionClass {
         match self {
             Self::Append { .. }
             | Self::Vote { .. }
             | Self::PreVote { .. }
             | Self::Ping { .. }
             | Self::TakeVote { .. }
-            | Self::Elect { .. } => Lane::Raft,
+            | Self::Elect { .. } => ConnectionClass::Raft,
             Self::Forward(_)
             | Self::Register(_)
             | Self::ReadIndex
             | Self::Renew { .. }
             | Self::StateHash { .. }
-            | Self::Remove { .. } => Lane::Calls,
+            | Self::Remove { .. } => ConnectionClass::Calls,
             Self::SnapshotOffer { .. }
             | Self::SnapshotChunk { .. }
-            | Self::SnapshotInstall { .. } => Lane::Snapshot,
+            | Self::SnapshotInstall { .. } => ConnectionClass::Snapshot,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Per-peer connection state. A run is one process of the peer, and a [`Lane`] is a kind of traffic with its own connection.
+//! Per-peer connection state. A run is one process of the peer.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,8 +9,8 @@ use tokio::sync::Notify;
 
 use super::connection::Connection;
 use super::frame::CROSSED;
-use super::messages::Lane;
-use super::{Hello, LinkError, Refused, wire};
+use super::messages::ConnectionClass;
+use super::{Hello, LinkError, Refused, encoding};
 use crate::ids::{BootNonce, Incarnation, MemberId};
 use crate::log_throttle::LogThrottle;
 use crate::notifier::Notifier;
@@ -20,7 +20,12 @@ const CROSSED_DIAL_TIMEOUT: Duration = Duration::from_secs(1);
 /// A duplicate run that is silent for this long is considered dead, and the other run is admitted.
 const DUPLICATE_RUN_TIMEOUT: Duration = Duration::from_secs(5);
 
-const LANES: [Lane; 4] = [Lane::Raft, Lane::Calls, Lane::Snapshot, Lane::Traffic];
+const CLASSES: [ConnectionClass; 4] = [
+    ConnectionClass::Raft,
+    ConnectionClass::Calls,
+    ConnectionClass::Snapshot,
+    ConnectionClass::Traffic,
+];
 
 /// The state of one peer: its connections, the attempts to connect to it, and its known runs.
 pub(super) struct Peer {
@@ -38,15 +43,15 @@ pub(super) struct Peer {
 struct State {
     /// The hello of the connected run.
     hello: Option<Hello>,
-    lanes: [Option<Arc<Connection>>; LANES.len()],
-    /// The number of [`Wanted`] guards of each lane.
-    wanted: [usize; LANES.len()],
+    connections: [Option<Arc<Connection>>; CLASSES.len()],
+    /// The number of [`Wanted`] guards of each class.
+    wanted: [usize; CLASSES.len()],
     /// Each [`PeerGuard`] keeps this entry from being removed and recreated.
     guard_count: usize,
     /// A caller is waiting, so the next dial skips the backoff.
     urgent: bool,
-    /// Lane and send time of our unanswered hello.
-    hello_sent: Option<(Lane, Duration)>,
+    /// Class and send time of our unanswered hello.
+    hello_sent: Option<(ConnectionClass, Duration)>,
     dials: Dials,
     /// After two live runs with this id were detected (a copied disk): when each last sent a hello. Otherwise empty.
     duplicate_runs: BTreeMap<BootNonce, Duration>,
@@ -63,15 +68,15 @@ struct Dials {
     last_error: Option<LinkError>,
 }
 
-/// Keeps a lane dialled until it is dropped.
+/// Keeps the connection of one class dialled until it is dropped.
 pub(super) struct Wanted {
     peer: Arc<Peer>,
-    lane: Lane,
+    class: ConnectionClass,
 }
 
 impl Drop for Wanted {
     fn drop(&mut self) {
-        self.peer.state.lock().wanted[self.lane as usize] -= 1;
+        self.peer.state.lock().wanted[self.class as usize] -= 1;
     }
 }
 
@@ -82,7 +87,7 @@ impl Drop for PeerGuard {
     fn drop(&mut self) {
         let mut state = self.0.state.lock();
         state.guard_count -= 1;
-        if state.lanes.iter().all(Option::is_none) {
+        if state.connections.iter().all(Option::is_none) {
             self.0.wake_dialler.notify_one();
         }
     }
@@ -92,8 +97,8 @@ impl Drop for PeerGuard {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum ToDial {
     Nothing,
-    Lane {
-        lane: Lane,
+    Connection {
+        class: ConnectionClass,
         urgent: bool,
     },
     /// The peer is no longer needed, and its state can be removed.
@@ -119,20 +124,20 @@ impl Peer {
         })
     }
 
-    pub(super) fn live(&self, lane: Lane) -> Option<Arc<Connection>> {
-        self.state.lock().live(lane)
+    pub(super) fn live(&self, class: ConnectionClass) -> Option<Arc<Connection>> {
+        self.state.lock().live(class)
     }
 
     /// The hello of the run that is connected.
     pub(super) fn hello(&self) -> Option<Hello> {
         let state = self.state.lock();
-        let open = LANES.iter().any(|lane| state.live(*lane).is_some());
+        let open = CLASSES.iter().any(|class| state.live(*class).is_some());
         state.hello.clone().filter(|_| open)
     }
 
     pub(super) fn connections(&self) -> Vec<Arc<Connection>> {
         let state = self.state.lock();
-        state.lanes.iter().flatten().cloned().collect()
+        state.connections.iter().flatten().cloned().collect()
     }
 
     pub(super) fn hold(self: &Arc<Self>) -> PeerGuard {
@@ -140,11 +145,11 @@ impl Peer {
         PeerGuard(self.clone())
     }
 
-    /// Requests a lane, without backoff if `urgent`. Also returns the dial number to pass to [`Peer::dial_error`].
-    pub(super) fn want(self: &Arc<Self>, lane: Lane, urgent: bool) -> (Wanted, u64) {
+    /// Requests a connection, without backoff if `urgent`. Also returns the dial number for [`Peer::dial_error`].
+    pub(super) fn want(self: &Arc<Self>, class: ConnectionClass, urgent: bool) -> (Wanted, u64) {
         let mut state = self.state.lock();
-        state.wanted[lane as usize] += 1;
-        let missing = state.live(lane).is_none();
+        state.wanted[class as usize] += 1;
+        let missing = state.live(class).is_none();
         state.urgent |= urgent && missing;
         // The dial in progress, or else the next one.
         let number = state.dials.started_count + u64::from(!state.dials.in_progress);
@@ -153,7 +158,7 @@ impl Peer {
             self.wake_dialler.notify_one();
         }
         let peer = self.clone();
-        (Wanted { peer, lane }, number)
+        (Wanted { peer, class }, number)
     }
 
     /// Why the dial with this number, or a later one, failed.
@@ -170,18 +175,19 @@ impl Peer {
 
     pub(super) fn to_dial(&self, keep_connected: bool) -> ToDial {
         let state = self.state.lock();
-        let needs_dial = |lane: &&Lane| {
-            let always = keep_connected && matches!(lane, Lane::Raft | Lane::Calls);
-            (always || state.wanted[**lane as usize] > 0) && state.live(**lane).is_none()
+        let needs_dial = |class: &&ConnectionClass| {
+            let always =
+                keep_connected && matches!(class, ConnectionClass::Raft | ConnectionClass::Calls);
+            (always || state.wanted[**class as usize] > 0) && state.live(**class).is_none()
         };
-        if let Some(lane) = LANES.iter().find(needs_dial) {
-            let (lane, urgent) = (*lane, state.urgent);
-            return ToDial::Lane { lane, urgent };
+        if let Some(class) = CLASSES.iter().find(needs_dial) {
+            let (class, urgent) = (*class, state.urgent);
+            return ToDial::Connection { class, urgent };
         }
         let needed = keep_connected
             || state.guard_count > 0
             || state.wanted.iter().any(|count| *count > 0)
-            || state.lanes.iter().any(Option::is_some)
+            || state.connections.iter().any(Option::is_some)
             || !state.duplicate_runs.is_empty();
         if needed {
             ToDial::Nothing
@@ -210,8 +216,8 @@ impl Peer {
     }
 
     /// Records that our hello is being sent to the peer.
-    pub(super) fn note_hello_sent(&self, lane: Lane, now: Duration) {
-        self.state.lock().hello_sent = Some((lane, now));
+    pub(super) fn note_hello_sent(&self, class: ConnectionClass, now: Duration) {
+        self.state.lock().hello_sent = Some((class, now));
     }
 
     /// Records that the handshake has succeeded or failed.
@@ -219,7 +225,7 @@ impl Peer {
         self.state.lock().hello_sent = None;
     }
 
-    /// Installs a connection in its lane. If this member has the lower id, an accepted connection yields to our own pending
+    /// Installs a connection. If this member has the lower id, an accepted connection yields to our own pending
     /// dial. Otherwise each side would keep a different connection. For an accepted connection, `accepted_by` is this
     /// member's id and the current time.
     pub(super) fn install(
@@ -229,19 +235,19 @@ impl Peer {
         accepted_by: Option<(MemberId, Duration)>,
     ) -> Result<(), u8> {
         let mut state = self.state.lock();
-        if let (Some((me, now)), Some((lane, at))) = (accepted_by, state.hello_sent)
+        if let (Some((me, now)), Some((class, at))) = (accepted_by, state.hello_sent)
             && me < self.id
-            && lane == connection.lane
+            && class == connection.class
             && now.saturating_sub(at) < CROSSED_DIAL_TIMEOUT
         {
             return Err(CROSSED);
         }
-        let lane = connection.lane as usize;
-        let mut replaced: Vec<_> = state.lanes[lane]
+        let class = connection.class as usize;
+        let mut replaced: Vec<_> = state.connections[class]
             .replace(connection.clone())
             .into_iter()
             .collect();
-        for other in &mut state.lanes {
+        for other in &mut state.connections {
             if other
                 .as_ref()
                 .is_some_and(|existing| existing.nonce != connection.nonce)
@@ -259,7 +265,7 @@ impl Peer {
     /// Stores a repeated hello, unless `connection` has been replaced, for example by that of another run.
     pub(super) fn renew(&self, connection: &Connection, hello: Hello) {
         let mut state = self.state.lock();
-        let slot = state.lanes[connection.lane as usize].as_ref();
+        let slot = state.connections[connection.class as usize].as_ref();
         if !slot.is_some_and(|existing| std::ptr::eq(&**existing, connection)) {
             return;
         }
@@ -268,23 +274,23 @@ impl Peer {
         self.changed.notify_all();
     }
 
-    /// Removes a closed connection from its lane, and wakes the dialling task.
+    /// Removes a closed connection, and wakes the dialling task.
     pub(super) fn ended(&self, connection: &Arc<Connection>) {
         let mut state = self.state.lock();
-        let slot = &mut state.lanes[connection.lane as usize];
+        let slot = &mut state.connections[connection.class as usize];
         if slot
             .as_ref()
             .is_some_and(|existing| Arc::ptr_eq(existing, connection))
         {
             *slot = None;
         }
-        if state.lanes.iter().all(Option::is_none) {
+        if state.connections.iter().all(Option::is_none) {
             state.hello = None;
         }
-        let traffic = state.live(Lane::Traffic);
+        let traffic = state.live(ConnectionClass::Traffic);
         drop(state);
         // A busy application can be silent for long, so the calls' connection decides whether the peer is still there.
-        if let Some(traffic) = traffic.filter(|_| connection.lane == Lane::Calls) {
+        if let Some(traffic) = traffic.filter(|_| connection.class == ConnectionClass::Calls) {
             traffic.close();
         }
         self.changed.notify_all();
@@ -304,8 +310,8 @@ impl Peer {
             }
             state.duplicate_runs.clear();
         }
-        let lanes = state.lanes.iter().flatten();
-        let others: Vec<_> = lanes
+        let connections = state.connections.iter().flatten();
+        let others: Vec<_> = connections
             .filter(|existing| existing.nonce != nonce && !existing.has_ended())
             .cloned()
             .collect();
@@ -320,10 +326,14 @@ impl Peer {
     pub(super) fn refuse_both_runs(&self, first: BootNonce, second: BootNonce, now: Duration) {
         let mut state = self.state.lock();
         state.duplicate_runs.extend([(first, now), (second, now)]);
-        let all: Vec<_> = state.lanes.iter_mut().filter_map(Option::take).collect();
+        let all: Vec<_> = state
+            .connections
+            .iter_mut()
+            .filter_map(Option::take)
+            .collect();
         state.hello = None;
         drop(state);
-        let reason = wire::reason_byte(Refused::TwoRuns);
+        let reason = encoding::reason_byte(Refused::TwoRuns);
         all.iter().for_each(|connection| connection.refuse(reason));
         self.changed.notify_all();
     }
@@ -338,8 +348,8 @@ impl Peer {
 }
 
 impl State {
-    fn live(&self, lane: Lane) -> Option<Arc<Connection>> {
-        let connection = self.lanes[lane as usize].as_ref();
+    fn live(&self, class: ConnectionClass) -> Option<Arc<Connection>> {
+        let connection = self.connections[class as usize].as_ref();
         connection.filter(|existing| !existing.has_ended()).cloned()
     }
 }

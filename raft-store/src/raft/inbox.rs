@@ -106,7 +106,7 @@ impl Inbox {
         }))
     }
 
-    /// Handles a request on the Raft or snapshot lane. Processing continues even if the future is dropped.
+    /// Handles a request on the Raft or snapshot connection. Processing continues even if the future is dropped.
     pub(crate) fn serve(&self, from: MemberId, request: Request) -> BoxFuture<'static, Reply> {
         let inbox = self.clone();
         let task = self.0.core.tasks().clone();

@@ -7,17 +7,17 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
 use crate::fuzz;
+use crate::link::encoding;
 use crate::link::frame::{Control, begin, close};
-use crate::link::wire;
 
 fn request(number: u64, request: &Request) -> Vec<u8> {
-    let mut frame = wire::encode_request(request, begin(1, Some(number))).expect("it fits");
+    let mut frame = encoding::encode_request(request, begin(1, Some(number))).expect("it fits");
     close(&mut frame);
     frame
 }
 
 fn reply(number: u64, reply: &Reply) -> Vec<u8> {
-    let mut frame = wire::encode_reply(reply, begin(2, Some(number))).expect("it fits");
+    let mut frame = encoding::encode_reply(reply, begin(2, Some(number))).expect("it fits");
     close(&mut frame);
     frame
 }
@@ -35,19 +35,19 @@ fn conversations() -> Vec<Vec<u8>> {
         addresses: Vec::new(),
         ..hello(C, 30, "")
     };
-    let hello_frame = |lane| Control::Hello(lane, hello.clone()).frame();
+    let hello_frame = |class| Control::Hello(class, hello.clone()).frame();
     let (number, bytes) = (16, 1 << 20);
     let credit = Control::Credit { number, bytes };
     let raft = [
-        hello_frame(Lane::Raft),
+        hello_frame(ConnectionClass::Raft),
         request(1, &ping(9)),
         Control::Ping(1).frame(),
         request(2, &append(300)),
-        hello_frame(Lane::Raft),
+        hello_frame(ConnectionClass::Raft),
         Control::Pong(1).frame(),
     ];
     let calls = [
-        hello_frame(Lane::Calls),
+        hello_frame(ConnectionClass::Calls),
         open(16, "stanzas"),
         open(17, "other"),
         data(16, 10),
@@ -58,7 +58,10 @@ fn conversations() -> Vec<Vec<u8>> {
         credit.frame(),
         reply(1, &Reply::ReadIndex(Ok(1))),
     ];
-    let refused = [hello_frame(Lane::Snapshot), Control::Refused(4).frame()];
+    let refused = [
+        hello_frame(ConnectionClass::Snapshot),
+        Control::Refused(4).frame(),
+    ];
     vec![raft.concat(), calls.concat(), refused.concat()]
 }
 

@@ -6,9 +6,9 @@
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
+use crate::link::encoding;
 use crate::link::frame::{Control, begin, close};
-use crate::link::messages::Lane;
-use crate::link::wire;
+use crate::link::messages::ConnectionClass;
 use crate::random::Random;
 use crate::transport::Stream;
 use crate::transport::sim::SimTransport;
@@ -25,14 +25,14 @@ async fn dial(from: &SimTransport) -> Box<dyn Stream> {
     from.connect("a:1").await.expect("it listens").stream
 }
 
-fn hello_frame(lane: Lane, hello: Hello) -> Vec<u8> {
-    Control::Hello(lane, hello).frame()
+fn hello_frame(class: ConnectionClass, hello: Hello) -> Vec<u8> {
+    Control::Hello(class, hello).frame()
 }
 
 /// A connection on which `c` has sent its hello.
-async fn greeted(c: &SimTransport, lane: Lane) -> Box<dyn Stream> {
+async fn greeted(c: &SimTransport, class: ConnectionClass) -> Box<dyn Stream> {
     let mut stream = dial(c).await;
-    let data = hello_frame(lane, hello(C, 30, "c:1"));
+    let data = hello_frame(class, hello(C, 30, "c:1"));
     stream.write_all(&data).await.expect("written");
     stream
 }
@@ -55,7 +55,7 @@ async fn silence_and_trickles_are_cut_off() {
     let (_network, _a, c) = hostile(1);
     let mut silent = dial(&c).await;
     let mut trickle = dial(&c).await;
-    let whole = hello_frame(Lane::Raft, hello(C, 30, "c:1"));
+    let whole = hello_frame(ConnectionClass::Raft, hello(C, 30, "c:1"));
     trickle
         .write_all(&whole[..whole.len() - 1])
         .await
@@ -75,7 +75,7 @@ async fn garbage_ends_its_connection_alone() {
         let mut sent_hello = false;
         if seed % 2 == 1 {
             sent_hello = true;
-            let data = hello_frame(Lane::Raft, hello(C, 30, "c:1"));
+            let data = hello_frame(ConnectionClass::Raft, hello(C, 30, "c:1"));
             stream.write_all(&data).await.expect("written");
         }
         let mut garbage = vec![0; 8 << 10];
@@ -104,7 +104,7 @@ async fn giant_frames_are_not_waited_for() {
         (vec![], true),
         "over 4 KiB"
     );
-    let mut with_hello = greeted(&c, Lane::Calls).await;
+    let mut with_hello = greeted(&c, ConnectionClass::Calls).await;
     sleep(SECOND / 4).await;
     assert_eq!(a.link.peers().len(), 1);
     with_hello
@@ -124,10 +124,10 @@ async fn the_hello_of_another_is_refused() {
     // Replay B's hello, and then use another nonce, which would get B refused as a duplicate if it were believed.
     for nonce in [20, 99] {
         let mut stream = dial(&c).await;
-        let replay = hello_frame(Lane::Raft, hello(B, nonce, "b:1"));
+        let replay = hello_frame(ConnectionClass::Raft, hello(B, nonce, "b:1"));
         stream.write_all(&replay).await.expect("written");
         let (response, ended) = read_rest(&mut stream, 2 * SECOND).await;
-        let reason = wire::reason_byte(Refused::Certificate);
+        let reason = encoding::reason_byte(Refused::Certificate);
         assert_eq!((response, ended), (Control::Refused(reason).frame(), true));
     }
     assert_eq!(a.send_ping(B, SECOND).await, pong());
@@ -155,7 +155,7 @@ async fn floods_are_bounded_for_a_member_and_in_all() {
         "another member is let in"
     );
     sleep(6 * SECOND).await;
-    let _late = greeted(&c, Lane::Raft).await;
+    let _late = greeted(&c, ConnectionClass::Raft).await;
     sleep(SECOND).await;
     assert_eq!(a.link.peers().len(), 2, "the idle ones are gone");
 }
@@ -163,22 +163,22 @@ async fn floods_are_bounded_for_a_member_and_in_all() {
 #[tokio::test(start_paused = true)]
 async fn a_misplaced_frame_closes_the_connection() {
     let request = |request: &Request| {
-        let mut frame = wire::encode_request(request, begin(1, Some(1))).expect("it fits");
+        let mut frame = encoding::encode_request(request, begin(1, Some(1))).expect("it fits");
         close(&mut frame);
         frame
     };
-    let mut reply = wire::encode_reply(&Reply::Unfit, begin(2, Some(1))).expect("it fits");
+    let mut reply = encoding::encode_reply(&Reply::Unfit, begin(2, Some(1))).expect("it fits");
     close(&mut reply);
     let misplaced = [
         request(&Request::ReadIndex),
         reply,
         Control::Pong(1000).frame(),
-        hello_frame(Lane::Raft, hello(C, 31, "c:1")),
-        hello_frame(Lane::Calls, hello(C, 30, "c:1")),
+        hello_frame(ConnectionClass::Raft, hello(C, 31, "c:1")),
+        hello_frame(ConnectionClass::Calls, hello(C, 30, "c:1")),
     ];
     for frame in misplaced {
         let (_network, a, c) = hostile(1);
-        let mut stream = greeted(&c, Lane::Raft).await;
+        let mut stream = greeted(&c, ConnectionClass::Raft).await;
         stream.write_all(&frame).await.expect("written");
         assert!(read_rest(&mut stream, SECOND).await.1, "{frame:?}");
         assert!(a.serve.served.lock().is_empty());
@@ -191,7 +191,7 @@ async fn a_frame_for_an_unopened_channel_closes_the_connection() {
     let mut frame = begin(16, None);
     frame.push(7);
     close(&mut frame);
-    let mut stream = greeted(&c, Lane::Calls).await;
+    let mut stream = greeted(&c, ConnectionClass::Calls).await;
     stream.write_all(&open(16, "x")).await.expect("written");
     sleep(SECOND / 4).await;
     assert_eq!(a.link.peers().len(), 1);
@@ -200,7 +200,7 @@ async fn a_frame_for_an_unopened_channel_closes_the_connection() {
         read_rest(&mut stream, SECOND).await.1,
         "A has not opened the channel"
     );
-    let mut stream = greeted(&c, Lane::Calls).await;
+    let mut stream = greeted(&c, ConnectionClass::Calls).await;
     for number in 0..65 {
         let open = open(16 + number, &format!("channel-{number}"));
         let _ = stream.write_all(&open).await;
@@ -209,7 +209,7 @@ async fn a_frame_for_an_unopened_channel_closes_the_connection() {
         read_rest(&mut stream, SECOND).await.1,
         "65 channels exceed the limit"
     );
-    let mut stream = greeted(&c, Lane::Calls).await;
+    let mut stream = greeted(&c, ConnectionClass::Calls).await;
     sleep(SECOND / 4).await;
     let opened = a.link.channel("x", C, Incarnation(9));
     let mut channel = timeout(SECOND, opened)
@@ -225,7 +225,7 @@ async fn a_frame_for_an_unopened_channel_closes_the_connection() {
 #[tokio::test(start_paused = true)]
 async fn a_peer_that_does_not_read_is_disconnected() {
     let (_network, a, c) = hostile(1);
-    let _stream = greeted(&c, Lane::Raft).await;
+    let _stream = greeted(&c, ConnectionClass::Raft).await;
     sleep(SECOND / 10).await;
     let calls = (0..10).map(|_| a.link.call(C, append(500_000), SECOND));
     let mut calls: futures_util::stream::FuturesUnordered<_> = calls.collect();
@@ -239,7 +239,7 @@ async fn a_peer_that_does_not_read_is_disconnected() {
 #[tokio::test(start_paused = true)]
 async fn a_peer_that_pings_without_reading_is_disconnected() {
     let (_network, a, c) = hostile(1);
-    let mut stream = greeted(&c, Lane::Raft).await;
+    let mut stream = greeted(&c, ConnectionClass::Raft).await;
     let pings = Control::Ping(1).frame().repeat(10_000);
     let asking = async { while stream.write_all(&pings).await.is_ok() {} };
     let cut = timeout(SECOND, asking).await;
@@ -250,8 +250,8 @@ async fn a_peer_that_pings_without_reading_is_disconnected() {
 #[tokio::test(start_paused = true)]
 async fn concurrent_requests_are_limited_in_bytes() {
     let (_network, a, c) = hostile(1);
-    let mut stream = greeted(&c, Lane::Raft).await;
-    let mut frame = wire::encode_request(&append(500_000), begin(1, Some(1))).expect("it fits");
+    let mut stream = greeted(&c, ConnectionClass::Raft).await;
+    let mut frame = encoding::encode_request(&append(500_000), begin(1, Some(1))).expect("it fits");
     close(&mut frame);
     let sending = async {
         for _ in 0..200 {

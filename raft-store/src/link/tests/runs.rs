@@ -79,7 +79,7 @@ fn a_run_that_is_over_changes_nothing_any_more() {
     use super::super::connection::Connection;
     use super::super::peer::Peer;
     let peer = Peer::new(B);
-    let connection = |nonce| Connection::new(B, BootNonce(nonce), Lane::Calls);
+    let connection = |nonce| Connection::new(B, BootNonce(nonce), ConnectionClass::Calls);
     let (old, new) = (connection(20), connection(21));
     let installed = peer.install(&old, hello(B, 20, "b:1"), None);
     assert_eq!(installed, Ok(()));

@@ -8,7 +8,7 @@ pub(super) use request::{decode_request, encode_request};
 
 use bytes::Bytes;
 
-use super::{Hello, Lane, Refused};
+use super::{ConnectionClass, Hello, Refused};
 use crate::codec::{Error, Reader, Writer};
 use crate::ids::{BootNonce, ClusterId, MemberId};
 use crate::limits::{ADDRESS_BYTES, MEMBER_ADDRESSES};
@@ -99,13 +99,13 @@ fn part(
     Ok(whole.slice_ref(from.bytes(limit, what)?))
 }
 
-pub(super) fn put_hello(to: &mut Writer, lane: Lane, hello: &Hello) {
+pub(super) fn put_hello(to: &mut Writer, class: ConnectionClass, hello: &Hello) {
     to.u16(FORMAT);
-    to.u8(match lane {
-        Lane::Raft => 1,
-        Lane::Calls => 2,
-        Lane::Snapshot => 3,
-        Lane::Traffic => 4,
+    to.u8(match class {
+        ConnectionClass::Raft => 1,
+        ConnectionClass::Calls => 2,
+        ConnectionClass::Snapshot => 3,
+        ConnectionClass::Traffic => 4,
     });
     put_option(to, hello.cluster, |to, cluster| to.raw(&cluster.0));
     to.u64(hello.member.0);
@@ -123,18 +123,18 @@ pub(super) fn put_hello(to: &mut Writer, lane: Lane, hello: &Hello) {
     addresses.iter().for_each(|one| to.bytes(one.as_bytes()));
 }
 
-pub(super) fn hello(from: &mut Reader<'_>) -> Result<(Lane, Hello), Error> {
+pub(super) fn hello(from: &mut Reader<'_>) -> Result<(ConnectionClass, Hello), Error> {
     let format = from.u16("frame format")?;
     if format != FORMAT {
         let (what, value) = ("frame format", u64::from(format));
         return Err(Error::Unknown { what, value });
     }
-    let lane = match from.u8("lane")? {
-        1 => Lane::Raft,
-        2 => Lane::Calls,
-        3 => Lane::Snapshot,
-        4 => Lane::Traffic,
-        other => return Err(unknown("lane", other)),
+    let class = match from.u8("connection class")? {
+        1 => ConnectionClass::Raft,
+        2 => ConnectionClass::Calls,
+        3 => ConnectionClass::Snapshot,
+        4 => ConnectionClass::Traffic,
+        other => return Err(unknown("connection class", other)),
     };
     let cluster = option(from, "cluster", |from| from.array("cluster"))?;
     let member = MemberId(from.u64("member")?);
@@ -159,7 +159,7 @@ pub(super) fn hello(from: &mut Reader<'_>) -> Result<(Lane, Hello), Error> {
         last,
         addresses,
     };
-    Ok((lane, hello))
+    Ok((class, hello))
 }
 
 /// Wire codes of the refusal reasons.

@@ -183,11 +183,11 @@ fn hello_bytes() -> Vec<u8> {
         addresses: vec!["a:1".into(), "b:2".into()],
     };
     let mut to = Writer::new(4096);
-    put_hello(&mut to, Lane::Calls, &hello);
+    put_hello(&mut to, ConnectionClass::Calls, &hello);
     let bytes = to.finish("hello").expect("it fits");
     assert_eq!(
         super::hello(&mut Reader::new(&bytes)).expect("valid data"),
-        (Lane::Calls, hello)
+        (ConnectionClass::Calls, hello)
     );
     bytes
 }
@@ -290,9 +290,9 @@ fn fuzz_reply() {
 }
 
 fn controls() -> Vec<Control> {
-    let (lane, hello) = super::hello(&mut Reader::new(&hello_bytes())).expect("valid data");
+    let (class, hello) = super::hello(&mut Reader::new(&hello_bytes())).expect("valid data");
     vec![
-        Control::Hello(lane, hello),
+        Control::Hello(class, hello),
         Control::Refused(3),
         Control::Ping(7),
         Control::Pong(8),
