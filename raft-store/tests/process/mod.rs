@@ -7,7 +7,6 @@ pub mod client;
 pub mod clients;
 pub mod faults;
 pub mod founders;
-pub mod gaps;
 pub mod history;
 pub mod killed;
 pub mod member;
@@ -15,6 +14,7 @@ pub mod net;
 pub mod recover;
 pub mod run;
 pub mod scale;
+pub mod stalls;
 pub mod times;
 pub mod world;
 

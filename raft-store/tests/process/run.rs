@@ -17,9 +17,9 @@ use super::cell::{Launcher, NetworkMode};
 use super::checker::{self, Verdict};
 use super::clients::{self, ClientSettings};
 use super::faults::{self, Fault};
-use super::gaps::{self, Gap};
 use super::history::{self, Count, Operation, Outcome};
 use super::net::Net;
+use super::stalls::{self, Stall};
 use super::world::{Exit, World};
 
 /// The parameters of a run.
@@ -39,7 +39,7 @@ pub struct Report {
     pub count: Count,
     pub faults: BTreeMap<Fault, u64>,
     /// Longest first.
-    pub gaps: Vec<Gap>,
+    pub stalls: Vec<Stall>,
     /// Daemons that lost their lease.
     pub lease_exits: Vec<Exit>,
     /// The daemons that lost their lease although they were connected to a majority.
@@ -51,7 +51,7 @@ pub struct Report {
 }
 
 /// The longest allowed time without a commit while a majority is connected.
-pub const MAX_GAP: Duration = Duration::from_secs(4);
+pub const MAX_STALL: Duration = Duration::from_secs(4);
 /// A daemon's deadline for a request. A client waits one second longer.
 const DEADLINE_SECONDS: u64 = 2;
 pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(DEADLINE_SECONDS + 1);
@@ -154,7 +154,7 @@ impl Load {
         Report {
             count,
             faults: BTreeMap::new(),
-            gaps: gaps::gaps(&commits, &world.situations, until),
+            stalls: stalls::stalls(&commits, &world.situations, until),
             lease_exits: world.lease_exits.clone(),
             unjustified_exits: unjustified_exits(world),
             violations,
@@ -167,7 +167,7 @@ impl Load {
 fn unjustified_exits(world: &World) -> Vec<Exit> {
     let connected = |exit: &&Exit| {
         let from = exit.at.saturating_sub(RENEWAL_WINDOW.as_nanos() as u64);
-        gaps::stayed_connected(exit.number, (from, exit.at), &world.situations)
+        stalls::stayed_connected(exit.number, (from, exit.at), &world.situations)
     };
     world
         .lease_exits
@@ -212,11 +212,11 @@ impl Report {
                 self.faults
             );
         }
-        for gap in self.gaps.iter().take(5) {
-            let (at, length) = (gap.from as f64 / 1e9, gap.length.as_secs_f64());
+        for stall in self.stalls.iter().take(5) {
+            let (at, length) = (stall.from as f64 / 1e9, stall.length.as_secs_f64());
             println!(
                 "no commit for {length:.2} s from {at:.1} s on, with {:?} connected",
-                gap.majority
+                stall.majority
             );
         }
         for exit in &self.lease_exits {
@@ -249,8 +249,8 @@ impl Report {
             let percent = 100.0 * self.count.unknown_share();
             problems.push(format!("{percent:.1} % unknown"));
         }
-        let long = self.gaps.iter().filter(|gap| gap.length > MAX_GAP);
-        problems.extend(long.map(|gap| format!("no commit: {gap:?}")));
+        let long = self.stalls.iter().filter(|stall| stall.length > MAX_STALL);
+        problems.extend(long.map(|stall| format!("no commit: {stall:?}")));
         let unjustified_exits = self.unjustified_exits.iter().map(|exit| &exit.line);
         problems
             .extend(unjustified_exits.map(|line| format!("connected, and the lease lost: {line}")));

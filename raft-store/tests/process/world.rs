@@ -14,9 +14,9 @@ use raft_store::transport::JoinSecret;
 
 use super::cell::Launcher;
 use super::client::{self, field};
-use super::gaps::Situation;
 use super::member::{Condition, Member};
 use super::net::Net;
+use super::stalls::Situation;
 use crate::daemon::LEASE_LOST;
 
 mod waits;

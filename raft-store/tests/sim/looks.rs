@@ -24,7 +24,7 @@ impl World {
     pub fn start_checks(&self) {
         tokio::spawn(self.clone().check_each_step());
         tokio::spawn(self.clone().check_dial_rate());
-        tokio::spawn(self.clone().watch_commit_gaps());
+        tokio::spawn(self.clone().watch_commit_stalls());
         tokio::spawn(self.clone().watch_lease_losses());
     }
 

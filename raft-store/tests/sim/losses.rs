@@ -11,8 +11,8 @@ use std::time::Duration;
 use raft_store::Lease;
 use tokio::time::{Instant, sleep};
 
-use super::gaps::FaultCount;
 use super::model::MemberIndex;
+use super::stalls::FaultCount;
 use super::world::World;
 
 /// After this time, every earlier grant has expired.

@@ -8,7 +8,6 @@
 mod client;
 mod determinism;
 mod faults;
-mod gaps;
 mod habits;
 mod looks;
 mod losses;
@@ -17,6 +16,7 @@ mod model;
 mod record;
 mod runner;
 mod scenarios;
+mod stalls;
 mod talkers;
 mod watcher;
 mod world;

@@ -49,7 +49,7 @@ struct Totals {
     /// Proposals committed after their process was declared dead.
     dead_run_proposals: u64,
     /// The longest time without a commit while a majority was connected.
-    longest_gap: Duration,
+    longest_stall: Duration,
     // The rest count the clients' writes by outcome, their reads by kind, watch events and channel traffic.
     written: u64,
     conflicts: u64,
@@ -75,7 +75,7 @@ impl Totals {
         self.truncations += report.truncations;
         self.purges += report.purges;
         self.dead_run_proposals += report.dead_run_proposals;
-        self.longest_gap = self.longest_gap.max(report.longest_gap);
+        self.longest_stall = self.longest_stall.max(report.longest_stall);
         self.written += counts.written;
         self.conflicts += counts.conflicts;
         self.unknown += counts.unknown;

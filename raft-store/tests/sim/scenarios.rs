@@ -56,7 +56,7 @@ pub struct Report {
     pub purges: u64,
     /// The number of proposals that were committed after their run had died.
     pub dead_run_proposals: u64,
-    pub longest_gap: Duration,
+    pub longest_stall: Duration,
 }
 
 impl Scenario {
@@ -108,7 +108,7 @@ impl Scenario {
                 truncations: model.truncations,
                 purges: model.purges,
                 dead_run_proposals: model.dead_run_proposals,
-                longest_gap: model.longest_gap,
+                longest_stall: model.longest_stall,
             }),
         }
     }

@@ -99,7 +99,7 @@ pub struct Model {
     /// When something was committed last.
     pub committed_at: Instant,
     /// The longest time without a commit while a majority was connected.
-    pub longest_gap: Duration,
+    pub longest_stall: Duration,
     /// The event of each revision, starting with revision 1.
     events: Vec<Event>,
     /// Each key's revisions and values. `None` is a removal.
@@ -149,7 +149,7 @@ impl Model {
             learner_since: BTreeMap::new(),
             rules: MembershipRules::default(),
             committed_at: Instant::now(),
-            longest_gap: Duration::ZERO,
+            longest_stall: Duration::ZERO,
             events: Vec::new(),
             keys: BTreeMap::new(),
             values: BTreeMap::new(),

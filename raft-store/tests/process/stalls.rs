@@ -52,7 +52,7 @@ impl Situation {
 
 /// A time without a commit, during the whole of which the same majority was mutually connected.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Gap {
+pub struct Stall {
     /// Nanoseconds since the test began.
     pub from: u64,
     pub length: Duration,
@@ -100,9 +100,9 @@ fn subsets(of: &BTreeSet<usize>) -> Vec<Vec<usize>> {
     (1..1 << members.len()).map(choose).collect()
 }
 
-/// The longest [`Gap`] in each pause between commits, including the pause before `end`, longest
+/// The longest [`Stall`] in each pause between commits, including the pause before `end`, longest
 /// first. `commits` and `situations` must be sorted by time.
-pub fn gaps(commits: &[u64], situations: &[Situation], end: u64) -> Vec<Gap> {
+pub fn stalls(commits: &[u64], situations: &[Situation], end: u64) -> Vec<Stall> {
     let ends = commits.iter().skip(1).copied().chain(std::iter::once(end));
     // Skip short pauses.
     let pauses = commits
@@ -110,15 +110,15 @@ pub fn gaps(commits: &[u64], situations: &[Situation], end: u64) -> Vec<Gap> {
         .copied()
         .zip(ends)
         .filter(|(from, to)| to.saturating_sub(*from) > 500_000_000);
-    let mut found: Vec<Gap> = pauses
-        .filter_map(|(from, to)| longest_gap(from, to, situations))
+    let mut found: Vec<Stall> = pauses
+        .filter_map(|(from, to)| longest_stall(from, to, situations))
         .collect();
-    found.sort_by_key(|gap| std::cmp::Reverse(gap.length));
+    found.sort_by_key(|stall| std::cmp::Reverse(stall.length));
     found
 }
 
 /// The longest time within a pause that one majority was mutually connected.
-fn longest_gap(from: u64, to: u64, situations: &[Situation]) -> Option<Gap> {
+fn longest_stall(from: u64, to: u64, situations: &[Situation]) -> Option<Stall> {
     let first = situations
         .partition_point(|situation| situation.at <= from)
         .saturating_sub(1);
@@ -128,7 +128,7 @@ fn longest_gap(from: u64, to: u64, situations: &[Situation]) -> Option<Gap> {
     for situation in within {
         members.extend(situation.voters.iter().copied());
     }
-    let mut best: Option<Gap> = None;
+    let mut best: Option<Stall> = None;
     for majority in subsets(&members) {
         let mut since = None;
         for (at, situation) in within.iter().enumerate() {
@@ -140,7 +140,7 @@ fn longest_gap(from: u64, to: u64, situations: &[Situation]) -> Option<Gap> {
             let start = *since.get_or_insert(situation.at.max(from));
             let length = Duration::from_nanos(until.saturating_sub(start));
             if best.as_ref().is_none_or(|best| length > best.length) {
-                best = Some(Gap {
+                best = Some(Stall {
                     from: start,
                     length,
                     majority: majority.clone(),
@@ -181,8 +181,8 @@ mod tests {
             situation(40, &all, &[(2, 3)]),
         ];
         let commits = [0, 10 * SECOND - 1, 13 * SECOND, 29 * SECOND, 42 * SECOND];
-        let found = gaps(&commits, &situations, 43 * SECOND);
-        let seconds: Vec<u64> = found.iter().map(|gap| gap.length.as_secs()).collect();
+        let found = stalls(&commits, &situations, 43 * SECOND);
+        let seconds: Vec<u64> = found.iter().map(|stall| stall.length.as_secs()).collect();
         assert_eq!(seconds, [16, 9, 3, 2, 1]);
         assert_eq!(found[0].majority, [2, 3]);
     }
@@ -228,7 +228,7 @@ mod tests {
             let cut = [(1, 2), (2, 3), (3, 1)][at as usize % 3];
             situations.push(situation(at, &all, &[cut, (cut.1, cut.0)]));
         }
-        let found = gaps(&[0], &situations, 10 * SECOND);
+        let found = stalls(&[0], &situations, 10 * SECOND);
         assert!(found[0].length <= Duration::from_secs(3), "{found:?}");
     }
 }

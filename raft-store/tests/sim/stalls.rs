@@ -1,7 +1,7 @@
 //! Checks continuously, under all faults, that there is a commit at least every four seconds while
 //! a majority of the voters is connected. The check keeps sending writes to such a majority.
 //!
-//! A *gap* is a time without a commit. `World` is the simulated cluster, and `trace.violated` fails the test.
+//! A *stall* is a time without a commit. `World` is the simulated cluster, and `trace.violated` fails the test.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use super::model::{MemberIndex, Model};
 use super::world::World;
 
 /// Longest time without a commit.
-const MAX_GAP: Duration = Duration::from_secs(4);
+const MAX_STALL: Duration = Duration::from_secs(4);
 /// The interval between checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The interval between the check's own writes.
@@ -35,7 +35,7 @@ fn members(group: Group) -> impl Iterator<Item = MemberIndex> {
 
 /// Checks that commits keep happening while a majority of the voters can reach each other.
 #[derive(Default)]
-struct Gaps {
+struct Stalls {
     /// For each connected majority, when it became connected and its fault count at that time.
     connected_since: BTreeMap<Group, (Instant, FaultCount)>,
     /// Cached until the member IDs or the counts of committed and proposed memberships change.
@@ -47,15 +47,15 @@ struct Gaps {
 
 impl World {
     /// Reports a violation if a connected majority commits nothing for too long.
-    pub async fn watch_commit_gaps(self) {
-        let mut gaps = Gaps::default();
+    pub async fn watch_commit_stalls(self) {
+        let mut stalls = Stalls::default();
         let mut polls = 0u64;
         while self.trace.violation().is_none() {
             sleep(POLL_INTERVAL).await;
-            gaps.check(&self);
+            stalls.check(&self);
             polls += 1;
             if u128::from(polls) % (WRITE_INTERVAL.as_millis() / POLL_INTERVAL.as_millis()) == 0 {
-                gaps.write(&self, polls);
+                stalls.write(&self, polls);
             }
         }
     }
@@ -100,7 +100,7 @@ fn majorities(model: &Model, ids: &[u64]) -> Vec<Group> {
     all.filter(is_quorum).filter(is_minimal).collect()
 }
 
-impl Gaps {
+impl Stalls {
     fn majorities(&mut self, world: &World) -> Vec<Group> {
         let ids: Vec<u64> = (0..world.count())
             .map(|number| world.id(number).0)
@@ -128,23 +128,23 @@ impl Gaps {
         );
         self.connected_since = since.collect();
         let committed = world.model.lock().committed_at;
-        let gap = |since: &Instant| now - committed.max(*since);
-        let Some((group, gap)) = self
+        let stall = |since: &Instant| now - committed.max(*since);
+        let Some((group, stall)) = self
             .connected_since
             .iter()
-            .map(|(group, (since, _))| (*group, gap(since)))
-            .max_by_key(|(_, gap)| *gap)
+            .map(|(group, (since, _))| (*group, stall(since)))
+            .max_by_key(|(_, stall)| *stall)
         else {
             return;
         };
-        if gap > self.longest {
-            self.longest = gap;
-            world.model.lock().longest_gap = gap;
+        if stall > self.longest {
+            self.longest = stall;
+            world.model.lock().longest_stall = stall;
         }
-        if gap > MAX_GAP {
+        if stall > MAX_STALL {
             let group: Vec<_> = members(group).collect();
             world.trace.violated(format!(
-                "nothing is committed for {gap:?}, while {group:?} are connected"
+                "nothing is committed for {stall:?}, while {group:?} are connected"
             ));
         }
     }
