@@ -458,8 +458,8 @@ impl Session {
             Control::Reconfigured => self.apply_config(),
             Control::CatchUp => self.restart_catch_up(),
             Control::Drain => self.draining = true,
-            Control::Part(pending_move) => self.pending_move = Some(pending_move),
-            Control::Stay => self.pending_move = None,
+            Control::PrepareMove(pending_move) => self.pending_move = Some(pending_move),
+            Control::CancelMove => self.pending_move = None,
         }
         Progress::Some
     }

@@ -8,6 +8,8 @@
 //! sender's incoming queue, or *lane* (`receiving.rs`, `lanes.rs`). A single server has no peers, and every name is local.
 
 mod channel;
+#[cfg(test)]
+mod encoding_tests;
 mod frame;
 mod host_slots;
 mod host_traffic;
@@ -27,8 +29,6 @@ mod successors;
 mod tests;
 mod traffic;
 mod versions;
-#[cfg(test)]
-mod wire_tests;
 
 use std::collections::{HashMap, VecDeque};
 use std::marker::PhantomData;

@@ -167,7 +167,7 @@ pub(crate) async fn drain_sessions(sessions: &[Arc<SessionHandle>]) {
 async fn quiesce(handle: &Arc<SessionHandle>, forwarder: Arc<dyn StreamForwarder>) {
     let (done, can_move) = oneshot::channel();
     let done = Some(done);
-    let _ = (handle.mailbox).control(Control::Part(Box::new(MovePreparation {
+    let _ = (handle.mailbox).control(Control::PrepareMove(Box::new(MovePreparation {
         done,
         onward: forwarder,
     })));
@@ -206,7 +206,7 @@ pub(crate) async fn give_away(
             .iter()
             .filter(|handle| !slots.contains(&slot(handle)))
         {
-            let _ = handle.mailbox.control(Control::Stay);
+            let _ = handle.mailbox.control(Control::CancelMove);
         }
     };
     resume_all_except(&slots);

@@ -65,7 +65,7 @@ impl InboundRoute for Router {
                 match peers.remote_slot(from) {
                     Some(slot) => {
                         let (from, to) = (from.clone(), to.clone());
-                        peers.send(slot, &messages::NotTold { from, to }, drop);
+                        peers.send(slot, &messages::UndeliveredPresence { from, to }, drop);
                     }
                     None => self.presence.note_undelivered_presence(from, to),
                 }
@@ -92,14 +92,14 @@ impl InboundRoute for Router {
         if event == InboundStreamEvent::Began {
             self.presence.on_stream_opened(remote_domain);
             let domain = remote_domain.to_owned();
-            (self.sessions.peers).notify_all(|| Some(messages::Met { domain }));
+            (self.sessions.peers).notify_all(|| Some(messages::StreamOpened { domain }));
         }
     }
 
     fn on_outage(&self, remote_domain: &str) {
         self.presence.on_outage(remote_domain);
         let domain = remote_domain.to_owned();
-        (self.sessions.peers).notify_all(|| Some(messages::Gap { domain }));
+        (self.sessions.peers).notify_all(|| Some(messages::Outage { domain }));
     }
 }
 

@@ -208,13 +208,13 @@ protocol::messages! {
     21 => Answer { stanza: Stanza } -> ();
 
     /// Presence may have been lost on the way to this domain.
-    22 => Gap { domain: String } -> ();
+    22 => Outage { domain: String } -> ();
 
     /// This remote domain has opened a stream to the sending member.
-    23 => Met { domain: String } -> ();
+    23 => StreamOpened { domain: String } -> ();
 
     /// A presence was not delivered.
-    24 => NotTold { from: Jid, to: Jid } -> (), route: |_m| Route::default().without_timeout();
+    24 => UndeliveredPresence { from: Jid, to: Jid } -> (), route: |_m| Route::default().without_timeout();
 
     /// The account cache's entry for an account is out of date.
     25 => FactsChanged { account: BareJid } -> ();

@@ -22,9 +22,9 @@ pub enum Control {
     /// The server is shutting down: save the session for resumption, or end it with `system-shutdown`.
     Drain,
     /// The account's slot is about to move to another cluster member: stop reading from the client.
-    Part(Box<MovePreparation>),
+    PrepareMove(Box<MovePreparation>),
     /// The move of its slot was cancelled.
-    Stay,
+    CancelMove,
     /// The configuration was reloaded, or a different member would now take over the session after a failure.
     Reconfigured,
     /// Read the account's unacknowledged messages from storage again.
@@ -48,7 +48,7 @@ pub enum Resume {
     Carried(MovedSession),
 }
 
-/// The details of a [`Control::Part`] command, which prepares a session for the move of its slot.
+/// The details of a [`Control::PrepareMove`] command, which prepares a session for the move of its slot.
 pub struct MovePreparation {
     /// Receives whether the session can move, once all of its input is handled.
     pub done: Option<oneshot::Sender<bool>>,

@@ -290,14 +290,14 @@ impl Handle<Dispatcher> for messages::Answer {
     }
 }
 
-impl Handle<Dispatcher> for messages::Gap {
+impl Handle<Dispatcher> for messages::Outage {
     async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         dispatcher.parts.presence.on_outage(&self.domain);
         receipt.done();
     }
 }
 
-impl Handle<Dispatcher> for messages::Met {
+impl Handle<Dispatcher> for messages::StreamOpened {
     async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         dispatcher
             .parts
@@ -309,7 +309,7 @@ impl Handle<Dispatcher> for messages::Met {
     }
 }
 
-impl Handle<Dispatcher> for messages::NotTold {
+impl Handle<Dispatcher> for messages::UndeliveredPresence {
     async fn handle(self, dispatcher: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         dispatcher
             .parts

@@ -1,6 +1,6 @@
 //! Pins the bytes of every message, reply and frame between members, so that a rolling upgrade keeps working.
 //!
-//! `wire.txt` has the expected bytes and routes. They were written by the encoder of release 5b4d526, or by the first release
+//! `encoding.txt` has the expected bytes and routes. They were written by the encoder of release 5b4d526, or by the first release
 //! that had the message, and never change. The name at the start of a line is only a label, and follows the name of the struct.
 
 mod samples;
@@ -17,7 +17,7 @@ use super::payload::*;
 use super::protocol::{DecodeError, PeerMessage};
 use super::reply::{Reply, ReplyKind, Verdict};
 
-/// The lines of `wire.txt`, as this version encodes them.
+/// The lines of `encoding.txt`, as this version encodes them.
 #[derive(Default)]
 struct Lines(Vec<String>);
 
@@ -59,7 +59,7 @@ impl Lines {
 }
 
 fn pinned() -> Vec<String> {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/src/peers/wire.txt");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/src/peers/encoding.txt");
     let text = std::fs::read_to_string(path).expect(path);
     text.lines().map(str::to_owned).collect()
 }
@@ -80,7 +80,7 @@ fn messages_and_replies_keep_their_bytes_and_routes() {
     let difference: String = lost.chain(added).collect();
     assert!(
         difference.is_empty(),
-        "this version differs from wire.txt; a line with - breaks rolling upgrades:\n{difference}"
+        "this version differs from encoding.txt; a line with - breaks rolling upgrades:\n{difference}"
     );
 }
 
@@ -91,7 +91,7 @@ fn every_message_is_pinned() {
         for part in ["request", "reply"] {
             let start = format!("{name} {part} ");
             let is_pinned = pinned.iter().any(|line| line.starts_with(&start));
-            assert!(is_pinned, "wire.txt has no {part} of {name}");
+            assert!(is_pinned, "encoding.txt has no {part} of {name}");
         }
     }
 }
@@ -204,7 +204,7 @@ fn presence(lines: &mut Lines) {
         gone: true,
         is_news: false,
     });
-    lines.acked(messages::NotTold {
+    lines.acked(messages::UndeliveredPresence {
         from: jid("a@h/1"),
         to: jid("b@far"),
     });
@@ -389,10 +389,10 @@ fn federation(lines: &mut Lines) {
     lines.acked(messages::Answer {
         stanza: from_domain(),
     });
-    lines.acked(messages::Gap {
+    lines.acked(messages::Outage {
         domain: "far".into(),
     });
-    lines.acked(messages::Met {
+    lines.acked(messages::StreamOpened {
         domain: "far".into(),
     });
     lines.acked(messages::HalfEmpty {
