@@ -4,12 +4,12 @@
 
 # Each step's output, kept until the step runs again.
 LOGS=target/test-logs
-# The state that the lanes of this run share.
+# The state that the jobs of this run share.
 WORK=$(mktemp -d)
 trap 'stop_tree $(jobs -p); rm -rf "$WORK"' EXIT
 mkdir -p "$LOGS" "$WORK"/{running,claimed}
 touch "$WORK"/{results,notes,missing}
-# Progress goes here, also from background lanes.
+# Progress goes here, also from background jobs.
 exec 3>&1
 
 # Background jobs ignore Ctrl-C, so it is passed on to them and to what they started.
@@ -65,7 +65,7 @@ attempt() {
 step() {
     local name=$1 log=$LOGS/$1.log status result=FAILED wall user system TIMEFORMAT='%0R %0U %0S'
     printf '==== %s%s\n' "$*" "${IN_BACKGROUND:+ (in the background, see $log)}" >&3
-    # In a subshell, so that the CPU time of a lane that ends meanwhile is not counted.
+    # In a subshell, so that the CPU time of a job that ends meanwhile is not counted.
     (time attempt "$@" 2>&1 </dev/null 3>&- | tee "$log") 2>"$WORK/running/$name"
     status=$?
     read -r wall user system < <(tail -n 1 "$WORK/running/$name")
@@ -93,22 +93,22 @@ report_progress() {
 }
 
 # Runs steps beside the others. Their output goes only to their logs.
-LANES=()
+JOBS=()
 in_background() {
     { IN_BACKGROUND=yes "$@"; exit "$STATUS"; } >/dev/null &
-    LANES+=($!)
+    JOBS+=($!)
 }
 
 finish_background() {
-    local lane
-    for lane in "${LANES[@]}"; do wait "$lane" || STATUS=1; done
-    LANES=()
+    local job
+    for job in "${JOBS[@]}"; do wait "$job" || STATUS=1; done
+    JOBS=()
 }
 
-# Succeeds for the first lane that calls it with this name.
+# Succeeds for the first job that calls it with this name.
 claim() { mkdir "$WORK/claimed/$1" 2>/dev/null; }
 
-# For a background lane only: the priority cannot be raised again.
+# For a background job only: the priority cannot be raised again.
 at_low_priority() {
     renice -n 5 -p $BASHPID >/dev/null
     "$@"
@@ -138,6 +138,6 @@ summary() {
     [ "$STATUS" != 0 ] || { printf 'no failures, %d s\n' $SECONDS && return; }
     printf '\n==== failures\n'
     awk -f tests/common/failures.awk "${failed_logs[@]}" </dev/null
-    printf 'failed after %d s: %s\n' $SECONDS "${failed[*]:-a background lane ended early}"
+    printf 'failed after %d s: %s\n' $SECONDS "${failed[*]:-a background job ended early}"
     return 1
 }

@@ -8,12 +8,12 @@ mod app_server;
 pub mod certificates;
 mod eider;
 mod ejabberd;
-mod ground;
 mod people;
 mod prosody;
 mod push;
 mod service;
 mod table;
+mod testbed;
 
 use std::net::Ipv4Addr;
 
@@ -22,8 +22,8 @@ use clap::{Parser, ValueEnum};
 
 use crate::harness::is_long;
 use certificates::Certificate;
-use ground::Testbed;
 use service::Service;
+use testbed::Testbed;
 
 /// Every account's password.
 const PASSWORD: &str = "pencil";

@@ -90,7 +90,7 @@ pub enum Verdict {
 pub struct Notification {
     /// The device that it names.
     pub node: String,
-    /// What became of it.
+    /// What the app server did with it.
     pub verdict: Verdict,
     /// The whole request.
     pub xml: String,

@@ -6,8 +6,8 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 
-use super::ground::Testbed;
 use super::push::REFUSALS;
+use super::testbed::Testbed;
 use super::{Dialback, PASSWORD, ServerKind, TlsMode, USERS};
 use crate::harness;
 

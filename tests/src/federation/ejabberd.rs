@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use super::ground::Testbed;
+use super::testbed::Testbed;
 use super::{Dialback, PASSWORD, ServerKind, TlsMode, USERS};
 use crate::load::server::ejabberd_command;
 

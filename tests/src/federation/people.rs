@@ -7,8 +7,8 @@ use anyhow::{Context, Result, bail};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::process::Command;
 
-use super::ground::Testbed;
 use super::service::Service;
+use super::testbed::Testbed;
 use super::{Host, PASSWORD, ServerKind, TlsMode, USERS};
 use crate::harness::repository;
 

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use super::ground::Testbed;
+use super::testbed::Testbed;
 use super::{Dialback, PASSWORD, ServerKind, TlsMode, USERS};
 use crate::harness::prosody;
 use crate::scripts::run::PASSWORD as COMPONENT_SECRET;

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 
 use super::app_server::{AppServer, Kind, Verdict};
-use super::ground::Testbed;
 use super::service::authenticate;
+use super::testbed::Testbed;
 use super::{Host, ServerKind, eider};
 use crate::scripts::client::{Client, SM};
 

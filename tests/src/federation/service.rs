@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use rustls::ClientConfig;
 
-use super::ground::Testbed;
+use super::testbed::Testbed;
 use super::{PASSWORD, ServerKind, TlsMode, USERS, app_server, eider, ejabberd, prosody};
 use crate::load::certs::client_config;
 use crate::load::process::{Guard, listens};

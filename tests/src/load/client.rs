@@ -11,8 +11,8 @@ use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 
 use super::connection::{Connection, Endpoint, Management, connect};
+use super::scanner::{attribute, contains, text_after};
 use super::scram::{Exchange, Hash, KeyCache};
-use super::wire::{attribute, contains, text_after};
 
 /// The default resource.
 pub const RESOURCE: &str = "load";

@@ -14,8 +14,8 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpSocket;
 use tokio_rustls::TlsConnector;
 
+use super::scanner::{Event, Scanner, attribute};
 use super::transport::{self, Transport, TransportKind};
-use super::wire::{Event, Scanner, attribute};
 
 /// The default of [`Connection::stanzas_per_request`].
 const STANZAS_PER_REQUEST: u32 = 10;

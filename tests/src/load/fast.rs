@@ -7,8 +7,8 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 
 use super::client::{Clients, localpart, shown};
 use super::connection::{Connection, Management, connect};
+use super::scanner::{attribute, text_after};
 use super::scram::{Exchange, Hash};
-use super::wire::{attribute, text_after};
 
 const MECHANISM: &str = "HT-SHA-256-NONE";
 const BIND: &str = "<bind xmlns='urn:xmpp:bind:0'><tag>load</tag><enable xmlns='urn:xmpp:sm:3' resume='true'/></bind>";

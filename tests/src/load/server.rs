@@ -499,7 +499,7 @@ async fn answers_stream_header(Endpoint { address, host, .. }: &Endpoint) -> boo
         );
         tcp.write_all(header.as_bytes()).await?;
         let (mut received, mut buffer) = (Vec::new(), [0; 2048]);
-        while !super::wire::contains(&received, "<starttls") {
+        while !super::scanner::contains(&received, "<starttls") {
             match tcp.read(&mut buffer).await? {
                 0 => bail!("closed"),
                 n => received.extend_from_slice(&buffer[..n]),

@@ -6,8 +6,8 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 
 use super::channel::{self, LoginOptions};
 use crate::load::connection::{Connection, Endpoint, connect};
+use crate::load::scanner::{attribute, contains};
 use crate::load::scram::PASSWORD;
-use crate::load::wire::{attribute, contains};
 
 const COMMANDS: &str = "http://jabber.org/protocol/commands";
 const ADMIN: &str = "http://jabber.org/protocol/admin";

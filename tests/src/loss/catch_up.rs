@@ -4,7 +4,7 @@ use super::channel::Endpoints;
 use super::crowd::SENDERS;
 use super::receiver::ReceiverBehaviour;
 use crate::load::connection::Connection;
-use crate::load::wire::{attribute, text_after};
+use crate::load::scanner::{attribute, text_after};
 
 const QUERY_ID: &str = "catch-up";
 /// Few enough that sessions also end between two pages.

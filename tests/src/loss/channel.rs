@@ -15,7 +15,7 @@ use super::crowd;
 use crate::load::client::Clients;
 use crate::load::connection::{Connection, Management};
 use crate::load::fast::Device;
-use crate::load::wire::attribute;
+use crate::load::scanner::attribute;
 
 /// How long a login may take; the server may be starting.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -275,5 +275,5 @@ impl Channel {
 
 /// The text of a stanza's body.
 pub fn body(stanza: &[u8]) -> Option<&str> {
-    crate::load::wire::text_after(stanza, "<body")
+    crate::load::scanner::text_after(stanza, "<body")
 }

@@ -17,7 +17,7 @@ use super::channel::{self, Channel, Endpoints, LoginOptions};
 use super::run::Options;
 use super::{occupant, rooms};
 use crate::load::connection::Management;
-use crate::load::wire::{attribute, contains, text_after};
+use crate::load::scanner::{attribute, contains, text_after};
 
 /// All subscribe to each other's presence.
 const ACCOUNTS: u32 = 4;

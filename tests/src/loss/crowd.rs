@@ -22,7 +22,7 @@ use super::run::Options;
 use super::sender::Sender;
 use super::verdict::{Accounts, Observations};
 use crate::load::fast::Device;
-use crate::load::wire::attribute;
+use crate::load::scanner::attribute;
 
 pub const SENDERS: u32 = 5;
 /// This many senders use origin-ids.

@@ -16,7 +16,7 @@ use super::outbox::Outbox;
 use super::record::{Message, Record};
 use super::subscribers::{Part, subscribe};
 use crate::load::connection::{Connection, Management};
-use crate::load::wire::{attribute, contains};
+use crate::load::scanner::{attribute, contains};
 
 /// The pause between connection attempts.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(50);

@@ -11,7 +11,7 @@ use anyhow::{Result, ensure};
 use super::channel::{self, Endpoints, LoginOptions};
 use super::record::is_outcome_unknown;
 use crate::load::connection::Connection;
-use crate::load::wire::{attribute, text_after};
+use crate::load::scanner::{attribute, text_after};
 
 /// The affiliations that each person cycles through.
 const AFFILIATIONS: [&str; 3] = ["member", "admin", "none"];

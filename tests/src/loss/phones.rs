@@ -19,7 +19,7 @@ use super::noisy_room::{self, DOMAIN, ROOM};
 use super::run::Options;
 use super::{occupant, rooms};
 use crate::load::connection::Management;
-use crate::load::wire::{attribute, contains};
+use crate::load::scanner::{attribute, contains};
 
 const PHONES: u32 = 3;
 /// The first phone connects whenever it is woken.

@@ -178,13 +178,13 @@ impl Receiver {
         if stanza.starts_with(b"<message")
             && let Some(message) = channel::body(stanza).and_then(Message::parse)
         {
-            let route = if crate::load::wire::contains(stanza, "urn:xmpp:carbons:2") {
+            let route = if crate::load::scanner::contains(stanza, "urn:xmpp:carbons:2") {
                 Route::Copied
-            } else if crate::load::wire::contains(stanza, "urn:xmpp:mam:2") {
+            } else if crate::load::scanner::contains(stanza, "urn:xmpp:mam:2") {
                 Route::Fetched
-            } else if crate::load::wire::contains(stanza, "urn:xmpp:delay")
+            } else if crate::load::scanner::contains(stanza, "urn:xmpp:delay")
                 // A message that is resent on resumption keeps its place among the live ones.
-                && !crate::load::wire::contains(stanza, ">Resent</delay>")
+                && !crate::load::scanner::contains(stanza, ">Resent</delay>")
             {
                 Route::Delayed
             } else {

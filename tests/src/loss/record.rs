@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-use crate::load::wire::{attribute, contains};
+use crate::load::scanner::{attribute, contains};
 
 /// An event up to this long before a message may have delayed it.
 const EVENT_LOOKBACK: Duration = Duration::from_secs(5);

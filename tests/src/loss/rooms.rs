@@ -16,7 +16,7 @@ use super::record::{Message, Record};
 use super::run::Options;
 use super::subscribers::{self, Part};
 use super::verdict::{Verdict, archived, judge_archives};
-use crate::load::wire::attribute;
+use crate::load::scanner::attribute;
 
 /// The default number of rooms.
 pub const ROOMS: u32 = 2;

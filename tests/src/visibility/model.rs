@@ -78,7 +78,7 @@ pub enum Rank {
     Owner,
 }
 
-/// What a person or a domain is to a room.
+/// A person's or a domain's relation to a room.
 #[derive(Clone, Copy, Default)]
 pub struct Standing {
     pub rank: Rank,

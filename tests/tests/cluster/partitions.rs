@@ -41,7 +41,7 @@ async fn leader(cluster: &Cluster) -> Result<usize> {
 }
 
 #[test]
-fn users_write_across_a_gap_and_stay_connected_as_root() -> Result<()> {
+fn users_write_across_a_broken_link_and_stay_connected_as_root() -> Result<()> {
     require_root("a network namespace")?;
     network::enter()?;
     tokio::runtime::Runtime::new()?.block_on(async {
@@ -78,8 +78,8 @@ fn users_write_across_a_gap_and_stay_connected_as_root() -> Result<()> {
             ensure!(message.attr("type") == Some("chat"), "{message}");
         }
         let shown = command(bridge, "cluster status", "").await?;
-        let shows_gap = shown.contains("cannot reach each other");
-        ensure!(shows_gap && !shown.contains("nothing to do"), "{shown}");
+        let shows_link = shown.contains("cannot reach each other");
+        ensure!(shows_link && !shown.contains("nothing to do"), "{shown}");
 
         network.cut(&[])?;
         until(&cluster, leader, |all| {

@@ -1,8 +1,8 @@
 //! The load generator's parser, its placement of clients and its search for the capacity.
 
+use eider_tests::load::scanner::{Event, Scanner, attribute, is_error, text_after};
 use eider_tests::load::scenario::cluster::deployment::{Place, pairs};
 use eider_tests::load::scenario::talk::capacity::Bounds;
-use eider_tests::load::wire::{Event, Scanner, attribute, is_error, text_after};
 
 #[test]
 fn elements_are_found_byte_by_byte() {

@@ -15,8 +15,8 @@ use crate::load::connection::Connection;
 use crate::load::measure::{Meter, Recorder, Subject, Workers, measure_for, window};
 use crate::load::pacer::{Pacer, Schedule};
 use crate::load::report::Row;
+use crate::load::scanner::{is_error, text_after};
 use crate::load::server::{Archive, Kind, Plan, Server};
-use crate::load::wire::{is_error, text_after};
 
 /// The message text. In the body it follows the scheduled send time.
 const TEXT: &str = "Shall we meet at the harbour at seven, or is that too late for you?";

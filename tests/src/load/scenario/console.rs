@@ -15,9 +15,9 @@ use crate::load::browser::Browser;
 use crate::load::client::Features;
 use crate::load::measure::{Subject, Workers};
 use crate::load::report::Row;
+use crate::load::scanner::contains;
 use crate::load::server::{Engine, Kind, Plan, Server};
 use crate::load::stats::Latencies;
-use crate::load::wire::contains;
 
 /// Ends the name of the row that compares chat with and without consoles.
 const CHAT_RATIO: &str = "CPU with consoles and scrapes";

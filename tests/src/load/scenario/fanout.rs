@@ -12,7 +12,7 @@ use futures_util::task::AtomicWaker;
 
 use crate::load::connection::Connection;
 use crate::load::measure::{Meter, Recorder, Workers};
-use crate::load::wire::is_error;
+use crate::load::scanner::is_error;
 
 /// The stanzas that are broadcast.
 #[derive(Clone, Copy)]

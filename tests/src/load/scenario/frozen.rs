@@ -11,8 +11,8 @@ use crate::harness::{Cluster, Server};
 use crate::load::client::{Features, shown};
 use crate::load::connection::Connection;
 use crate::load::report::Row;
+use crate::load::scanner::attribute;
 use crate::load::server::{Archive, Members, Plan};
-use crate::load::wire::attribute;
 
 /// The roles of the members that are frozen, in order.
 const ROLES: [&str; 3] = ["member", "leader", "keeper"];

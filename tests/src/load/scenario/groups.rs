@@ -10,8 +10,8 @@ use super::{Run, failed};
 use crate::harness;
 use crate::load::client::Features;
 use crate::load::report::Row;
+use crate::load::scanner::contains;
 use crate::load::server::{HOST, Kind, Plan, ROOMS, Rosters, Server};
-use crate::load::wire::contains;
 
 /// Ends the name of the row that compares the two sizes.
 const RATIO: &str = "CPU against a group of a tenth";

@@ -9,9 +9,9 @@ use super::Run;
 use crate::load::client::{Clients, Features, shown};
 use crate::load::connection::Management;
 use crate::load::report::Row;
+use crate::load::scanner::attribute;
 use crate::load::server::{Kind, Plan, Server};
 use crate::load::transport::TransportKind;
-use crate::load::wire::attribute;
 
 /// The resumption time of sessions without push. It is short, so that the measured sessions have outlasted it.
 const ORDINARY_SECONDS: u32 = 1;

@@ -10,8 +10,8 @@ use super::{Run, failed};
 use crate::load::client::Features;
 use crate::load::measure::{Meter, Subject, Workers, window};
 use crate::load::report::Row;
+use crate::load::scanner::contains;
 use crate::load::server::{Kind, Plan, Rosters, Server};
-use crate::load::wire::contains;
 
 /// Contacts of each account in the small row.
 const CONTACTS: u32 = 20;

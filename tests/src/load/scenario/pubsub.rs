@@ -15,9 +15,9 @@ use crate::load::client::{Clients, Features};
 use crate::load::connection::Connection;
 use crate::load::measure::{Meter, Subject, Workers, window};
 use crate::load::report::Row;
+use crate::load::scanner::contains;
 use crate::load::server::{Archive, Engine, HOST, Kind, PUBSUB, Plan, Server};
 use crate::load::stats::per_op_us;
-use crate::load::wire::contains;
 
 /// The number of subscribers for all servers. Rivals take too long to subscribe more.
 const USUAL_SIZE: u32 = 1_000;

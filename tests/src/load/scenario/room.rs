@@ -18,9 +18,9 @@ use crate::load::client::{Features, hold};
 use crate::load::connection::Connection;
 use crate::load::measure::{Meter, Subject, Workers, window};
 use crate::load::report::Row;
+use crate::load::scanner::{attribute, contains};
 use crate::load::server::{Archive, Engine, Kind, Plan, ROOMS, Server};
 use crate::load::stats::per_op_us;
-use crate::load::wire::{attribute, contains};
 
 /// The number of occupants in a room of the usual size.
 const USUAL_SIZE: u32 = 200;

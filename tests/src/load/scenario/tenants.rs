@@ -17,8 +17,8 @@ use crate::load::measure::{Meter, Recorder, Subject, Workers, measure_for};
 use crate::load::pacer::Pacer;
 use crate::load::process::bytes_through;
 use crate::load::report::Row;
+use crate::load::scanner::{contains, is_error, text_after};
 use crate::load::server::{Archive, Members, Plan};
-use crate::load::wire::{contains, is_error, text_after};
 
 const USERS: u32 = 50;
 const MEMBERS: usize = 3;

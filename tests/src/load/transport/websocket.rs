@@ -16,7 +16,7 @@ use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
 use super::WEBSOCKET_PATH;
-use crate::load::wire::{Event, Scanner, attribute};
+use crate::load::scanner::{Event, Scanner, attribute};
 use crate::scripts::websocket::with_default_namespace;
 
 const FRAMING: &str = "urn:ietf:params:xml:ns:xmpp-framing";

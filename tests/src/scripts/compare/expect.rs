@@ -34,7 +34,7 @@ pub async fn step(run: &mut Run<'_>, step: &Step, rules: &Rules) -> Result<()> {
                 let at = find(run, who, &expected.to_string(), rules, judge).await?;
                 let client = run.clients.get_mut(*who).context("not connected")?;
                 client.queue.remove(at);
-                // What may arrive at any time is not skipped, since the script can expect it later.
+                // Unsolicited stanzas are not skipped, because the script can expect them later.
                 for earlier in (0..at).rev().filter(|_| skips) {
                     if !is_unsolicited(&client.queue[earlier], &client.jid, &run.values, rules) {
                         client.queue.remove(earlier);

@@ -6,9 +6,9 @@ use super::history::{GROUP_SIZE, History, jid, room};
 use crate::load::client::{Clients, Features, shown};
 use crate::load::connection::{Connection, Management};
 use crate::load::receivers::enable_push;
+use crate::load::scanner::{attribute, contains};
 use crate::load::scenario::space::traffic::word;
 use crate::load::server::HOST;
-use crate::load::wire::{attribute, contains};
 
 /// Messages in a page of an archive.
 const PAGE_SIZE: usize = 20;

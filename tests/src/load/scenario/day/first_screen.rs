@@ -8,9 +8,9 @@ use super::{Cost, History, Service, Setup, TIMEOUT, WARM_UP};
 use crate::load::client::{Features, shown};
 use crate::load::connection::Connection;
 use crate::load::postgres::SETTINGS;
+use crate::load::scanner::attribute;
 use crate::load::scenario::{Run, failed};
 use crate::load::server::Kind;
-use crate::load::wire::attribute;
 
 const CHATS: u32 = 200;
 const INBOX: &str = "<iq type='get' id='i'><inbox xmlns='urn:xmpp:inbox:1'>\

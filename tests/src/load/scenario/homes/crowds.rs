@@ -13,9 +13,9 @@ use super::{Homes, connections, presence_delivery};
 use crate::load::connection::Connection;
 use crate::load::process;
 use crate::load::report::Row;
+use crate::load::scanner::attribute;
 use crate::load::server::{Archive, HOST, Plan};
 use crate::load::stats::per_op_us;
-use crate::load::wire::attribute;
 
 /// The row for the memory of an idle session's mirror.
 const MIRROR: &str = "memory per mirror of an idle session";

@@ -9,7 +9,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use super::super::room;
 use crate::load::client::{Clients, shown};
 use crate::load::connection::{Connection, Management};
-use crate::load::wire::{attribute, contains, text_after};
+use crate::load::scanner::{attribute, contains, text_after};
 
 /// Clients that are busy at once.
 const AT_ONCE: usize = 256;

@@ -10,9 +10,9 @@ use super::traffic::{ACCOUNTS, Traffic, word};
 use super::{Filled, QUERY_RATIO};
 use crate::load::connection::Connection;
 use crate::load::report::Row;
+use crate::load::scanner::{attribute, contains};
 use crate::load::scenario::Run;
 use crate::load::stats::Latencies;
-use crate::load::wire::{attribute, contains};
 
 /// Each of these accounts sends each query this often.
 const REPEATS: usize = 4;

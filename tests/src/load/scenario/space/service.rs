@@ -18,11 +18,11 @@ use crate::harness::postgres::Postgres;
 use crate::load::client::Clients;
 use crate::load::connection::{Connection, Endpoint};
 use crate::load::process;
+use crate::load::scanner::attribute;
 use crate::load::scram::{Hash, ITERATIONS, Keys, SALT};
 use crate::load::server::Site;
 use crate::load::stats::CpuTime;
 use crate::load::transport::TransportKind;
-use crate::load::wire::attribute;
 
 /// Commits are durable. Checkpoints and vacuums run only when the scenario asks for them.
 const SETTINGS: [&str; 4] = [

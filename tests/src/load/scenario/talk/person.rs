@@ -19,7 +19,7 @@ use crate::fuzz::Random;
 use crate::load::client::RESOURCE;
 use crate::load::connection::Connection;
 use crate::load::measure::Recorder;
-use crate::load::wire::{attribute, contains};
+use crate::load::scanner::{attribute, contains};
 
 /// One of this many occupants has the group open, and sends a read marker.
 const OCCUPANTS_PER_READER: usize = 5;

@@ -10,7 +10,7 @@ use tokio::time::sleep;
 
 use crate::load::client::Clients;
 use crate::load::connection::{Connection, Management};
-use crate::load::wire::{attribute, text_after};
+use crate::load::scanner::{attribute, text_after};
 
 /// A phone gives up if no member has accepted it for this long.
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(120);

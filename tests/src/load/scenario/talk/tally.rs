@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 
 use super::stanzas;
 use crate::load::client::shown;
-use crate::load::wire::{attribute, contains};
+use crate::load::scanner::{attribute, contains};
 
 /// The arrivals and errors since the start of a measurement.
 #[derive(Clone)]
