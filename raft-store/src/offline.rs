@@ -93,7 +93,8 @@ pub enum OfflineError {
 /// incarnations and revisions depend on the date from `wall`, which must not precede the last recovery.
 pub async fn recover(
     settings: &Settings,
-    (parts, wall): (&Parts, &dyn WallClock),
+    parts: &Parts,
+    wall: &dyn WallClock,
     into: &Path,
     replaces: Option<ClusterId>,
 ) -> Result<RecoveredCluster, OfflineError> {
@@ -121,7 +122,8 @@ pub async fn recover(
 /// any. See [`recover`] for `wall`.
 pub async fn restore(
     settings: &Settings,
-    (parts, wall): (&Parts, &dyn WallClock),
+    parts: &Parts,
+    wall: &dyn WallClock,
     file: &Path,
     replaces: Option<ClusterId>,
 ) -> Result<RecoveredCluster, OfflineError> {

@@ -326,10 +326,10 @@ impl Store {
     pub async fn save_snapshot(&self, path: &Path) -> Result<Saved, SaveError> {
         let captured = self.0.core.machine().to_save();
         let captured = captured.map_err(|_| Content("meta that cannot be encoded"))?;
-        let state = captured.ok_or(Content("nothing is applied"))?;
+        let (state, meta) = captured.ok_or(Content("nothing is applied"))?;
         let (sender, receiver) = oneshot::channel();
-        let to = (self.0.disk.clone(), path.to_owned());
-        let job = Save::new(to, self.0.limits, state, sender);
+        let disk = self.0.disk.clone();
+        let job = Save::new(disk, path.to_owned(), self.0.limits, state, meta, sender);
         let job = self.0.spawner.spawn("save", Box::new(job))?;
         let saved = receiver.await;
         drop(job);

@@ -300,7 +300,6 @@ impl Member {
     /// The components that handle this member's incoming requests.
     fn running(&self, settings: &Settings, rounds: Rounds) -> Running {
         let (core, queue) = (self.core.clone(), self.queue.clone());
-        let rules = (settings.rules.clone(), settings.limits);
         Running {
             inbox: Inbox::new(core.clone()),
             rounds,
@@ -308,8 +307,10 @@ impl Member {
             reconciler: Reconciler::new(
                 core.clone(),
                 queue.clone(),
-                (self.hand_over.clone(), self.leases.clone()),
-                rules,
+                self.hand_over.clone(),
+                self.leases.clone(),
+                settings.rules.clone(),
+                settings.limits,
             ),
             core,
             queue,

@@ -109,7 +109,7 @@ async fn recover(dir: &str, founding: Option<&str>, old: Option<&str>) -> Result
     }
     let (settings, parts) = parts(dir, founding)?;
     let into = unused_name(dir, RECOVERED);
-    let recovered = offline::recover(&settings, (&parts, &SystemClock), &into, replaces).await?;
+    let recovered = offline::recover(&settings, &parts, &SystemClock, &into, replaces).await?;
     // Swap atomically: a daemon that found no directory would start as a new, empty member.
     let (new, current) = (Path::new(dir).join(&into), Path::new(dir).join(MEMBER));
     renameat_with(CWD, &new, CWD, &current, RenameFlags::EXCHANGE).map_err(|error| {
@@ -140,7 +140,7 @@ async fn restore(
     // The store reads nothing outside its directory.
     std::fs::copy(file, Path::new(dir).join(COPY)).map_err(|error| format!("{file}: {error}"))?;
     let restored =
-        offline::restore(&settings, (&parts, &SystemClock), Path::new(COPY), replaces).await;
+        offline::restore(&settings, &parts, &SystemClock, Path::new(COPY), replaces).await;
     parts.disk.remove(Path::new(COPY))?;
     let recovered = restored?;
     Ok(format!(

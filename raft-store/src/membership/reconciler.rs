@@ -70,8 +70,10 @@ impl Reconciler {
     pub(crate) fn new(
         core: Core,
         queue: Queue,
-        (hand_over, leases): (HandOver, Leases),
-        (rules, limits): (Rules, Limits),
+        hand_over: HandOver,
+        leases: Leases,
+        rules: Rules,
+        limits: Limits,
     ) -> Self {
         Self(Arc::new(Shared {
             core,

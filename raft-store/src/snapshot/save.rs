@@ -54,9 +54,11 @@ fn dir_of(path: &Path) -> &Path {
 impl Save {
     /// Prepares to save `state` and `meta` at `path`, which must not exist.
     pub(crate) fn new(
-        (disk, path): (Arc<dyn Disk>, PathBuf),
+        disk: Arc<dyn Disk>,
+        path: PathBuf,
         limits: Limits,
-        (state, meta): (State, Vec<u8>),
+        state: State,
+        meta: Vec<u8>,
         sender: oneshot::Sender<Result<Saved, Error>>,
     ) -> Self {
         Self {
@@ -188,11 +190,16 @@ mod tests {
         let mut state = State::new(Limits::format_1());
         state.pass(applied).expect("the first entry");
         let (sender, receiver) = oneshot::channel();
-        let to: (Arc<dyn Disk>, _) = (Arc::new(disk.clone()), PathBuf::from(name));
-        (
-            Save::new(to, Limits::format_1(), (state, Vec::new()), sender),
-            receiver,
-        )
+        let disk = Arc::new(disk.clone());
+        let save = Save::new(
+            disk,
+            name.into(),
+            Limits::format_1(),
+            state,
+            Vec::new(),
+            sender,
+        );
+        (save, receiver)
     }
 
     #[test]

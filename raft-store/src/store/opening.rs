@@ -117,13 +117,19 @@ fn build_components(
     let queue = Queue::default();
     let leases = Leases::new(core.clone(), waiters.clone(), queue.clone(), settings);
     let hand_over = HandOver::new(core.clone(), queue.clone());
-    let rules = (settings.rules.clone(), settings.limits);
     let running = Running {
         inbox: Inbox::new(core.clone()),
         core: core.clone(),
         queue: queue.clone(),
         rounds: Rounds::default(),
-        reconciler: Reconciler::new(core, queue, (hand_over.clone(), leases.clone()), rules),
+        reconciler: Reconciler::new(
+            core,
+            queue,
+            hand_over.clone(),
+            leases.clone(),
+            settings.rules.clone(),
+            settings.limits,
+        ),
         leases,
         removed: Removed::default(),
         limits: settings.limits,

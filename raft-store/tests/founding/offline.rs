@@ -23,13 +23,7 @@ async fn recover_into(
     seed: u64,
 ) -> Result<RecoveredCluster, OfflineError> {
     let (parts, _gate) = parts(disk, record, seed);
-    recover(
-        &settings("member"),
-        (&parts, &Date(1)),
-        Path::new(into),
-        None,
-    )
-    .await
+    recover(&settings("member"), &parts, &Date(1), Path::new(into), None).await
 }
 
 async fn restore_into(
@@ -50,7 +44,7 @@ async fn restore_at(
 ) -> Result<RecoveredCluster, OfflineError> {
     let (parts, _gate) = parts(disk, record, 9);
     let file = Path::new("saved/one");
-    restore(&settings(into), (&parts, &date), file, replaces).await
+    restore(&settings(into), &parts, &date, file, replaces).await
 }
 
 /// The disk of a killed member, with keys both in a snapshot and in the log after it.

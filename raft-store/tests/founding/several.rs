@@ -405,11 +405,11 @@ async fn any_survivor_of_three_recovers_what_all_had() {
         let disk = machines[survivor].disk.clone();
         let into = std::path::Path::new("new");
         let (offline, _gate) = parts(&disk, &world.record, seed + 1000);
-        let recovered = recover(&settings("member"), (&offline, &Date(1)), into, None).await;
+        let recovered = recover(&settings("member"), &offline, &Date(1), into, None).await;
         recovered.expect("recovered");
         // Recover again, as after a power cut. Nothing has been written in between.
         let newer = std::path::Path::new("newer");
-        let recovered = recover(&settings("new"), (&offline, &Date(2)), newer, None).await;
+        let recovered = recover(&settings("new"), &offline, &Date(2), newer, None).await;
         let recovered = recovered.expect("recovered again");
         assert_eq!(recovered.uncertain_entries, 0);
         let row: Option<Founding> = world.record.row();

@@ -70,7 +70,7 @@ pub async fn recover(config: &Config, replaces: Option<ClusterId>) -> Result<Rec
     // The member's directory does not exist on an empty disk.
     let made = parts.disk.create_dir(Path::new(MEMBER));
     made.map_err(|error| failed(format!("{}: {error}", offline.directory.display())))?;
-    let recovered = offline::recover(&settings, (parts, &SystemClock), &created, replaces).await;
+    let recovered = offline::recover(&settings, parts, &SystemClock, &created, replaces).await;
     let recovered = match (recovered, replaces) {
         (Ok(founded), _) => offline
             .put_in_place(&created)
@@ -106,7 +106,7 @@ pub async fn restore(
         let copied = std::fs::copy(file, offline.directory.join(&copy));
         copied.map_err(|error| failed(format!("{}: {error}", file.display())))?;
         let (settings, parts) = (Settings::new(&created), &offline.parts);
-        let restored = offline::restore(&settings, (parts, &SystemClock), &copy, replaces).await;
+        let restored = offline::restore(&settings, parts, &SystemClock, &copy, replaces).await;
         let founded =
             restored.map_err(|error| refused(error, &format!("restore {}", file.display())))?;
         Ok((founded.cluster, 0, offline.put_in_place(&created)?))
