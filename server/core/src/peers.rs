@@ -210,10 +210,17 @@ pub async fn handled<K>(answers: impl IntoIterator<Item = Answer<K>>) {
 pub struct Mailboxes(Arc<Channel>);
 
 impl Mailboxes {
-    /// Queues a stanza for the session `key`. `origin` is the encoded `Origin` of the stanza, and whether the stanza answers the
-    /// session's own request. Returns false if the backlog is too large.
-    pub fn put(&self, key: u64, origin: (u8, bool), position: i64, stanza: &Bytes) -> bool {
-        self.0.put(key, origin, position, stanza)
+    /// Queues a stanza for the session `key`. `origin` is the stanza's encoded `Origin`, and `is_requested` says whether it
+    /// answers the session's own request. Returns false if the backlog is too large.
+    pub fn put(
+        &self,
+        key: u64,
+        origin: u8,
+        is_requested: bool,
+        position: i64,
+        stanza: &Bytes,
+    ) -> bool {
+        self.0.put(key, origin, is_requested, position, stanza)
     }
 
     pub fn flush(&self) {

@@ -168,7 +168,8 @@ impl Channel {
     pub fn put(
         &self,
         key: u64,
-        (origin, is_requested): (u8, bool),
+        origin: u8,
+        is_requested: bool,
         position: i64,
         stanza: &Bytes,
     ) -> bool {

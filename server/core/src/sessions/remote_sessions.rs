@@ -102,7 +102,8 @@ impl Outlet for HomeForwarder {
         let (origin, bytes) = (origin.unwrap_or_default(), delivery.stanza.as_bytes());
         let is_queued = mailboxes.put(
             self.key,
-            (origin as u8, delivery.origin == Origin::Answer),
+            origin as u8,
+            delivery.origin == Origin::Answer,
             delivery.position,
             bytes,
         );

@@ -6,6 +6,7 @@ use eider_xmpp::payload::carbons::Copies;
 use eider_xmpp::stanza::{Stanza, error_reply};
 
 use super::outgoing::Outgoing;
+use super::privacy::SeemsOffline;
 use super::{Next, Pipeline, Sides};
 use crate::account::cache::CachedAccount;
 use crate::account::reach::PrivacyList;
@@ -21,13 +22,8 @@ struct Outcome {
 }
 
 impl Outcome {
-    /// The outcome for a local recipient. The flags say whether the addressed resource, or the whole account, hides from the
-    /// sender.
-    fn of_local(
-        out: &Outgoing<'_>,
-        next: &Next,
-        (hides_resource, hides_all): (bool, bool),
-    ) -> Outcome {
+    /// The outcome for a local recipient.
+    fn of_local(out: &Outgoing<'_>, next: &Next, seems_offline: SeemsOffline) -> Outcome {
         let message = match next {
             Next::Deliver(message) | Next::Commit(message) if !message.over_offline_limit => {
                 Some(message)
@@ -37,17 +33,17 @@ impl Outcome {
         let recipients = message.and_then(|message| message.recipients);
         let deliver = match message {
             Some(message) if message.owed.is_some() => Deliver::Stored,
-            Some(message) if hides_all && message.rows.iter().any(|row| row.debt) => {
+            Some(message) if seems_offline.account && message.rows.iter().any(|row| row.debt) => {
                 Deliver::Stored
             }
-            _ if recipients.is_some() && !hides_all => Deliver::Direct,
+            _ if recipients.is_some() && !seems_offline.account => Deliver::Direct,
             _ => Deliver::None,
         };
         // §3.3.3: for a bare JID, only offline storage counts as an exact match.
         let is_exact = if out.to.is_bare() {
             (deliver != Deliver::None).then_some(deliver == Deliver::Stored)
         } else {
-            Some(recipients == Some(Recipients::Resource) && !hides_resource)
+            Some(recipients == Some(Recipients::Resource) && !seems_offline.resource)
         };
         Outcome {
             deliver: Some(deliver),

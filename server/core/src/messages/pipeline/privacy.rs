@@ -30,6 +30,14 @@ fn invitation_parties(account: &CachedAccount, stanza: &Stanza, attribute: &str)
         .collect()
 }
 
+/// Whether a recipient appears offline to the sender only because sessions hide their presence.
+pub(super) struct SeemsOffline {
+    /// The addressed resource does.
+    pub resource: bool,
+    /// The whole account does.
+    pub account: bool,
+}
+
 impl Pipeline {
     /// Refuses a message, an invitation or a decline for somebody whom the sender may not reach.
     pub(super) fn check_sender(
@@ -63,9 +71,7 @@ impl Pipeline {
                 .any(refuses)
     }
 
-    /// Returns whether the addressed resource appears offline to the sender, and whether the whole account does, only because
-    /// sessions hide their presence.
-    pub(super) fn seems_offline(&self, out: &Outgoing<'_>) -> (bool, bool) {
+    pub(super) fn seems_offline(&self, out: &Outgoing<'_>) -> SeemsOffline {
         let is_shown = |one: &Arc<SessionHandle>| {
             one.shows_to(out.from) || one.has_directed(out.from.bare_str())
         };
@@ -73,9 +79,9 @@ impl Pipeline {
         let (shown, hidden): (Vec<_>, Vec<_>) = sessions.partition(is_shown);
         let receives_message =
             |one: &Arc<SessionHandle>| one.takes_messages() || one.full == *out.to;
-        (
-            hidden.iter().any(|one| one.full == *out.to),
-            hidden.iter().any(receives_message) && !shown.iter().any(receives_message),
-        )
+        SeemsOffline {
+            resource: hidden.iter().any(|one| one.full == *out.to),
+            account: hidden.iter().any(receives_message) && !shown.iter().any(receives_message),
+        }
     }
 }
