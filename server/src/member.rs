@@ -40,7 +40,7 @@ use eider_cluster::{KeeperElection, Rebalancer, WireEnd};
 use eider_core::peers::Peers;
 use eider_net::access::Attempts;
 use eider_net::listener;
-use eider_net::stream::{BeforeLogin, LoginKeys, Revocations, StreamParts};
+use eider_net::stream::{BeforeLogin, LoginKeys, StreamParts};
 use eider_net::web::Bosh;
 use eider_storage::{Members, Storage};
 use eider_tls::TlsContext;
@@ -63,7 +63,7 @@ use self::requests::{BOSH, COMMAND, MemberForwarder, OtherMembers, REGISTRATION,
 use self::server_streams::{COMPONENT, SERVER, SERVER_HANDED};
 use crate::server::core::Core;
 use crate::server::keys::secret;
-use crate::server::{self, Error, Setup, certificates, listeners};
+use crate::server::{self, CommandParts, Error, Setup, certificates, listeners};
 
 /// The exit code of a member that has been, or will be, declared dead. Its service manager should restart it.
 pub const EXIT_FENCED: i32 = 75;
@@ -200,32 +200,27 @@ async fn build_member(
     let (bound, mut listeners) = listeners::bind(&config)?;
     listeners.extend(listeners::start_relay(&setup, &*storage, &tls).await?);
     listeners.extend(setup.probes.clone());
-    let revocations = Arc::<Revocations>::default();
     let election = Arc::new(OnceCell::new());
     let peers = duties::peers(&setup, joined.run, &election);
     let files = open_files(&setup, &storage).await;
-    let (auth, revoked, uploads) = ((&tls, &policy), revocations.clone(), files.as_ref());
-    let built = server::build(&setup, &storage, uploads, auth, revoked, peers.clone());
-    let core = built.await?;
+    let uploads = files.as_ref();
+    let core = server::build(&setup, &storage, uploads, &tls, &policy, peers.clone()).await?;
     listeners.extend(listeners::start_file_proxy(&setup, &core)?);
     core.start_background_tasks().await;
     core.parts.router.pubsub().start();
     let mirrors = core.dispatcher.mirrors.clone();
     let cluster_commands = cluster_commands(&setup, joined, &election, &peers, mirrors);
-    let invitations = core.extensions.invitations.clone();
-    let sourced = core.extensions.sourced.clone();
-    let core = Arc::new(Mutex::new(Some(core)));
-    let shared_core = core.clone();
+    let shared_core = Arc::new(Mutex::new(Some(core.clone())));
+    let local_core = shared_core.clone();
     let registrations = Arc::new(Registrations {
         config: setup.reloader.watch(),
         policy: policy.clone(),
         election: election.clone(),
-        local: Arc::new(move || registration(&shared_core)),
+        local: Arc::new(move || registration(&local_core)),
     });
     let keys = login_keys(storage.as_ref(), &config).await?;
     let lease = eider_cluster::LeaseCheck::new(joined.store.lease());
-    let (auth, signup) = ((tls, policy), (registrations as _, invitations));
-    let mut streams = setup.streams(auth, storage.clone(), revocations, keys, signup, sourced);
+    let mut streams = setup.streams(&core, tls, policy, keys, registrations);
     streams.may_write = Some(Arc::new(move || lease.is_held()));
     let streams = Arc::new(streams);
     setup.internal.open(&streams);
@@ -238,7 +233,7 @@ async fn build_member(
         is_keeper: watch::Sender::default(),
         redirects: Redirects::default(),
         takeover_lock: tokio::sync::Mutex::default(),
-        core,
+        core: shared_core,
         tls: streams.tls.clone(),
         attempts: streams.attempts.clone(),
         acme_records: records,
@@ -417,14 +412,16 @@ impl Member {
             peers: self.peers.clone(),
             is_keeper: core.stream_handlers().is_some(),
         };
-        self.setup.serve_commands(
-            &self.storage,
-            &core,
-            Some(Arc::new(forwarder)),
-            (&self.tls, &self.attempts, self.files.as_ref()),
-            &self.listeners,
-            (core.stream_handlers(), Some(self.cluster_commands.clone())),
-        );
+        self.setup.serve_commands(CommandParts {
+            core: &core,
+            tls: self.tls.clone(),
+            attempts: self.attempts.clone(),
+            files: self.files.clone(),
+            listeners: self.listeners.clone(),
+            handlers: core.stream_handlers(),
+            forwarder: Some(Arc::new(forwarder)),
+            cluster: Some(self.cluster_commands.clone()),
+        });
     }
 
     /// Shuts down gracefully. Slots move to other members if possible. The sessions of the remaining slots are saved before

@@ -43,7 +43,6 @@ use eider_core::peers::Peers;
 use eider_net::access::{Attempts, Policy};
 use eider_net::calls::Calls;
 use eider_net::stream;
-use eider_net::stream::Revocations;
 use eider_storage::Storage;
 use eider_tls::TlsContext;
 use eider_tls::acme::{Rows, Vault, own_seal};
@@ -193,24 +192,15 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
     let (bound, mut listeners) = listeners::bind(&config)?;
     listeners.extend(listeners::start_relay(&setup, &*storage, &tls).await?);
     let files = open_files(&config, &storage, lifecycle).await;
-    let (auth, revoked, peers) = ((&tls, &policy), Arc::default(), Peers::default());
-    let core = build(&setup, &storage, files.as_ref(), auth, revoked, peers).await?;
+    let peers = Peers::default();
+    let core = build(&setup, &storage, files.as_ref(), &tls, &policy, peers).await?;
     listeners.extend(listeners::start_file_proxy(&setup, &core)?);
     let handlers = core.open_outbound().await?;
     restore_sessions(&core, lifecycle).await?;
     let keys = stream::LoginKeys::in_directory(&config.data_directory, &SystemRandom::new())
         .map_err(Error::system(config.data_directory.display().to_string()))?;
-    let streams = Arc::new(setup.streams(
-        (tls, policy),
-        storage.clone(),
-        core.parts.sessions.revocations.clone(),
-        keys,
-        (
-            core.extensions.registration.clone(),
-            core.extensions.invitations.clone(),
-        ),
-        core.extensions.sourced.clone(),
-    ));
+    let registration = core.extensions.registration.clone();
+    let streams = Arc::new(setup.streams(&core, tls, policy, keys, registration));
     setup.internal.open(&streams);
     let parts = core.parts.clone();
     let serve = move |authenticated| bind::serve(parts.clone(), authenticated);
@@ -221,9 +211,16 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
     let servers = handlers.clone().accept_stream();
     listeners::accept(bound, &open, &streams, lifecycle, router, serve, servers);
     listeners.extend(setup.probes.clone());
-    let shared = (&streams.tls, &streams.attempts, files.as_ref());
-    let handlers = Some(handlers);
-    setup.serve_commands(&storage, &core, None, shared, &listeners, (handlers, None));
+    setup.serve_commands(CommandParts {
+        core: &core,
+        tls: streams.tls.clone(),
+        attempts: streams.attempts.clone(),
+        files: files.clone(),
+        listeners: listeners.clone(),
+        handlers: Some(handlers),
+        forwarder: None,
+        cluster: None,
+    });
     start_maintenance(reloader, &core, files.as_ref(), lifecycle);
     certificates::order(vault, reloader, lifecycle, None);
 
@@ -277,8 +274,8 @@ pub(crate) async fn build(
     setup: &Setup,
     storage: &Arc<dyn Storage>,
     files: Option<&Arc<Files>>,
-    (tls, policy): (&Arc<TlsContext>, &Arc<Policy>),
-    revocations: Arc<Revocations>,
+    tls: &Arc<TlsContext>,
+    policy: &Arc<Policy>,
     peers: Peers,
 ) -> Result<Core, Error> {
     components::load_added(&**storage, &setup.reloader).await?;
@@ -293,7 +290,6 @@ pub(crate) async fn build(
         tracer: setup.tracer.clone(),
         tls: tls.clone(),
         policy: policy.clone(),
-        revocations,
         peers,
     };
     let core = Core::build(deps).await?;
@@ -301,18 +297,25 @@ pub(crate) async fn build(
     Ok(core)
 }
 
+/// The parts of a running server that commands use.
+pub(crate) struct CommandParts<'a> {
+    pub core: &'a Core,
+    pub tls: Arc<TlsContext>,
+    pub attempts: Arc<Attempts>,
+    pub files: Option<Arc<Files>>,
+    pub listeners: Vec<String>,
+    /// In a cluster, only the keeper has them.
+    pub handlers: Option<StreamHandlers>,
+    /// In a cluster, forwards commands to the responsible member.
+    pub forwarder: Option<Arc<dyn CommandForwarder>>,
+    pub cluster: Option<Arc<dyn ClusterCommands>>,
+}
+
 impl Setup {
-    /// Starts serving all commands on the control socket. In a cluster, `forwarder` forwards commands to the responsible member.
-    pub(crate) fn serve_commands(
-        &self,
-        storage: &Arc<dyn Storage>,
-        core: &Core,
-        forwarder: Option<Arc<dyn CommandForwarder>>,
-        (tls, attempts, files): (&Arc<TlsContext>, &Arc<Attempts>, Option<&Arc<Files>>),
-        listeners: &[String],
-        (handlers, cluster): (Option<StreamHandlers>, Option<Arc<dyn ClusterCommands>>),
-    ) {
-        let (federation, components) = match handlers {
+    /// Starts serving all commands on the control socket.
+    pub(crate) fn serve_commands(&self, parts: CommandParts<'_>) {
+        let core = parts.core;
+        let (federation, components) = match parts.handlers {
             Some(handlers) => (Some(handlers.servers), Some(handlers.components)),
             None => (None, None),
         };
@@ -328,11 +331,11 @@ impl Setup {
             pubsub: core.parts.router.pubsub().clone(),
             stanza_ids: core.parts.stanza_ids.clone(),
             remote_domains: core.dispatcher.remote_domains.clone(),
-            attempts: attempts.clone(),
+            attempts: parts.attempts,
             audit: self.internal.audit.clone(),
             console_links: self.internal.links.clone(),
-            tls: tls.clone(),
-            files: files.cloned(),
+            tls: parts.tls,
+            files: parts.files,
             calls: self.calls.clone(),
             reloader: self.reloader.clone(),
             metrics: self.metrics.clone(),
@@ -340,16 +343,16 @@ impl Setup {
             tracer: self.tracer.clone(),
             lifecycle: self.lifecycle.clone(),
             started: self.started,
-            listeners: listeners.to_vec(),
+            listeners: parts.listeners,
             federation,
             components,
-            cluster,
+            cluster: parts.cluster,
         };
         let commands = Arc::new(Commands {
-            storage: storage.clone(),
+            storage: core.parts.storage.clone(),
             config: ConfigSource::Watched(self.reloader.watch()),
             live: Some(live),
-            home: forwarder,
+            home: parts.forwarder,
         });
         self.commands.send_replace(Answers::Everything(commands));
     }

@@ -4,19 +4,17 @@ use std::sync::Arc;
 
 use aws_lc_rs::rand::SystemRandom;
 use axum::Router;
-use eider_core::account::invitations::Invitations;
-use eider_core::account::sourced::SourcedAccounts;
 use eider_net::access::{Admission, Attempts, Policy};
-use eider_net::stream::{BeforeLogin, PasswordWorkers, Revocations, StreamParts};
+use eider_net::stream::{BeforeLogin, PasswordWorkers, StreamParts};
 use eider_net::web::Bosh;
 use eider_net::{stream, web};
-use eider_storage::Storage;
 use eider_tls::TlsContext;
 use eider_uploads::http::UploadHttpState;
 use eider_uploads::store::Files;
 use eider_xep::disco;
 use eider_xep::preauth::TokenRegistration;
 
+use super::core::Core;
 use super::{Setup, extensions};
 
 impl Setup {
@@ -46,16 +44,17 @@ impl Setup {
         }))
     }
 
-    /// The parts that stream negotiation (TLS and login) needs.
+    /// The parts that stream negotiation (TLS and login) needs. `open` handles registration without an invitation.
     pub(crate) fn streams(
         &self,
-        (tls, policy): (Arc<TlsContext>, Arc<Policy>),
-        storage: Arc<dyn Storage>,
-        revocations: Arc<Revocations>,
+        core: &Core,
+        tls: Arc<TlsContext>,
+        policy: Arc<Policy>,
         keys: stream::LoginKeys,
-        (open, invitations): (Arc<dyn BeforeLogin>, Arc<Invitations>),
-        accounts: Arc<SourcedAccounts>,
+        open: Arc<dyn BeforeLogin>,
     ) -> StreamParts {
+        let storage = core.parts.storage.clone();
+        let accounts = core.extensions.sourced.clone();
         let _ = accounts.grants.set(keys.grants(&storage));
         let workers = std::thread::available_parallelism().map_or(1, usize::from);
         let (admission, passwords) = (
@@ -76,7 +75,7 @@ impl Setup {
             attempts: Arc::new(Attempts::default()),
             storage,
             accounts,
-            revocations,
+            revocations: core.parts.sessions.revocations.clone(),
             metrics: self.metrics.clone(),
             passwords,
             keys,
@@ -85,7 +84,7 @@ impl Setup {
             features: self.host_features(),
             before_login: Some(Arc::new(TokenRegistration {
                 config: self.reloader.watch(),
-                invitations,
+                invitations: core.extensions.invitations.clone(),
                 open,
                 metrics: self.metrics.clone(),
             })),

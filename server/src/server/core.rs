@@ -42,7 +42,6 @@ use eider_muc::importing::OCCUPANT_ID_KEY;
 use eider_muc::{Rooms, RoomsParts};
 use eider_net::access::Policy;
 use eider_net::calls::Calls;
-use eider_net::stream::Revocations;
 use eider_s2s::{Federation, FederationParts};
 use eider_services::pubsub::{PubsubParts, PubsubServices};
 use eider_storage::{SessionRecord, Storage};
@@ -82,8 +81,6 @@ pub struct CoreParts {
     pub tls: Arc<TlsContext>,
     /// Access rules.
     pub policy: Arc<Policy>,
-    /// Recent revocations, such as password changes, that logins in progress must respect.
-    pub revocations: Arc<Revocations>,
     /// The other members of the cluster.
     pub peers: Peers,
 }
@@ -107,7 +104,6 @@ impl CoreParts {
             tracer: Tracer::new(),
             tls,
             policy,
-            revocations: Arc::default(),
             peers: Peers::default(),
         }
     }
@@ -307,7 +303,7 @@ async fn build_extension_parts(
 ) -> Result<(ExtensionParts, Arc<Presence>, SealedIds), eider_storage::Error> {
     let (config, storage, peers) = (deps.config.clone(), &deps.storage, &deps.peers);
     let (ids, resumption_ids) = ids(storage.as_ref()).await?;
-    let mut sessions = Sessions::new(deps.revocations.clone(), peers.clone());
+    let mut sessions = Sessions::new(Arc::default(), peers.clone());
     let courier = eider_admin::hook_messages::courier(deps.answers.clone());
     sessions.hooks = Hooks::start(
         config.clone(),
