@@ -1,4 +1,9 @@
 //! Serves peers: provides this member's hello (the first message on a connection), checks theirs, and dispatches requests.
+//!
+//! A new process must *register* with the leader, which gives it an *incarnation*: a number that identifies this run. It names
+//! itself by a random *nonce*, so that a repeated registration is recognised. A *proposal* is a write or a batch, which a
+//! follower forwards to the leader. `formats` is the lowest and highest version of the cluster's data format that a build can
+//! read.
 
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -28,7 +33,7 @@ pub(crate) struct LocalMember {
     pub(crate) info: MemberInfo,
 }
 
-/// The components that handle requests. Until they have started, every request is answered with `Unfit`.
+/// The components that handle requests. Until they have started, every request is answered with `Unfit` (not ready).
 pub(crate) struct Running {
     pub(crate) core: Core,
     pub(crate) inbox: Inbox,
@@ -231,6 +236,7 @@ impl Running {
             let own = |row: &&Member| row.live && row.nonce == registration.nonce;
             live_run = row.filter(own).map(|row| row.incarnation);
         }
+        // A registered run repeats its registration while it catches up. That is a sign of life, which prevents its expiry.
         if let Some(incarnation) = live_run {
             self.leases.heard(incarnation);
         }

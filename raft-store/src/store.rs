@@ -1,7 +1,8 @@
 //! The public handle of the store. Reads use the local state, and writes go through the proposer.
 //!
 //! A *run* is one process of a member, numbered by its incarnation. A *proposal* is one write or batch. The *founding record* is
-//! the row outside the Raft log that names the cluster.
+//! the row outside the Raft log that names the cluster. A key may have a run as its *owner*. When that run is declared dead, the
+//! key is *orphaned*: it stays readable until the store removes it.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -50,11 +51,15 @@ pub struct Store(Arc<Inner>);
 
 struct Inner {
     core: Core,
+    /// This run's registration, and the callers that wait for results. Each holds a `Ticket`, whose `fate` is the result.
     waiters: Waiters,
+    /// Proposals on their way to the leader's log.
     queue: Queue,
+    /// Confirms the leader for linearizable reads.
     rounds: Rounds,
     leases: Leases,
     hand_over: HandOver,
+    /// On the leader, adds, promotes and removes members.
     reconciler: Reconciler,
     removed: Removed,
     leaving: AtomicBool,
@@ -487,6 +492,7 @@ impl Store {
 /// The error for an unanswered proposal: `if_never_sent` if no leader can have received it, otherwise `Unknown`.
 fn unanswered_error(ticket: Ticket, queue_guard: QueueGuard, if_never_sent: Error) -> Error {
     let id = ticket.id;
+    // `leave` takes the proposal out of the queue, and returns whether a leader may have received it.
     if queue_guard.leave() {
         Error::Unknown(id)
     } else {

@@ -7,6 +7,10 @@
 //! The window keeps a limited number of results. A new proposal is refused if its result would push out one that a caller still
 //! waits for (`window_forecast` predicts this). An abandoned proposal is remembered until its result is delivered, or until later
 //! proposals push it out of the window and it becomes `Stale`.
+//!
+//! A proposal is identified by its run's *incarnation*, the number assigned when the run registers, and by a sequence number. The
+//! window's *floor* is the lowest sequence number that it holds. To *resolve* an abandoned proposal is to ask for its result
+//! later.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -6,6 +6,10 @@
 //!
 //! A snapshot is *published* once it is durable. A purge only hides entries; their files are deleted when a published
 //! snapshot covers them.
+//!
+//! `outcome()` returns a slot for a call's result, and the callback that fills it. `member.append(term, index, bytes)` only
+//! queues a write. `append_all`, and the member's own `save_vote` and `truncate`, also run the jobs. `restart` kills and reopens
+//! the log.
 
 #[path = "log/damage.rs"]
 mod damage;

@@ -1,7 +1,8 @@
 //! This crate's type configuration for openraft, and the encodings of those types.
 //!
-//! A log entry is `[0]` blank, `[1][entry body]`, `[2][membership]`. A membership: `[configurations][voters each]… [nodes][id]…`;
-//! snapshot metadata: `[last log id][membership's log id][membership]`.
+//! A log entry is a tag byte, followed by nothing (0, blank), an entry body (1) or a membership (2). A membership is a list of
+//! voter sets (openraft's *configurations*), and then the set of all ids, including learners. Each list or set starts with its
+//! length. Snapshot metadata is the last log id, the membership's log id, and the membership.
 
 use std::collections::BTreeSet;
 use std::fmt;

@@ -10,6 +10,7 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 #[tokio::test(start_paused = true)]
 async fn one_round_serves_all_who_wait() {
     let fabric = Fabric::default();
+    // Three voters without clock drift, of which the first leads. `fabric.reads()` counts the requests for a read index.
     let members = cluster(&fabric, &[0, 0, 0]).await;
     tokio::time::sleep(TIMEOUT).await;
     let follower = &members[1];

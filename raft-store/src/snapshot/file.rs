@@ -3,6 +3,10 @@
 //! `[magic 8][format 2]` is followed by blocks `[length 4][number 4][kind 1][body][CRC-32C 4]`. The CRC covers the rest of its
 //! block. The last block holds the hash of everything before it. The other blocks hold items `[tag 1][length][bytes]` in a fixed
 //! order: head, meta, members, tombstones, windows each with its results, records, orphaned owners.
+//!
+//! The numbers are sizes in bytes, and an item's length is a varint. The *head* summarises the state, and *meta* is the caller's
+//! opaque metadata. A *tombstone* is the id of a removed member. A *window* holds the recent write results of one member process.
+//! A *record* is a key with its value, and an *orphaned owner* is a dead process that still owns keys.
 
 use crate::codec::{self, Reader, Writer};
 use crate::entry;

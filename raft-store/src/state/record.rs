@@ -1,7 +1,8 @@
 //! A key with its value, revision and owner, in one allocation. The same bytes are hashed and written to snapshots.
 //!
-//! `[header 2][revision 1–8][owner 0–7][key][value]`, little-endian. The header holds three lengths: of the key (10 bits), the
-//! revision (3 bits, minus one) and the owner (3 bits, 0 for none). Numbers use as few bytes as possible.
+//! The layout, with sizes in bytes, is `[header 2][revision 1–8][owner 0–7][key][value]`, little-endian. From its lowest bit up,
+//! the header holds three lengths: of the key (10 bits), the revision (3 bits, minus one) and the owner (3 bits, 0 for none).
+//! Numbers use as few bytes as possible.
 
 use super::hash;
 use crate::ids::{Incarnation, Revision};
@@ -30,6 +31,7 @@ impl FieldLengths {
         Self {
             revision: usize::from(header >> KEY_BITS & 7) + 1,
             owner: usize::from(header >> (KEY_BITS + 3)),
+            // The ceiling is 1,023, so it is also the mask for the lowest ten bits.
             key: usize::from(header) & KEY_BYTES_CEILING,
         }
     }

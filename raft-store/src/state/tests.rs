@@ -3,6 +3,10 @@
 //! A *run* is one process of a member, identified by its *incarnation*: the index of the entry that registered it. Its *window*
 //! keeps the results of its recent proposals (writes), and older ones are `Stale`. The keys of a dead run are
 //! *orphaned*.
+//!
+//! The helpers take `register(state, entry index, member, nonce)` and `proposal(incarnation, sequence, lowest_unanswered, op)`.
+//! The nonce is a process's random id, and results below `lowest_unanswered` are dropped. `small_limits()` allows 5 members,
+//! 40-byte keys, 60-byte values, batches of 4 writes and 200 bytes, and cluster formats up to 2.
 
 use super::test_world::{World, small_limits};
 use super::*;

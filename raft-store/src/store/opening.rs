@@ -1,4 +1,8 @@
 //! Opens a store: recovers its data, and then starts the peer connections, the Raft core and the background tasks.
+//!
+//! The *founding record* is one row outside the store that names the cluster, so that only one member founds it. The *identity*
+//! is a file with the member's id, whether a log was ever opened here (`begun`), and the cluster that it chose to found or join.
+//! The *link* is this member's connections to all peers, each of which starts with a *hello* message.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -146,6 +150,7 @@ async fn update_address_book(core: Core, book: AddressBook, link: Arc<dyn Link>)
             rows.map(|(id, row)| (id, row.info.addresses.clone()))
                 .collect(),
         );
+        // A member's runs have increasing incarnation numbers. The link drops channel frames from runs below this one.
         let lowest_valid = |row: &state::Member| {
             if row.live {
                 row.incarnation
@@ -201,6 +206,7 @@ fn run(
     tasks.spawn(running.reconciler.clone().run(waiters.clone()));
     tasks.spawn(running.removed.clone().run(core.clone()));
     tasks.spawn(hashes::run(core.clone(), waiters.clone()));
+    // The server holds `running` only weakly, so this task keeps it alive until the store closes.
     let (keep_alive, closed) = (running.clone(), waiters.clone());
     tasks.spawn(async move {
         closed.closed().await;

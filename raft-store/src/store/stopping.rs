@@ -48,6 +48,7 @@ impl Store {
         let (voters, stopping) = (membership.all_voters(), stopping::announced(core));
         let mut staying = membership.members();
         staying.retain(|id| !stopping.contains(id) && rows.get(*id).is_some_and(|row| row.live));
+        // `membership.voters` lists voter sets: one normally, and two during a change (joint consensus).
         let is_changing = membership.voters.len() > 1;
         let has_replacement = voters.len() >= 3 && !staying.is_subset(&voters);
         voters.contains(&core.member()) && (is_changing || has_replacement || staying.len() >= 3)

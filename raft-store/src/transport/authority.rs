@@ -1,11 +1,12 @@
 //! The stored form of the cluster CA: its certificate, and its key encrypted with a join secret.
 //!
-//! `[format 2][salt 32][nonce 12][certificate][sealed key]`. The cipher is AES-256-GCM, keyed with HKDF-SHA-256 of the secret
-//! and salt, with all preceding bytes as associated data. Any member that knows the secret can sign for new members, but read
-//! access to the store, a snapshot or a disk is not enough. Rotating the secret re-encrypts the same key.
+//! The layout, with sizes in bytes, is `[format 2][salt 32][nonce 12][certificate][sealed key]`. The last two fields are
+//! length-prefixed, and *sealed* means encrypted. The cipher is AES-256-GCM, keyed with HKDF-SHA-256 of the secret and salt, with
+//! all preceding bytes as associated data. Any member that knows the secret can sign for new members, but read access to the
+//! store, a snapshot or a disk is not enough. Rotating the secret re-encrypts the same key.
 //!
-//! The founder creates the CA after the founding record names the cluster and before consensus starts. Until it is in the
-//! store, it is kept in the founder's directory, encrypted in the same way.
+//! The member that founds the cluster creates the CA before consensus starts. Until it is in the store, it is kept in the
+//! founder's directory, encrypted in the same way.
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use bytes::Bytes;

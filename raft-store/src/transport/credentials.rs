@@ -1,6 +1,7 @@
 //! A member's key and certificates. They share one atomically replaced file, so that they always match.
 //!
-//! `[magic 8][format 2][member 8][key][CA][certificate][encrypted CA][CRC-32C 4]`. The CA and certificate fields may be empty.
+//! The layout, with sizes in bytes, is `[magic 8][format 2][member 8][key][CA][certificate][encrypted CA][CRC-32C 4]`. Fields
+//! without a size are length-prefixed, and all of those except the key may be empty.
 //! The key is saved before it is first used, because a member id is permanently bound to its first key.
 
 use std::io;

@@ -1,8 +1,9 @@
 //! The protocol for requesting a certificate, either to join with the join secret or to renew one.
 //!
-//! Messages are `[length 2][body]`, at most 4 KiB. A joiner sends a proof (`secret`) for each of its one or two secrets. The member
-//! answers with its own proof or a refusal. Neither trusts the other before that. A renewal skips the proofs. Next comes a request
-//! (PKCS #10), which is answered with `[0][authority][certificate]` or `[1][reason]`.
+//! A message is a two-byte length and a body of at most 4 KiB. A joiner sends a *proof* for each of its one or two secrets: an
+//! HMAC over the connection's TLS exporter value. The member answers with its own proof or a refusal. Neither trusts the other
+//! before that. A renewal skips the proofs. Next comes a request (PKCS #10). Its answer is the byte 0, the CA's certificate and
+//! the new certificate, or else the byte 1 and a reason. The *registry* is the transport's access to the replicated store.
 //!
 //! The request must be for the key that opened the TLS connection, and the registry permanently binds each member id to one key. A
 //! joiner therefore cannot get a certificate for another member's id.

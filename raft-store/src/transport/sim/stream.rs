@@ -1,4 +1,8 @@
 //! The transport and streams of one host in the simulated network.
+//!
+//! `World` is the network's shared state. A connection has two `ends`, indexed by `side`: side 0 has dialled, and side 1 has
+//! accepted. Each end queues the data that it has sent as *chunks*. A chunk's `at` is its arrival time, or `None` while it is
+//! lost, and an empty chunk marks the end of the stream. A *black hole* silently drops all traffic in one direction.
 
 use std::future::Future;
 use std::io;
@@ -25,6 +29,7 @@ const CUT_SHORT: u64 = 4;
 pub struct SimTransport {
     world: Arc<Mutex<World>>,
     host: Arc<str>,
+    /// Counts the starts at this address. If it differs from the host's, a later start has replaced this transport.
     boot: u64,
 }
 

@@ -30,6 +30,7 @@ impl World {
     /// Makes the record slow, lossy, stale or unavailable.
     fn draw_record_faults(&self, unavailable: bool) {
         let faults = RecordFaults {
+            // A rate of n affects one call in n, and 0 disables the fault.
             lost: [0, 2, 3, 5][self.random_below(4) as usize],
             stale: [0, 2, 4][self.random_below(3) as usize],
             max_delay_ms: [10, 100, 1500][self.random_below(3) as usize],

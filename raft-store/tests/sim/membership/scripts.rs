@@ -226,6 +226,7 @@ mod run {
     /// Members are replaced in quick succession, and the dead ones must not pile up in the membership.
     pub async fn churn_faster_than_clean_up(world: &World) {
         world.override_settings(|_, settings| {
+            // If more than two members are dead, remove the oldest once they have been silent for 20 seconds.
             settings.rules.dead_kept = 2;
             settings.rules.remove_dead_least = Duration::from_secs(20);
             // Longer than a wiped member counts as responsive, or the leader would count eight

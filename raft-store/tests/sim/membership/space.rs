@@ -16,7 +16,7 @@ script!(a_leader_without_space_gives_way, 3, 6);
 script!(a_cluster_without_space_is_read, 3, 4);
 
 impl World {
-    /// Makes the member's disk full.
+    /// Makes the member's disk full. Its log still accepts entries until its preallocated files (segments) are used up.
     fn fill_disk(&self, number: MemberIndex) {
         let member = &mut self.members.lock()[number];
         member.disk_faulty = true;

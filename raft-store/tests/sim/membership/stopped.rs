@@ -5,7 +5,8 @@
 //!
 //! `script!(name, members, seeds)` declares a test that runs `run::name` on a simulated cluster (`World`) of up to
 //! `members` members, once per seed. `trace.violated` fails the test. `wait_for_members(label, voters, members)` waits
-//! for that number of voters among exactly those members. The flag of `kill` adds a power cut.
+//! for that number of voters among exactly those members. The flag of `kill` adds a power cut, and
+//! `pause(member, false)` resumes a paused process. `restart_failed` restarts the processes that should exit, like a supervisor.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -32,6 +33,7 @@ mod run {
 
     pub async fn a_slow_learner_is_no_voter(world: &World) {
         world.override_settings(|_, settings| {
+            // A learner counts as caught up only if it lags by at most 2 entries or 200 bytes.
             settings.rules.close_entries = 2;
             settings.rules.close_bytes = 200;
         });
