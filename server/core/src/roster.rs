@@ -2,6 +2,10 @@
 //!
 //! Every change to a roster and its pushes happen under that roster's lock ([`Rosters::lock`]), so that pushes arrive in
 //! version order (RFC 6121 §2.6.3). A task that holds one roster lock never waits for another.
+//!
+//! Shared groups add contacts that are not stored in the roster. An account's `View` lists them, and is `None` if no group
+//! concerns the account. `merged_item` combines a stored item with a view; without a view, it returns only the user's own part.
+//! A *hidden* item is one that clients do not see.
 
 pub mod contacts;
 pub mod group_cache;
@@ -190,6 +194,7 @@ impl Rosters {
         items_max: u32,
     ) -> Result<RosterReply, Error> {
         let view = self.view(account).await?;
+        // With shared contacts, the version ends with their hash. Such a roster is either unchanged or sent whole.
         let suffix = view
             .as_ref()
             .map(|view| format!("-{:x}", view.digest()))

@@ -1,4 +1,8 @@
 //! Builds the notifications, and decides which hooks get each one.
+//!
+//! An event's *subject* is the account or room that it concerns; events with the same subject are sent in order. An *added* hook
+//! was created at run time, and its *tenant* is the host for which it was added. A hook with a `jid` gets each event as a chat
+//! message, called a *copy*. `wanting` returns the hooks' shared state only if some hook wants one of the given kinds of event.
 
 use std::net::IpAddr;
 use std::sync::Arc;

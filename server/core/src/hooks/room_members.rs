@@ -1,5 +1,8 @@
 //! The events `room_member`. Each function compares a change that is about to be stored with the stored room, and returns the
 //! events to commit with it. The hooks are read from the database, so this needs no running server.
+//!
+//! A *row* is a user's stored affiliation and subscription in a room. The user is a *member* here (`takes_part`) if the row is
+//! that of an owner, admin, member or subscriber. There is an event only when that changes.
 
 use std::collections::{BTreeMap, HashSet};
 

@@ -1,4 +1,6 @@
 //! One hook on this member: its definition, its tasks, and the record of its calls.
+//!
+//! A hook is either *configured* in the configuration file, or *added* at run time and stored in the database.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -87,7 +89,8 @@ impl Definition {
     }
 }
 
-/// What became of a call or an event.
+/// The result of a call or an event, for the metrics. `Allowed` and `Refused` are the answers of filters, and `Dropped` counts
+/// events that did not fit into the memory queue.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Outcome {
     Accepted,

@@ -95,7 +95,8 @@ impl<'a> RecentMessages<'a> {
             if page.complete {
                 self.pages_left = &[];
             } else if !page.is_cut_short {
-                // A page that was cut short does not count, so that the search goes on to the failure instead of ending.
+                // A page is cut short if an archive database with older rows is unavailable. It does not count, so that the next
+                // query reports that failure, and the search does not end as if the message did not exist.
                 self.pages_left = rest;
             }
             self.anchor = page.rows.first().map(|row| row.pos);

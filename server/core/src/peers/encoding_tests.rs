@@ -98,6 +98,8 @@ fn every_message_is_pinned() {
 
 #[test]
 fn decoding_tells_unknown_messages_from_invalid_ones() {
+    // A message starts with its number as a varint: 1000 (unknown), 17 (`Kick`) or 40 (`Federation`). A string follows, as its
+    // length and its bytes. The first `Kick` is shorter than its length says, and `{}` is no valid request.
     let error = |bytes: &[u8]| AnyMessage::decode(bytes).err();
     assert_eq!(error(b"\xe8\x07fields"), Some(DecodeError::Unknown(1000)));
     assert_eq!(error(b"\x11\x05a@h"), Some(DecodeError::Invalid(17)));
@@ -135,6 +137,7 @@ fn frames_keep_their_bytes() {
         (Frame::PushAgain(9), 6, b""),
     ];
     for (frame, kind, rest) in frames {
+        // Four bytes for the length of what follows, one for the kind, and eight for the number, which is 9 in all samples.
         let head = [0, 0, 0, 9 + rest.len() as u8, kind, 0, 0, 0, 0, 0, 0, 0, 9];
         let mut bytes = BytesMut::new();
         frame.encode(&mut bytes);

@@ -1,4 +1,5 @@
-//! The frames that cluster members send each other. The format, with sizes in bytes, is `[length 4][kind 1][number 8][rest]`.
+//! The frames that cluster members send each other. A frame has 4 bytes for the length of what follows, 1 for its kind, 8 for a
+//! number, and then the fields of its kind. Integers are big-endian.
 //!
 //! A *run* is one process of a member. A *slot* is a group of accounts and rooms, and its *home* is the run that serves it.
 
@@ -28,7 +29,8 @@ pub enum Frame {
     Answer(u64, Bytes),
     /// The request was refused, because the run does not serve its slot.
     NotHere(u64),
-    /// A stanza for the mailbox of a session, with its origin and its position in a room's archive.
+    /// A stanza for a session's mailbox: the session's key, the stanza's encoded `Origin`, its position in a room's archive, and
+    /// its bytes.
     Push(u64, u8, i64, Bytes),
     /// The previous push again, for another session. A room's stanza thus travels once per member.
     PushAgain(u64),

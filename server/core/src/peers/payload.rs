@@ -130,19 +130,19 @@ pub struct SessionInfo {
 pub enum FederationRequest {
     /// Lists the streams; answered with a list of [`PairInfo`].
     List,
-    /// Tests each step of connecting to a domain; answered with a list of `Step`.
+    /// A test of the connection to a domain. This version does not send it, and answers it with an empty reply.
     Test {
         /// The remote domain.
         domain: String,
         /// The local domain; the first host by default.
         from: Option<String>,
     },
-    /// Retries the queued stanzas for a domain now; answered with `Count`.
+    /// Retries the queued stanzas for a domain now; answered with a `count`.
     Retry {
         /// The remote domain.
         domain: String,
     },
-    /// Closes the streams to a domain; answered with `Count`.
+    /// Closes the streams to a domain; answered with a `count`.
     Close {
         /// The remote domain.
         domain: String,

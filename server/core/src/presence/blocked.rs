@@ -1,4 +1,8 @@
 //! XEP-0191 §3.3 and §3.4: the presence that is sent when a JID is blocked or unblocked.
+//!
+//! `state.from()` means that the contact sees the account's presence, and `state.to()` the reverse.
+//! `share_presence(a, b, false, false)` sends the current presence of `a` to `b`. The two flags, if set, would send unavailable
+//! presence instead, and report a changed subscription.
 
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::privacy::covers;

@@ -3,6 +3,10 @@
 //!
 //! The two rosters can be on different cluster members, so the invitation stays pending in the database until both have changed,
 //! and every step here can be repeated.
+//!
+//! After a registration, both subscriptions are granted at once (`is_mutual`). After a request with a token, the inviter approves
+//! it and sends a request in return. `share_presence(a, b, false, true)` sends the current presence of `a` to `b`, as a
+//! new subscriber.
 
 use std::sync::Arc;
 

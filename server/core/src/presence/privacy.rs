@@ -1,4 +1,7 @@
 //! Keeps the privacy state of sessions current, and corrects presence when it changes (XEP-0016 §2.10 and §2.11, XEP-0186 §3).
+//!
+//! A session's *privacy state* (`Privacy`) has the privacy list that applies to it, the roster entries that the list needs, and
+//! whether it is invisible. A `Transition` is that state before and after a change.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -280,6 +283,7 @@ impl Presence {
             }
         }
         let denies = |state: &Privacy| state.denies(owner, &to, Traffic::PresenceIn);
+        // If the contact's presence is now denied, show the contact as unavailable. If it is allowed again, show it as it is.
         let prelude = match (denies(before), denies(after)) {
             (false, true) if old_state.to() => Prelude::Withdrawn,
             (true, false) if old_state.to() => Prelude::Nothing,

@@ -280,6 +280,8 @@ impl Presence {
         Ok(())
     }
 
+    /// Sends unavailable presence to the `lost` contacts, and exchanges current presence with the `gained` ones. `broadcast`
+    /// sends to the subscribers in `own.contacts`, so that field is replaced by each set in turn.
     async fn show_shared(self: &Arc<Self>, account: &BareJid, gained: Contacts, lost: Contacts) {
         for session in self.sessions.of(account.as_str()) {
             let Ok(mut own) = self.load_account(account).await else {

@@ -82,7 +82,7 @@ impl Outcome {
     }
 }
 
-/// A device, and what became of a test notification for it.
+/// A device, and the result of sending it a test notification.
 #[derive(Debug)]
 pub struct DeviceTestResult {
     /// The resource that registered it.

@@ -1,5 +1,7 @@
 //! Recognises that a user leaves a room on purpose, or returns. A user usually keeps the room affiliation after leaving, so that
 //! does not show whether the room's messages are still wanted. `conversations/state.rs` remembers the result.
+//!
+//! A session joins a room by sending it directed presence, so `has_directed(room)` means that the session is in the room.
 
 use std::sync::Arc;
 
@@ -44,6 +46,7 @@ impl Push {
                 || devices.is_some_and(|all| all.awaits_join(room)))
             && presence.has("x", ns::MUC)
         {
+            // This is a join, and the room is recorded as left, or as muted until the next join.
             self.note_rooms(session, &[], &rooms).await;
         }
     }
@@ -111,7 +114,7 @@ impl Push {
         }
     }
 
-    /// Updates the list. A failure must not keep the user from joining or leaving, so it is only logged.
+    /// Records the rooms that the user has left and joined. A failure must not keep the user from doing so, and is only logged.
     pub(super) async fn note_rooms(
         self: &Arc<Self>,
         session: &SessionHandle,
@@ -130,6 +133,8 @@ impl Push {
         }
     }
 
+    /// Stores the change, and updates the badges. A join can also unmute a room that an app has *omitted*: left out of the room
+    /// list in its push registration. `returned` has the joined rooms that the user had left before.
     async fn update_left(
         self: &Arc<Self>,
         session: &SessionHandle,

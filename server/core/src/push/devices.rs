@@ -27,9 +27,12 @@ pub struct Device {
     pub(super) resource: String,
     /// The id of the device password with which it registered. Revoking that removes the registration.
     pub(super) password: Option<i64>,
+    /// The parsed `<enable/>` request with which it registered (XEP-0357).
     pub(super) settings: Enable,
     /// Set if its notifications do not go through an app server.
     pub(super) direct: Option<Box<Target>>,
+    /// The rooms that its app has muted by *omitting* them. Some apps list the rooms that should notify in their registration,
+    /// and mute a room by leaving it out.
     pub(super) omitted: Omitted,
     pub(super) enabled_at: Timestamp,
     /// How many notifications in a row its app server has refused.
@@ -121,7 +124,8 @@ impl Devices {
         })
     }
 
-    /// Whether a device has omitted this room until the user joins it, so that a join must be recorded.
+    /// Whether a device has omitted this room while it was not in it (`absent`). Such a room is muted only until the user joins
+    /// it, so the caller must record a join.
     pub(super) fn awaits_join(&self, room: &str) -> bool {
         let mut absent = self.all.iter().flat_map(|one| &one.omitted.absent);
         absent.any(|one| one == room)

@@ -50,6 +50,7 @@ impl Services {
     /// Closes the services that a reload has changed or removed.
     fn close_outdated(&self, config: &Config) {
         self.open.lock().retain(|one| {
+            // The default settings are those of the built-in Web Push service, which is not in the configuration.
             config.push.services.contains(&one.settings) || one.settings == PushService::default()
         });
     }

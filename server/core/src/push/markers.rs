@@ -40,6 +40,7 @@ pub(super) fn build((account, device): Key, marker: i64, summary: &Summary) -> P
     stored["device"] = device.into();
     PushDue {
         account,
+        // Despite its name, this field holds the marker's key. The device's id is in the summary.
         device: marker,
         at: Timestamp(summary.at),
         summary: stored.to_string(),

@@ -2,6 +2,9 @@
 //!
 //! A *badge* is the unread count on the app's icon, and an account's *tally* caches the unread counts of its chats. A *marker*
 //! here is a client's report that it has read a chat. An *unread mark* is set by the user, to make a chat appear unread.
+//!
+//! A `Wake` is an event with the devices that want it. `self.wake(&wake, false)` queues it for them; `false` means that the
+//! pending notification is not recorded in the database yet.
 
 use std::sync::Arc;
 
@@ -33,6 +36,8 @@ impl Push {
                 return self.note_declined(session, to.bare_str());
             }
         }
+        // A user who writes in a chat has read it. `is_reply` is true for any message that counts in the conversation list,
+        // unless it is marked as automatic. The badge needs no update if the tally shows that nothing in the chat was unread.
         if let Some(account) = self.cached_with_push(session.bare.as_str())
             && is_reply(message)
         {
@@ -43,9 +48,12 @@ impl Push {
         }
     }
 
+    /// Handles a read marker: clears the chat's notifications, and removes its unread mark in the background.
     fn note_marker(self: &Arc<Self>, client: &Jid, chat: &Jid) {
         self.note_read(client, chat);
         let account = self.accounts.cached(client.bare_str()).flatten();
+        // An account that is not cached may have a mark, so the task loads it and checks. If too many of these background
+        // writes are running, there is no permit, and the mark stays.
         if account.is_none_or(|one| one.states().has_unread_mark(chat.bare_str()))
             && let Ok(permit) = self.record_permits.clone().try_acquire_owned()
         {
@@ -131,10 +139,13 @@ impl Push {
             return;
         };
         for device in account.push.iter().flat_map(|devices| &devices.all) {
+            // `shown` tracks which chats each device shows a notification for. The reading device clears its own, so record that.
             if client.resource() == Some(device.resource.as_str()) {
                 self.shown.set_cleared((account.id, device.id), chat, true);
             }
         }
+        // Select every device that accepts silent notifications. When the event is queued, those that show nothing for this
+        // chat are skipped, which now includes the reading device.
         let summary = Summary::silent(Silent::Clear, chat.clone());
         if let Some(wake) = Wake::silent(&account, summary, |_| true) {
             self.wake(&wake, false);

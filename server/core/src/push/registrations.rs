@@ -65,6 +65,7 @@ impl Push {
             self.note_rooms(session, &[], &joined).await;
         }
         let previous = devices.iter().find(|old| old.id == device).map(Arc::as_ref);
+        // Some apps mute a room by omitting it from the room list in their request. Those rooms are stored with the registration.
         let omitted = Omitted::find(request, settings, previous, joined);
         let is_same = |device: &Device| {
             device.resource == resource

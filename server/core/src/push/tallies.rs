@@ -22,7 +22,7 @@ use crate::conversations::{self, Conversation, UNREAD_MAX};
 
 /// The most accounts whose total one member keeps.
 const ACCOUNTS_MAX: usize = 50_000;
-/// A message in any conversation below this many others discards the total.
+/// The most chats whose counts a tally keeps. A message in any other chat discards the total.
 const CHATS_MAX: usize = 200;
 const LIFETIME_MICROS: i64 = 600 * 1_000_000;
 /// The time within which a change has usually been committed. Lists that are read earlier are not kept.

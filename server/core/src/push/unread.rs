@@ -1,7 +1,7 @@
 //! Makes a notification agree with the conversation list just before it is sent: a chat that has been read causes none, any other
 //! shows its newest unread message, and the badge is the list's total.
 //!
-//! The list is read only for an event that may be out of date, and if `tallies.rs` does not know the total.
+//! The list is read only for an event that may be out of date, or if `tallies.rs` does not know the total.
 //!
 //! The *badge* is the unread count on the app's icon. `self.tallies` caches each account's current total (its *tally*), whereas
 //! `self.badges` has the number that each device was last sent. A `Summary` describes an event, such as a message or a call, and
@@ -206,7 +206,7 @@ impl Push {
         list: &[Conversation],
     ) -> Option<Arc<Summary>> {
         let chat = summary.sender.bare_str();
-        // The markers of version 0.2 name no row, so their time decides.
+        // Find the chat's entry in the list. An event that version 0.2 stored names no archive row, so its time is compared.
         let row = summary.message.archived;
         let has_event = |entry: &&Conversation| {
             let is_room = entry.owner != account.id;

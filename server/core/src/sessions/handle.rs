@@ -94,7 +94,7 @@ pub struct SessionHandle {
     version: AtomicU32,
     /// The state of duplicate detection, for a client that may resend messages.
     pub resends: Mutex<Watch>,
-    /// The tombstones of a retraction that is about to be routed again.
+    /// A retraction waits while its tombstones are read from the database, and is then routed again. They are kept here for that.
     pub retracting: Mutex<Option<Box<Retracting>>>,
     interests: Mutex<Option<Arc<Interests>>>,
     /// Resends presence that was dropped because the mailbox was full.

@@ -1,4 +1,8 @@
 //! Tests of which session gets a stored message that no client has acknowledged yet.
+//!
+//! Messages are identified by their archive position. In the account's ledger, `claim` records that a session has read a message
+//! from storage, and `pay` that a client has acknowledged it. `caught_up(n, 0)` records that the archive was read to its end at
+//! position `n`. `Control::CatchUp` tells a session to read the unacknowledged messages from storage.
 
 use std::time::SystemTime;
 
@@ -111,6 +115,7 @@ fn an_undelivered_message_stays_unacknowledged_and_is_read_from_storage() {
     assert!(deliver(&delivery, 12));
     ledger(&|ledger| {
         ledger.pay(12);
+        // The watermark stays at 10, because message 11 is still unacknowledged.
         let acknowledged = ledger.take_dirty().map(|acknowledged| acknowledged.up_to);
         assert_eq!(acknowledged, Some(10));
     });

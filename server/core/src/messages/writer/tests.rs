@@ -41,6 +41,7 @@ impl Deliver for EndlessLoad {
         if delivered < LOAD_MESSAGES && self.acknowledgement_reads.load(Ordering::Relaxed) == 0 {
             self.submit();
         }
+        // This panics on purpose for the first message. The writer must then call `failed` and continue.
         assert!(delivered > 0, "the first delivery panics");
     }
 
@@ -102,6 +103,7 @@ async fn acknowledgements_are_written_under_continuous_load() {
     {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
+    // The writer has collected acknowledgements before the load ended by itself, and has survived the one panic.
     assert!(load.delivered.load(Ordering::Relaxed) < LOAD_MESSAGES);
     assert_eq!(load.failed.load(Ordering::Relaxed), 1);
     running.abort();

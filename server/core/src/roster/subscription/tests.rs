@@ -1,4 +1,8 @@
 //! Checks the subscription state machine against each cell of Tables 2 to 9 in RFC 6121 §A.
+//!
+//! A table's columns are the existing state, whether the stanza is routed or delivered, and the new state. As in the RFC, `M.N.`
+//! means MUST NOT, `S.N.` means SHOULD NOT, and `[1]` is a footnote. In Table 4 a footnote marks a pre-approval, and in Tables 6
+//! and 7 an automatic reply.
 
 use super::*;
 
