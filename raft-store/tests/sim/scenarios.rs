@@ -2,7 +2,8 @@
 //!
 //! `World` is the simulated cluster, and `trace.violated` fails the test. Its `model` is the reference history of all
 //! commits. A *run* is one process of a member, identified by its *incarnation*. *Channels* are the streams between members
-//! that the store offers to its application.
+//! that the store offers to its application. A process's tasks run behind its *gate*, through which the test pauses or kills
+//! them. The flag of `kill` adds a power cut.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -5,6 +5,7 @@
 //! A *channel* is a named stream of messages (*frames*) between two members. A *run* is one process of a member,
 //! identified by its *incarnation*. It is *dead* once the cluster has committed its end, for example after its lease
 //! expired. `World` is the simulated cluster, and `trace.violated` fails the test.
+//! A process's tasks run behind its *gate*, through which the test pauses or kills them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -5,7 +5,8 @@
 //!
 //! A *revision* numbers each change of the store. `at` is always a revision. A `Resync` event asks a watcher that fell
 //! behind to scan again. A key is *orphaned* when the process that owns it was declared dead. `World` is the simulated
-//! cluster, and its `model` the reference history.
+//! cluster, and its `model` the reference history. A process's tasks run behind its *gate*, through which the test pauses or
+//! kills them.
 
 use std::collections::BTreeMap;
 

@@ -242,6 +242,7 @@ impl Cluster {
         let secret = JoinSecret::mint(&SystemRandom);
         let secrets = std::slice::from_ref(&secret);
         let founder = Member::open(disk(name), Date::new(TODAY), secrets).await;
+        // Creates the CA. `false` means that this does not resume an earlier founding.
         founder.port.found(false).await.expect("founded");
         let registry = Arc::new(MemoryRegistry::default());
         founder.port.attach(registry.clone());

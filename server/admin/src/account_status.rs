@@ -91,6 +91,7 @@ pub(crate) fn parse_policy(text: &str, config: &Config) -> Result<ContactPolicy,
         })
     };
     Ok(match text {
+        // `Everyone` means that no policy is set, so a group's or the host's default applies. `Exempt` overrides such a default.
         "default" => ContactPolicy::Everyone,
         "everyone" => ContactPolicy::Exempt,
         "host" => ContactPolicy::Host,

@@ -295,6 +295,7 @@ pub(crate) async fn run(
         return;
     };
     // The member that ran a forwarded request does not know its caller, so the result is filtered here.
+    // `withheld` gives empty values for the fields of the result that need the scope for reading.
     if let Reply::Done { result } = &mut last
         && let Some(withheld) = declaration.withheld.filter(|_| !may_read)
     {
@@ -373,6 +374,7 @@ mod tests {
     fn entries_expire_only_if_the_time_is_known() {
         let config = Config::default();
         let entry = entry("anna".to_owned(), "api", None, "test", Value::Null);
+        // By default, entries are kept for 365 days.
         for (days, is_kept) in [(None, true), (Some(364), true), (Some(366), false)] {
             let now = days.map(|days| crate::grant::later(entry.at, days * 86_400));
             let oldest = oldest_to_keep(&config, now);

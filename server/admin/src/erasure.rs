@@ -1,5 +1,6 @@
 //! Erases accounts, and erases them again if restoring a backup brings them back. Each erasure is an entry in the [`list`]. An
-//! entry is *due* if the restored database lacked it, so that it has to be applied again.
+//! entry is *due* if the restored database lacked it, so that it has to be applied again. `list::read` with `true` returns only
+//! the due entries.
 
 pub mod list;
 pub(crate) mod lookup;
@@ -99,6 +100,7 @@ impl Eraser {
                 sender: &sender,
                 host: (scope == RoomScope::Host).then_some(account.host.as_str()),
             };
+            // Retract the messages without a reason, and also remove the sender from their tombstones.
             messages = retraction.run(None, true).await?;
         }
         // Leftovers are deleted before the account as well as after it, because removing the account is what purges deleted words

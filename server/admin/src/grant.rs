@@ -145,6 +145,7 @@ mod tests {
 
     #[test]
     fn nobody_grants_a_scope_that_they_lack() {
+        // In a grant, neither `all` nor `all:read` includes `archive:read`.
         let may_grant = |own: &[&str], wanted: &str| {
             let scopes = own.iter().map(|scope| (*scope).to_owned()).collect();
             let caller = Grant {

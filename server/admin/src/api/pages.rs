@@ -1,4 +1,8 @@
 //! Fetches one page of a list, and builds the URL of the next page.
+//!
+//! An operation's `Paging` says what the next page's argument `after` is: the result's field `next` (`Cursor`), a field of the
+//! last row (`By`), or the last row's name (`PerHost`). A `PerHost` list is ordered within each host, and the given fields of a
+//! row, joined with `@`, form `name@domain`.
 
 use serde_json::Value;
 

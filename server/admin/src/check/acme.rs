@@ -104,6 +104,7 @@ pub fn check_orders(all: &[CertificateInfo]) -> Vec<Finding> {
 /// Reports obstacles to validation, for each public name that has no public certificate yet. `presented` lists the certificates
 /// that the running server presents.
 pub async fn check(dns: &Dns, config: &Config, presented: &[CertificateInfo]) -> Vec<Finding> {
+    // A name that is served with a certificate from this server's local CA still needs a public one.
     let is_wanted = |one: &&CertificateInfo| one.from.as_deref() == Some("local");
     let names = presented.iter().filter(is_wanted);
     let names: Vec<_> = names.filter(|one| dns.can_know(&one.name)).collect();
@@ -165,6 +166,7 @@ async fn probe(
             let (_, presented) = handshake(socket, name, Some(XMPP)).await.ok()?;
             return Some(one.ends_at(presented.not_after));
         }
+        // The path has an unknown challenge token, which Eider answers with the fixed text `NO_PROOF`.
         let url = format!("http://{name}{}", acme::NO_PROOF_PATH);
         let answer = follow(dns, socket, url.parse().ok()?).await?;
         Some(answer.ends_with(acme::NO_PROOF))

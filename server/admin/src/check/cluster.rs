@@ -161,11 +161,13 @@ pub async fn check(status: &ClusterStatus) -> Vec<Finding> {
 
 fn check_status(status: &ClusterStatus) -> Vec<Finding> {
     let mut findings = Vec::new();
+    // `home` is the keeper.
     if status.home.is_none() {
         findings.push(nobody_serves());
     }
     let remaining = status.members.iter().filter(|one| one.role != "removed");
     let (up, down): (Vec<_>, Vec<_>) = remaining.partition(|member| member.up);
+    // `deaths_borne` is the number of voters that can still fail without stopping the cluster.
     if status.deaths_borne == 0 {
         let members = up.len() + down.len();
         findings.push(NO_FAILURE_TOLERATED.finding(&[("up", &up.len()), ("members", &members)]));

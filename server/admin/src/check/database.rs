@@ -253,7 +253,7 @@ pub fn check_archive(
         .iter()
         .any(|(problem, ..)| problem.starts_with(&subject));
     let mut findings = match reply {
-        // A server of version 0.2.0 describes the main database instead.
+        // An archive database reports the schema version 0. A server of version 0.2.0 describes the main database instead.
         Ok(info) if info.schema_version != 0 => Vec::new(),
         Ok(info) => check(&info, standby),
         Err(_) if is_reported => Vec::new(),

@@ -1,5 +1,8 @@
 //! Copies the groups of each host's LDAP directory into its shared groups, and creates the accounts of listed users. An
 //! incomplete response changes nothing.
+//!
+//! An *entry* is a group in the directory. A stored group is *bound* to it by the entry's permanent id (`entry_id`), which
+//! survives a rename. `manual` groups are those that do not come from the directory.
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;

@@ -1,4 +1,8 @@
 //! The rooms of shared groups: creates them, and gives members an affiliation and a bookmark, which they lose when they leave.
+//!
+//! An account's `GroupProgress` has its grants as JSON (`rooms`), and the number of the last change to its groups (`changed`).
+//! `group_progress_put` stores the grants with the number of the last change that has been applied. This file passes
+//! `changed - 1`, so that an interrupted update of the account is repeated.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -392,6 +392,7 @@ async fn apply(context: &Context, info: HostInfo) -> Applied {
         tracing::warn!(%error, "a change of a host is stored, but not applied yet");
     }
     let asked = outcomes.len();
+    // Each member replies whether it serves the host after loading the change. The expected reply is its confirmation.
     outcomes.retain(|(_, serves)| *serves == Some(is_served));
     let running_confirmed = loaded.is_ok() && outcomes.len() == asked;
     let mut all_confirmed = running_confirmed && live.cluster.is_none();
@@ -400,6 +401,7 @@ async fn apply(context: &Context, info: HostInfo) -> Applied {
             .iter()
             .filter_map(|(run, _)| cluster.member_of(*run));
         result.members.extend(confirmed);
+        // `true` asks for this member's own view, without a query to the Raft leader.
         if let Ok(status) = cluster.status(true).await {
             result
                 .members

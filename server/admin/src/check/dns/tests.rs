@@ -1,4 +1,6 @@
 //! Tests of the DNS checks: findings for given records, and lookups against a mock name server.
+//!
+//! The default configuration has a listener for each SRV service: 5222 and 5223 for clients, 5269 and 5270 for servers.
 
 use std::net::SocketAddr;
 
@@ -13,6 +15,7 @@ fn srv(target: &str, port: u16) -> Result<Vec<Srv>, String> {
     }])
 }
 
+/// Records with this result for `_xmpp-client._tcp`, correct ones for the other three services, and these addresses by name.
 fn records(client: Result<Vec<Srv>, String>, addresses: &[(&str, &[&str])]) -> Records {
     let services = SERVICES.iter().map(|(service, port, _)| match *service {
         "_xmpp-client._tcp" => (*service, client.clone()),
@@ -132,6 +135,7 @@ async fn name_server() -> SocketAddr {
 fn answer(question: &[u8]) -> Vec<u8> {
     let name_end = 12 + question[12..].iter().position(|b| *b == 0).unwrap() + 1;
     let kind = u16::from_be_bytes([question[name_end], question[name_end + 1]]);
+    // Type 1 is A. Type 33 is SRV, here with priority 0, weight 5 and port 5222.
     let data: Option<Vec<u8>> = match kind {
         1 => Some(vec![192, 0, 2, 7]),
         33 => Some(
@@ -147,6 +151,7 @@ fn answer(question: &[u8]) -> Vec<u8> {
     packet.extend([0x81, 0x80, 0, 1, 0, u8::from(data.is_some()), 0, 0, 0, 0]);
     packet.extend(&question[12..name_end + 4]);
     if let Some(data) = data {
+        // A pointer to the question's name, the type, class IN, a TTL of 60 seconds, and the data with its length.
         packet.extend([0xc0, 12]);
         packet.extend(kind.to_be_bytes());
         packet.extend([0, 1, 0, 0, 0, 60]);

@@ -107,6 +107,7 @@ impl Export {
         Ok(())
     }
 
+    /// Parses and counts a row. The stanza-id and the original time that an import has added to the stanza are moved out of it.
     fn message(&mut self, owner: AccountId, jid: &str, row: &ArchivedRow) -> Option<Message> {
         let Ok(stored) = Stanza::parse_stored(row.bytes.clone()) else {
             self.skip(format!(

@@ -47,6 +47,7 @@ impl Export {
         }
         self.settings(out, jid, room.id, settings::OF_ROOM).await?;
         // Senders from the time when the room was anonymous are left out, because the importing server would reveal them.
+        // `hidden` is the last position of that time. It is 0 if the room is still anonymous, and then keeps hiding its senders.
         let hidden = Position(i64::from(config.shows_jids) * config.anonymous_up_to);
         self.archive(out, room.id, jid, Some(hidden)).await?;
         out.close("room");

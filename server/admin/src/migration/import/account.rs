@@ -1,4 +1,7 @@
 //! Reads and writes the values of an imported account.
+//!
+//! The import treats an account as pairs of a `Key` and a text, so that it can compare them with the old server's. A text is JSON
+//! or XML. The flags `Disabled` and `Blocked` are an empty text if they are set, and absent otherwise.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -409,6 +409,7 @@ pub(super) fn values(
 /// The key of a record that [`values`] has rejected, so that its previously imported value can be protected from removal.
 pub(super) fn key_of_refused(record: &Record) -> Option<Key> {
     Some(match record {
+        // These two records have two keys each. An import never removes the other one (the credentials or the configuration).
         Record::Account(_) => Key::Disabled,
         Record::Room(_) => Key::Subject,
         Record::Contact(given) => Key::Contact(normalised_address(&given.jid).ok()?),

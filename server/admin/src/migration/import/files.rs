@@ -90,6 +90,7 @@ async fn build_row(
 }
 
 /// Records that a file was imported, so that a later import does not bring it back after it was deleted on Eider.
+/// Such marks are stored under `NO_OWNER`, so that they outlast the account. Their `digest` is the account's id.
 fn mark(account: AccountId, id: &str) -> ImportMark {
     ImportMark {
         key: format!("upload {id}"),
@@ -188,6 +189,7 @@ pub async fn file(context: &Context, request: ImportFile) -> Result<ImportOutcom
     let copied = copy(store, &upload.id, path, upload.size).await;
     copied.map_err(|error| failed(error.to_string()))?;
     record(context, &upload).await.map_err(failure)?;
+    // An outcome lists records by their index, and the file is this request's only record.
     outcome.stored.push(0);
     Ok(outcome)
 }

@@ -1,4 +1,7 @@
 //! Converts, reads and writes the PEP nodes and items of an imported account. No subscriber is notified.
+//!
+//! The import compares values as text. A node's text is its configuration as JSON, and an item's is its publisher, a newline and
+//! its payload. An affiliation's or a subscriber's is the name of its state. Storing `None` removes a value.
 
 use bytes::Bytes;
 use eider_config::Limits;
@@ -288,6 +291,7 @@ pub(super) async fn put(
                 .pubsub_unsubscribe(service, node, id_or_jid, None)
                 .await?
         }
+        // Only the removal of an item is left. `relation.jid` holds its id.
         _ => {
             _ = storage
                 .pubsub_retract(service, node, &[relation.jid], None)

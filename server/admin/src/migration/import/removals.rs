@@ -115,6 +115,7 @@ pub(super) async fn remove_stale(
                 outcome.kept += u32::from(value.is_some());
                 continue;
             }
+            // Storing a mark with an empty digest deletes it.
             mark.digest.clear();
             if value.is_some() && remove(owner, &key).await? {
                 outcome.removed += 1;
@@ -139,7 +140,8 @@ fn keys_of(owner: &Owner<'_>, record: &Record) -> Vec<Key> {
     }
 }
 
-/// Answers a dry run, on any member.
+/// Answers a dry run, on any member. Returns the keys of the request's records (`found`) and, if `after` is set, a page of the
+/// imported values that could be removed. An import would remove those whose keys it does not find.
 ///
 /// # Errors
 /// If the database fails.

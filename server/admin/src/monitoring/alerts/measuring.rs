@@ -155,6 +155,7 @@ mod tests {
             let now = start + Duration::from_secs(second);
             value(&mut meter, "commits-slow", &text, now)
         };
+        // The mean commit time in milliseconds within the default window of 300 seconds. Without commits there is none.
         assert_eq!(mean(0, 10, 10), None);
         assert_eq!(mean(100, 14, 12), Some(2_000.0));
         assert_eq!(mean(300, 14, 14), Some(1_000.0));
@@ -164,6 +165,7 @@ mod tests {
 
     #[test]
     fn certificates_that_are_renewed_in_time_raise_no_alert() {
+        // The alert begins below 15% of a certificate's lifetime, of which at most 90 days count.
         let name = "certificate-expiring";
         let is_low = |days_left: u32, days: u32| {
             let (left, all) = (days_left * 86_400, days * 86_400);

@@ -151,6 +151,9 @@ impl Tracker {
 
 #[cfg(test)]
 mod tests {
+    // The tests rely on the default options. `database-down` holds at the value 0, and has a duration of 60 seconds.
+    // `member-missing` holds at 0 and `logins-failing` above 500, both with 600 seconds. All three have the cluster's scope.
+    // `clear_seconds` is 120.
     use super::*;
 
     /// Evaluates every ten seconds for an hour, and returns the second and the state of each change.
