@@ -1,6 +1,9 @@
 //! Settings that are valid but have no effect, because they depend on another setting.
 //!
 //! These are warnings and not errors: such configurations have been accepted before, and must keep working.
+//!
+//! A renamed option is serialised under its old name, which is still that of its Rust field. The keys in `DEPENDENCIES` are
+//! serialised ones, while messages use the current names: `cluster.machine` is `cluster.cloud_provider`, for example.
 
 use std::fmt;
 
@@ -180,6 +183,7 @@ impl Config {
 
     /// All settings that have no effect.
     pub fn ignored(&self) -> Vec<Ignored> {
+        // Comparing with the defaults lists the keys that are set. It does not matter which of them need a restart.
         let set = Changes::between(&Config::default(), self);
         let set = set.restart.into_iter().chain(set.applied);
         let unmet = set.filter_map(|key| {

@@ -2,6 +2,9 @@
 //!
 //! Each layer is checked against the schema on its own, so that an error can name its source. The result is a tree that has
 //! only known keys, with secrets read from their files and relative paths resolved.
+//!
+//! A secret such as `dsn` can be written directly, as the path of a file (`dsn_file`), or as a *reference* to AWS Secrets
+//! Manager (`aws-secret:…`). A `Shape` is an option's type in the schema: `Table` is a section, and `Tables` a list of sections.
 
 use std::path::{Path, PathBuf};
 
@@ -432,6 +435,7 @@ fn secret_values<'v>(
     found
 }
 
+/// The name of the secret, if `name` is its `_file` variant: `dsn` for `dsn_file`.
 fn secret_of_file_key<'a>(name: &'a str, fields: &[Field]) -> Option<&'a str> {
     let secret = name.strip_suffix("_file")?;
     fields

@@ -84,6 +84,7 @@ impl Changes {
                 keys.insert(key.to_owned());
             }
         }
+        // These lists contain secrets too, whose changes the serialised trees do not show.
         let mut hosts = old.hosts.iter().zip(&new.hosts);
         if hosts.any(|(old, new)| old.source != new.source) {
             keys.insert("hosts".to_owned());

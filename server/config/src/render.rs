@@ -1,4 +1,7 @@
 //! Generates the example configuration file from the schema.
+//!
+//! The first characters of a line, called its `mark` here, tell three kinds of comments apart: `# text` is documentation,
+//! `#key = value` is a default, and `##key = value` is an example that is not a default.
 
 use std::fmt::Write;
 
@@ -93,6 +96,7 @@ fn tables(out: &mut String, path: &str, field: &Field, below: &[Field]) {
     }
 }
 
+/// Writes the keys of one entry in a list of sections, with its `values` or else the defaults.
 fn entry(out: &mut String, path: &str, fields: &[Field], values: &toml::Table, mark: &str) {
     let mut tables = Vec::new();
     for field in fields {
@@ -169,6 +173,7 @@ mod tests {
     use crate::Config;
     use crate::load::from_text;
 
+    /// The example with the `#` removed before each default. Documentation and `##` examples stay comments.
     fn uncommented() -> String {
         let lines = example();
         let lines = lines.lines().map(|line| match line.strip_prefix('#') {

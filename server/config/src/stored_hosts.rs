@@ -1,4 +1,7 @@
 //! Converts between a [`Host`] and its options by dotted key, and merges the hosts of the database into a configuration.
+//!
+//! A *stored host* is one that was added at run time, for example with `eider host add`. Its row in the database has its name,
+//! its state and its options as JSON.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -267,6 +270,7 @@ mod tests {
         let (merged, problems) = config.clone().with_stored_hosts(&rows);
         assert_eq!((merged.hosts.len(), problems.len()), (2, 0));
         assert_eq!(merged.hosts[0], config.hosts[0]);
+        // Members compare digests to find differences between their configurations. Stored hosts must not affect them.
         assert_eq!(merged.digests(), config.digests());
         assert_eq!(merged.with_stored_hosts(&[]).0, config);
     }

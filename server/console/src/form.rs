@@ -1,6 +1,7 @@
 //! The one route that runs any operation: `GET` shows its form, which is also the confirmation, and `POST` runs it.
 //!
-//! Arguments in the query are fixed, and the form shows them. The parameter `back` is the page to return to.
+//! Arguments in the query are *fixed*: the form shows them, but they cannot be edited. The parameter `back` is the page to return
+//! to, and `done` tells that page which success message to show. A `Visit` is the request's context: its caller and its query.
 
 use askama::Template;
 use axum::body::Bytes;
@@ -41,6 +42,7 @@ impl Form {
         let has_file = fields.iter().any(|field| field.control == "file");
         let (advanced, fields) = fields.into_iter().partition(|field| field.is_advanced);
         Self {
+            // An empty value removes the parameter.
             action: visit.url_with("done", ""),
             problem: Prose::default(),
             fixed: Details::default(),
@@ -58,7 +60,7 @@ impl Form {
 struct OperationForm {
     entry: &'static Entry,
     inputs: Vec<Input>,
-    /// Its key in [`wording`].
+    /// The key of its title, warning and success message in [`wording`]. It is usually the operation's name.
     key: &'static str,
 }
 
@@ -108,6 +110,7 @@ impl OperationForm {
             self.key,
             wording::USER_DISABLE | UserErase::NAME | UserRemove::NAME
         );
+        // The usual warning is enough unless the account is on one of the caller's hosts and is an administrator.
         if !locks_out
             || visit
                 .account_link(&account)
@@ -195,6 +198,7 @@ pub async fn submit(visit: Visit, Path(name): Path<String>, body: Bytes) -> Resp
         }
     };
     let back = back(&visit);
+    // Show the result instead of a plain success message if some cluster members have not answered or are still pending.
     let is_complete = visit.silent.lock().is_empty() && value["pending_members"][0].is_null();
     if is_complete && !wording::of(operation.key).success.is_empty() {
         return redirect_when_done(back, operation.key);

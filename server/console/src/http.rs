@@ -51,6 +51,7 @@ pub struct Internal {
     /// The audit entries that wait for the database.
     pub audit: Arc<Backlog>,
     config: ConfigWatch,
+    /// Watches the handler of administrative requests. It has the `Commands` only while the server is running.
     answers: Starting,
     lifecycle: Lifecycle,
     /// The parts that check logins. The reference is weak, because the listener outlives the rest of the server.

@@ -1,5 +1,8 @@
 //! Adapts the generated inputs of a form to the caller and to the operation: lists of hosts and scopes, and the arguments that
 //! a schema cannot describe.
+//!
+//! An input's `path` is the name of its argument, or `options/KEY` for a key within the argument `options`. The page's query can
+//! fix arguments, and `only=OPTION` reduces the form of `host-set` to that one option.
 
 use std::collections::BTreeSet;
 

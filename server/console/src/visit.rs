@@ -1,4 +1,9 @@
 //! One request for a page: its caller, its query, and the operations that it runs.
+//!
+//! All pages share four query parameters. `host` selects a host, `after` is the key of the last row on a list's previous page,
+//! `back` is the page to which a form returns, and `done` selects the success message that is shown after that return.
+//!
+//! The functions that build buttons and links return `None` if the caller may not use them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -167,6 +172,7 @@ impl Visit {
         let Limit::Only(hosts) = &self.caller.hosts else {
             return allowed(&[]);
         };
+        // The caller is limited to some hosts. Authorize a made-up request whose addresses are all on one of them.
         let served = hosts.iter().find(|host| config.host(host).is_some());
         let request = served.and_then(|host| (entry.parse)(inputs::sample(entry, host)).ok());
         request.is_some_and(|request| allowed(&request.0.addresses()))

@@ -2,6 +2,9 @@
 //!
 //! The list is computed from the archives on request, so storing a message costs nothing extra. A stored [`Cache`] limits that
 //! work to the rows that are new since an earlier request. `state.rs` has the user's choices, which are applied to the result.
+//!
+//! Each account and each room has an archive, whose `owner` is an `AccountId` in both cases. A `Position` is the number of a row
+//! in one archive, and a `Window` selects the newest rows between two positions, which are excluded.
 
 mod cache;
 mod change;
@@ -166,7 +169,7 @@ impl Conversations {
             };
             let entry = &membership.entry;
             let subscription = entry.subscription.filter(|one| one.has_messages());
-            // A member who has left and subscribed again starts there.
+            // If the user has left the room and then subscribed to it, only messages since that subscription can be unread.
             let returned = subscription.filter(|_| states.awaits_join(&membership.jid));
             rooms.push(Room {
                 id: membership.room.id,

@@ -21,6 +21,7 @@ pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
         found.add("cluster.join_secret", secret, what);
     }
     found.ranges("cluster", cluster, &Cluster::fields());
+    // These fields have the old names of `cluster.cloud_provider` and `cluster.autoscaling_group`. Messages show the new ones.
     if cluster.machine.is_some() && cluster.machine_group.is_none() {
         let what = "needs cluster.autoscaling_group, the name of this instance's autoscaling group";
         found.add("cluster.machine", cluster.machine, what);
@@ -42,6 +43,7 @@ pub(super) fn validate<P: Fn(&str) -> String>(config: &Config, found: &mut Findi
     {
         found.add("cluster.client_address", &cluster.client_address, what);
     }
+    // The cluster port must not conflict with a listener. Default web, s2s and component listeners are skipped if it does.
     let listens = match cluster.bind_ip(own.and_then(Result::ok)) {
         Some(one) => vec![one],
         None => vec![Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into()],

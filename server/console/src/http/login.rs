@@ -1,4 +1,10 @@
 //! Logs browsers in to the console, with a link, an administrator's password or a provider, and out again.
+//!
+//! A successful login yields a `Basis`, which records how the browser authenticated: with a link, or as an account. The basis
+//! goes into a `Ticket`, the content of the encrypted session cookie.
+//!
+//! The posted fields select the method: `link`, or `account` and `password`. A login through an OpenID Connect provider posts
+//! twice: `sign_in` names the host whose provider to visit, and `response` is the query with which the browser came back.
 
 use std::collections::HashMap;
 use std::sync::Arc;

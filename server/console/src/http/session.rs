@@ -2,6 +2,8 @@
 //!
 //! Each request also asks the database whether the session has ended, for example by a logout or a new password. While the
 //! database is unavailable, a member refuses only the sessions whose end it has seen.
+//!
+//! A `Grant` is the rights of a session: its scopes, and the hosts for which they apply.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -260,6 +262,8 @@ fn known_grant(parts: &StreamParts, account: &BareJid, peer: Peer) -> Option<Gra
 }
 
 /// Asks the database whether a session has ended. Returns `None` if it does not answer.
+///
+/// A `Mark` is the stored time at which a host was last erased or an account last disabled. It ends the sessions from before.
 async fn has_ended(parts: &StreamParts, ticket: &Ticket, peer: Peer) -> Option<bool> {
     if parts.storage.logout_exists(&ticket.id).await.ok()? {
         return Some(true);
@@ -312,6 +316,7 @@ mod tests {
     #[test]
     fn a_session_needs_exactly_one_own_cookie_and_expires() {
         let config = Config::default();
+        // By default, the server is not in a cluster, so each of these has its own random key. A session lasts 12 hours.
         let (ours, others) = (Sessions::new(&config), Sessions::new(&config));
         let basis = Basis::Link {
             grant: Grant::default(),

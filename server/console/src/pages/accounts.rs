@@ -1,4 +1,7 @@
 //! The list of accounts, and one account with its sessions, devices, contacts and files.
+//!
+//! `visit.call` runs an operation as the logged-in user. `visit.action` builds a button for an operation's generated form, with
+//! some arguments `fixed`, and `visit.task` one for a custom form. Both return `None` if the user may not run the operation.
 
 use eider_admin::accounts::date;
 use eider_admin::operations::archive::ArchiveConversations;

@@ -51,6 +51,7 @@ async fn members(visit: &Visit) -> Result<Page, Failure> {
     let mut summary = "This server runs alone, without a cluster.".to_owned();
     let mut members = None;
     if visit.in_cluster() {
+        // `seen_here: false` asks the Raft leader, instead of reporting only what this member knows.
         let cluster = visit.call(ClusterShow { seen_here: false }).await;
         let mut statuses = Vec::new();
         summary.clear();
@@ -86,6 +87,7 @@ async fn members(visit: &Visit) -> Result<Page, Failure> {
     Ok(page.section(this_server).live())
 }
 
+/// Requests a member's status. If it is up but does not answer, it is added to `silent`, which the page shows as a warning.
 async fn status_of(visit: &Visit, member: &ClusterMember) -> Option<Status> {
     if !member.up {
         return None;

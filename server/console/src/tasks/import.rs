@@ -1,4 +1,10 @@
 //! Imports accounts from a spreadsheet. The preview carries the file in its forms, so the server keeps nothing in between.
+//!
+//! Every step posts to `run`. It asks which sheet or encoding to use if that is ambiguous, and then shows a dry run as the
+//! preview. Only the preview's form has the field `confirmed`, which makes it import.
+//!
+//! With `match_groups`, the import also changes existing groups and disables *leavers*, the accounts that the file lacks or marks
+//! as disabled. The administrator confirms each of these in the preview. *Namesakes* are different people with the same name.
 
 use eider_admin::operations::spreadsheets::{GroupChangeKind, ImportedUsers, UserImport};
 use eider_admin::protocol::{Failure, FailureKind};
@@ -230,6 +236,7 @@ fn confirmations(result: &ImportedUsers) -> Vec<Field> {
     .help("They can no longer log in. Nothing is deleted, and you can enable them again.");
     for one in &result.groups {
         let field = match one.kind {
+            // Neither the group nor any of its members is in the file, so its checkbox disables all its members.
             GroupChangeKind::Absent => &mut leavers,
             _ => &mut groups,
         };

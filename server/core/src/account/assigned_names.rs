@@ -1,6 +1,9 @@
 //! A display name that an administrator or a source assigns is an identity: nobody else may choose it, or one that looks the same.
 //!
 //! Two accounts can still be assigned the same name. A name that a user chose is not protected.
+//!
+//! Names are compared by their *key*, a normalised form without case and invisible characters, in which look-alike characters
+//! are the same. A profile is stored with the key of its assigned name, or with an empty key if its user chose the name.
 
 use std::collections::HashMap;
 use std::slice;

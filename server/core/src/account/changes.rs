@@ -1,6 +1,8 @@
 //! Creates, changes, disables and removes accounts, and closes the sessions that a change affects.
 //!
-//! All callers use this code, whether or not a server is running.
+//! All callers use this code, whether or not a server is running. `Change::Add` creates an account from a password alone, and
+//! `Change::Create` also with a source, trust level or name. An account source, such as LDAP, disables an account with
+//! `DisabledBySource(true)`, which also revokes its devices, or with `Suspend`, which keeps them in case the source is mistaken.
 
 mod create;
 mod invited;
@@ -398,6 +400,7 @@ impl AccountChanges {
                 }
                 None => Vec::new(),
             };
+            // Revoke the console sessions, API tokens and hooks that this change ends, before it is stored.
             self.end_grants(account, change).await?;
             if matches!(change, Change::Remove) {
                 // An address can have affiliations without having an account.
@@ -423,6 +426,7 @@ impl AccountChanges {
                 self.groups().account_changed(&account.host, &jid);
             }
             if change.kick_reason().is_some() {
+                // Logins in progress have no session to close yet. This makes them check the account again when they bind.
                 self.sessions.revocations.note();
             }
             self.recheck_sessions(&jid, before).await;

@@ -1,4 +1,7 @@
 //! Lists and revokes the clients of an account, for XEP-0494, `eider client` and the account page.
+//!
+//! The list merges four sources: the stored records of clients that have logged in with SASL2, other sessions, other push
+//! registrations, and *device passwords*, each generated for one app. The first three are matched by resource.
 
 mod device_passwords;
 
@@ -150,6 +153,7 @@ impl Clients {
         }
         let sessions = &self.0.sessions;
         let removed = self.0.storage.client_remove(login.id, &client.id).await;
+        // Logins in progress have no session to close yet. This makes them check the account again when they bind.
         sessions.revocations.note();
         // The client may have bound another resource since it was listed.
         let resources = [removed?, client.resource];
@@ -233,6 +237,7 @@ fn client_from_push_registration(
     }
 }
 
+/// The time at which a session was disconnected, in microseconds, or `now` if it is connected.
 fn last_used(session: &SessionHandle, now: Timestamp) -> i64 {
     match session.about.waits_since.load(Ordering::Relaxed) {
         0 => now.0,

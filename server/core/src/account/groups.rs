@@ -1,4 +1,7 @@
 //! Stores changes to shared groups, and makes all cluster members follow them.
+//!
+//! The accounts in a *shared group* are contacts of each other. A group can have a room, and a default contact policy, which
+//! limits whom its accounts may talk to. It is managed by administrators, or by the host's account source (`from_directory`).
 
 use std::time::Duration;
 

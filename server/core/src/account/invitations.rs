@@ -1,6 +1,10 @@
 //! Creates, looks up and redeems invitations (XEP-0401) and password reset links, for clients, web pages and commands alike.
 //!
 //! Invitations exist only in the database, so any cluster member can handle them.
+//!
+//! There are three kinds. `Account` creates an account, `Contact` also makes the invitee a contact of the inviter, and `Reset`
+//! sets a new password. The *creator* is the user, operator or API token that created the link. `Rights` and `Grants` check that
+//! the creator may still do so, each time the link is used. The *terms* are its groups, number of uses and note.
 
 pub(crate) mod token;
 
@@ -268,6 +272,7 @@ impl Invitations {
         let verdict = Grants::new(&config).check_link(&rights, &record, now);
         match verdict {
             Ok(()) => {}
+            // The named account administers a host that the creator does not, so the link would give away that right.
             Err(GrantProblem::Outranked) if named.is_some() => return Err(Error::NameTaken),
             Err(_) => return Err(Error::NotAllowed),
         }
@@ -407,6 +412,7 @@ impl Invitations {
             changes::Error::Password(why) => Error::BadPassword(why),
             error => Error::Account(error),
         })?;
+        // Tests can crash the process here. It does nothing in release builds.
         fault::reached(Point::InvitationRedeemed);
         if creator == Some(Creator::named(FIRST_LINK_CREATOR))
             && let Err(error) = Mark::FirstLink(&Account::of(&jid))

@@ -1,5 +1,8 @@
 //! Accounts whose users are managed by an external account source, such as LDAP, SQL or an OpenID Connect provider. The local
 //! account is created when it is first needed: at a login, or when a stanza is addressed to it.
+//!
+//! A `Person` is a user as the source describes them, and a `Fault` is a failure to get an answer. An account is bound to its
+//! person's permanent id in the source, called its *subject*, so that a later holder of the same name cannot claim it.
 
 mod active;
 pub mod admins;
@@ -155,6 +158,7 @@ impl SourcedAccounts {
             if source.is_slow() {
                 return Err(temporary_error());
             }
+            // Lookups of unknown names are rate limited. Count this one now, and take it back below unless the name is unknown.
             if !source.unknown.count(sender, Instant::now()) {
                 let error = StanzaError::over("unknown_names_per_minute");
                 return Err(error.kind(ErrorType::Wait).text(text));
@@ -297,6 +301,7 @@ impl SourceAccounts for SourcedAccounts {
         })
     }
 
+    /// Returns the account for a login that the source has accepted, and creates or enables it if necessary.
     fn vouched<'a>(
         &'a self,
         account: &'a BareJid,

@@ -2,6 +2,8 @@
 //!
 //! It records which archive positions it covers, so every copy is valid, however old. Any member can therefore replace it
 //! without a lock, and a lost write only repeats work.
+//!
+//! A *position* is the number of a row in an account's or a room's archive. Newer rows have higher positions.
 
 use std::collections::HashMap;
 use std::hash::BuildHasher as _;
@@ -24,7 +26,8 @@ pub(super) struct Summary {
     pub latest: Option<(i64, i64)>,
     /// The positions of unread messages, newest first.
     pub unread: Vec<i64>,
-    /// The newest correction of the latest and of the newest unread message, each after the position of that message.
+    /// Pairs of positions: a message, and its newest correction (XEP-0308). Only the latest message and the newest unread one
+    /// need an entry.
     pub edits: Vec<(i64, i64)>,
 }
 
@@ -61,9 +64,13 @@ impl Summary {
 /// The state of an archive when it was summarised.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SummarisedState {
+    /// The newest position.
     pub last: i64,
+    /// No row above this position has been deleted.
     floor: i64,
+    /// The position of the next imported row. An import adds rows below `last`, so only this field shows it.
     next_imported: i64,
+    /// In a room, the account may not read the rows up to this position.
     hidden_up_to: i64,
     /// A hash of the occupants that the account blocks.
     blocked: u64,
@@ -92,7 +99,8 @@ impl SummarisedState {
         }
     }
 
-    /// Whether a room has not changed, as far as its membership shows. That does not show imports, which only add older rows.
+    /// Whether a room has not changed, judging by the positions that were read with the account's list of rooms. They do not
+    /// show imports, which only add older rows.
     pub fn is_current(&self, room: &Room) -> bool {
         let head = ArchiveHead {
             owner: room.id,
@@ -103,7 +111,7 @@ impl SummarisedState {
         *self == SummarisedState::of_room(&head, room)
     }
 
-    /// Whether all rows that the account can newly see are above `self.last`.
+    /// Whether a summary from this state can be extended to `now`, because all newly visible rows are above `self.last`.
     pub fn precedes(&self, now: &SummarisedState) -> bool {
         self.last <= now.last
             && self.next_imported == now.next_imported

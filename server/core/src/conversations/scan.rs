@@ -1,4 +1,7 @@
 //! Finds one conversation's latest and unread messages by reading its archive rows from the newest to the oldest.
+//!
+//! Rows are numbered by *position*, and are read in *windows*, which are ranges of positions. Read markers, retractions and
+//! corrections are newer than the messages that they name, so the scan meets them first and remembers them until it gets there.
 
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
@@ -33,7 +36,8 @@ pub fn is_message(stanza: &Stanza) -> bool {
         && !stanza.has("reactions", ns::REACTIONS)
 }
 
-/// Whether the user's own message shows that she has read the conversation. An automatic reply does not.
+/// Whether a message that the user has sent counts as a reply, which marks everything before it as read. Any message does, except
+/// an automatic one.
 pub fn is_reply(stanza: &Stanza) -> bool {
     is_message(stanza) && !stanza.has("automatic", ns::EIDER_CONVERSATIONS)
 }
@@ -146,6 +150,8 @@ impl Scan {
         if !page.complete && !page.rows.is_empty() && !is_at_limit {
             return;
         }
+        // The range is exhausted, or the limit reached. If a marker, retraction or correction may name a message that `earlier`
+        // covers, discard that summary and read its rows again. Otherwise append it.
         let needs_older_rows = !self.marked.is_empty()
             || !self.retracted.is_empty()
             || (!self.edits.is_empty() && self.found.unread.is_empty());

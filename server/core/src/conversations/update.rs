@@ -1,4 +1,8 @@
 //! Brings a cached conversation list up to date with the archives.
+//!
+//! The cache has a summary of each conversation (its latest and unread messages), and a `SummarisedState` for each archive: the
+//! positions (row numbers) that it had at that time. An update compares those with the archive's *head*, its positions now. For
+//! each conversation that has changed, a `Scan` reads the new rows, or starts afresh if the old summary is no longer valid.
 
 use std::collections::{HashMap, HashSet};
 
@@ -95,6 +99,7 @@ impl<'a> Update<'a> {
             };
             let new = SummarisedState::of_room(head, room);
             let (old, summary) = cached_rooms.remove(&room.id.0).unwrap_or_default();
+            // The old summary is reusable if rows have only been added at the end, and none that it refers to may be deleted.
             let is_valid = old.precedes(&new) && !old.has_expired(&summary, &new);
             let mut summary = is_valid.then_some(summary);
             if !is_valid || old.last < new.last {

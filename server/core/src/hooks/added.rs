@@ -1,4 +1,7 @@
 //! Hooks that were added at run time. They are stored as one list in the database.
+//!
+//! A hook is paused while its creator, an account or an API token, lacks the right to add it. Members therefore read the
+//! creators' rights again, periodically and after a change.
 
 use eider_config::{Hook, HookEventKind, HookFallback, HookFilter, Secret};
 use eider_net::access::grants::Rights;
@@ -36,7 +39,7 @@ pub struct Added {
 }
 
 impl Added {
-    /// Whether its creator's right to it can end.
+    /// Whether its creator can lose the right to it. An account or an API token can, but the operator cannot.
     pub(super) fn can_lapse(&self) -> bool {
         let creator = self.creator.as_ref();
         creator.is_some_and(|creator| creator.account.is_some() || creator.token.is_some())

@@ -1,4 +1,6 @@
 //! Tests that a renamed option works under both names, in every source.
+//!
+//! The Rust field and the serialised key keep the old name: `acme.directory_url` sets `acme.authority`, for example.
 
 use super::*;
 use crate::aliases::{RENAMED, fields};

@@ -1,4 +1,6 @@
 //! Applies a new contact policy or trust to the sessions of an account.
+//!
+//! A contact policy limits the domains with which an account may exchange stanzas. Its trust level selects its spam limits.
 
 use eider_storage::StatusUpdate;
 use eider_xmpp::jid::{BareJid, Jid};
@@ -25,6 +27,7 @@ impl AccountChanges {
     /// Makes the sessions check the account's restrictions again. The cache must have been invalidated.
     pub(crate) async fn recheck_sessions(&self, account: &str, before: MaybeAccount) {
         for session in self.sessions.of(account) {
+            // While these flags are false, checks of the account's rules are skipped. True only turns the checks back on.
             session.set_may_be_restricted(true);
             session.set_may_block(true);
         }

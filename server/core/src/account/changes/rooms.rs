@@ -1,4 +1,7 @@
 //! Destroys and changes rooms for administrators, whether or not a server is running.
+//!
+//! Each function first sends a `RoomOrder` to the room service, which does nothing if no server is running. It then reads the
+//! room from the database, and stores the change itself if it is not there yet.
 
 use eider_config::Config;
 use eider_storage::{AccountId, RoomAffiliation, RoomFound, RoomGone, RoomSettings, Timestamp};
@@ -9,7 +12,7 @@ use crate::hooks::room_members;
 use crate::presence::{RoomChange, RoomOrder};
 
 impl AccountChanges {
-    /// Destroys a room, with or without a running server.
+    /// Destroys a room, with or without a running server. `address` is that of a room that replaces it.
     ///
     /// # Errors
     /// If the database fails.
@@ -69,6 +72,7 @@ impl AccountChanges {
             is_applied = found.settings.config == settings.config;
             for new in &mut affiliations {
                 let old = known.iter().find(|one| one.jid == new.jid);
+                // New members and subscribers start at the end of the room's archive. Existing ones keep their positions.
                 new.set_positions(old, last);
                 is_applied &= old.map_or(new.is_none(), |old| *old == *new);
             }

@@ -1,4 +1,6 @@
 //! Adds device passwords to an account, and lists and revokes them along with its clients.
+//!
+//! A *device password* is a generated password for one app, which can be revoked without changing the account's own password.
 
 use eider_config::Config;
 use eider_config::sources::SourceKind;
@@ -88,6 +90,7 @@ impl Clients {
         let resources = handles.iter().filter_map(|handle| handle.full.resource());
         let mut resources: Vec<String> = resources.map(str::to_owned).collect();
         for record in storage.client_list(login.id).await? {
+            // The fingerprint identifies the password under which a client got its tokens. For a device password, it is the id.
             if record.keys_fingerprint == id {
                 resources.extend(storage.client_remove(login.id, &record.id).await?);
             }

@@ -1,4 +1,7 @@
 //! The periodic check of an account whose source is an OpenID Connect provider.
+//!
+//! The *grant* is what this server has stored from the user's sign-in, mainly the refresh token. The *subject* is the user's
+//! permanent id in the source, to which the account is bound.
 
 use eider_net::stream::Kick;
 use eider_sources::oidc::{GrantStatus, Oidc};
@@ -49,6 +52,7 @@ impl SourcedAccounts {
             GrantStatus::Refused => return Ok(Answer::Refused),
             GrantStatus::Revoked => return Ok(Answer::Revoked),
             GrantStatus::Undecided => return Ok(Answer::CannotTell),
+            // `Lapsed`: there is no refresh token, and all access tokens have expired. `Unknown`: there is no readable grant.
             GrantStatus::Lapsed | GrantStatus::Unknown if account.disabled => {
                 return Ok(Answer::CannotTell);
             }
@@ -60,6 +64,7 @@ impl SourcedAccounts {
         if login.map_err(Fault::new)?.is_some_and(|login| {
             !login.device_passwords.is_empty() || login.status.source != AccountSource::Oidc
         }) {
+            // This answer disables the account.
             return Ok(Answer::Unverifiable);
         }
         if standing == GrantStatus::Lapsed {

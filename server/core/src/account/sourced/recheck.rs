@@ -2,6 +2,9 @@
 //! longer allows, and enables those that it allows again.
 //!
 //! It runs on the keeper, the one cluster member that does maintenance. It stores no state, so a new keeper starts a new round.
+//!
+//! There are two ways to disable an account. `DisabledBySource(true)` also revokes its devices. `Suspend` keeps them, and is used
+//! if the source may be mistaken. "The provider" is a source of the kind OpenID Connect.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -162,6 +165,8 @@ impl SourcedAccounts {
         Ok(false)
     }
 
+    /// Selects the accounts to check. A web service is asked only about those with a session or a push registration, and JWTs
+    /// allow no lookup. `local_accounts` are always included, so that `local_updates` sees them.
     async fn to_check(&self, source: &HostSource) -> Result<RemainingAccounts, Fault> {
         let mut names = match source.kind {
             SourceKind::Http if source.settings.http.lookup_url.is_some() => {
@@ -210,6 +215,7 @@ impl SourcedAccounts {
             let page = self.next_page(&source.host, &mut remaining).await;
             let page = page.map_err(Fault::new)?;
             if page.is_empty() {
+                // The pass is over. Errors for single accounts fail it only if the source has answered for none.
                 return faults.pop().filter(|_| !has_answer).map_or(Ok(()), Err);
             }
             let mut answers = Vec::new();
@@ -278,6 +284,7 @@ impl SourcedAccounts {
 /// Whether the source passes the test of `eider check`.
 async fn passes_test(source: &HostSource) -> bool {
     let probe = |source: Arc<dyn Source>| async move { source.probe(&Steps::default()).await };
+    // The test may take three times `timeout_ms`.
     source.ask(3, probe).await.is_ok()
 }
 
