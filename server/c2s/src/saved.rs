@@ -41,8 +41,11 @@ pub struct Saved {
     pub(crate) acknowledged: u32,
     presence: Option<SavedPresence>,
     carbons: bool,
+    /// Whether the client has requested its roster, and so gets roster pushes.
     interested: bool,
+    /// The same for its block list.
     blocking_interest: bool,
+    /// The recipients of its directed presence.
     directed: Vec<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     hides_avatar: bool,
@@ -60,7 +63,8 @@ pub struct Saved {
     /// The rooms that the session has joined, each with the last message received from it.
     #[serde(default)]
     pub(crate) seats: Seats,
-    /// Set if the session comes from a mirror: the archive positions that the account had acknowledged.
+    /// Set if the session comes from a mirror: the archive position up to which the account had acknowledged everything, and the
+    /// acknowledged ranges above it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) mirrored: Option<(i64, Vec<(i64, i64)>)>,
     /// Whether its home has recently failed, so that the client may resend messages that were stored but not counted.

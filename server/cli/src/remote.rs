@@ -150,6 +150,7 @@ async fn list(
             }
             limit_reached = (*count >= limit).then(|| domain_of(row));
         }
+        // `limit_reached` is `Some(None)` if the whole list is full, and `Some(Some(domain))` if only that host is.
         page = match (page.next, limit_reached) {
             (None, _) | (_, Some(None)) => break,
             (Some(next), None) => connection.get(&next).await?,

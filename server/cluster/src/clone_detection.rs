@@ -98,6 +98,7 @@ async fn missing_members(store: &Store, members: &Members, own: Run) -> Result<V
             incarnation: run.0,
             ..own
         };
+        // `silence` is `Some` if that run is connected to this database.
         if members.silence(run).await?.is_some() {
             return Ok(Vec::new());
         }

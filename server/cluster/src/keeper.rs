@@ -4,6 +4,9 @@
 //! Every member follows the keeper record in the Raft store. If there is no keeper, the live runs try to take over one after the
 //! other (`order.rs`), and the previous keeper is fenced first (`takeover.rs`). The election also keeps a link to every other run
 //! (`links.rs`), because a closed link is the first sign that a run has failed.
+//!
+//! An `Incarnation` is the id of a run. The record names a run and its state: `Serves`, `Ends` while that keeper is shutting
+//! down, or `Over` once it has given up the role.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -40,7 +43,8 @@ pub(crate) const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The delay before a failed operation is retried.
 pub(crate) const RETRY: Duration = Duration::from_millis(200);
 
-/// The callbacks through which the election controls the member. `member/` implements them.
+/// The callbacks through which the election controls its own member, whether or not that is a slot's home. `member/` implements
+/// them.
 pub trait Home: Send + Sync {
     /// Starts to act as the keeper. The previous keeper is already fenced.
     fn begin(self: Arc<Self>) -> BoxFuture<'static, ()>;

@@ -1,7 +1,7 @@
 //! The record in the Raft store that names the keeper: the process (*run*) with the cluster's singleton services.
 //!
-//! The format, with sizes in bytes, is `[version 1][first slot 2][run 8][state 1]`. The first slot is always 0; the homes of
-//! slots are in `slot_table.rs`.
+//! The record consists of the format's version (1 byte), a slot number (2 bytes), the run (8 bytes) and the state (1 byte). The
+//! slot number is always 0; the homes of slots are in `slot_table.rs`.
 
 use std::sync::Arc;
 

@@ -177,6 +177,7 @@ impl Rebalancer {
         let Ok(mut table) = self.election.store.watch(KEY, None) else {
             return;
         };
+        // Under this prefix, each member publishes a record with its readiness for slots.
         let Ok(mut members) = self.election.store.watch(b"m/", None) else {
             return;
         };

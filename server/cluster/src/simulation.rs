@@ -80,8 +80,8 @@ macro_rules! scenarios {
     )*};
 }
 
-// Each number is the count of seeds in a long test run. Of 16, a short run uses two, the second with five members. In these
-// scenarios the keeper has all slots.
+// The flag is `cluster.spread`; in these scenarios the keeper has all slots. Each line is a test's name, its number of seeds in a
+// long test run, and its plan. A short run uses an eighth of the seeds, starting at 1. Seed 2 is the first with five members.
 scenarios! {
     false:
     deaths 3 Plan::KeeperFailures;

@@ -1,7 +1,9 @@
 //! The slot table: the record in the Raft store that says which run (a member's process) serves each slot. That run is the slot's
 //! *home*. Accounts, rooms and remote domains are hashed into slots.
 //!
-//! The entries for domain slots are encoded after everything else. A table that an older version stored may lack them.
+//! In memory, the slots of *names* (accounts and rooms; there are `SLOTS`) come first, then `Slot::KEEPER`, then those of remote
+//! domains. The entry of `Slot::KEEPER` is always `KEEPERS`, and is not stored. The entries for domain slots are encoded after
+//! everything else. A table that an older version stored may lack them.
 
 use std::collections::{BTreeMap, BTreeSet};
 

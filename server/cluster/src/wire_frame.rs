@@ -1,5 +1,5 @@
-//! The frames on the link between two cluster members. Most belong to a *wire*, one of the link's byte streams. Their format,
-//! with sizes in bytes, is `[kind 1][number 4][rest]`.
+//! The frames on the link between two cluster members. Most belong to a *wire*, one of the link's byte streams. Such a frame
+//! consists of its kind (1 byte), the wire's number (4 bytes) and its payload, if any.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
@@ -19,7 +19,7 @@ pub enum Frame {
     Open(WireId, Bytes),
     /// Data.
     Bytes(WireId, Bytes),
-    /// Returns the credit for this many bytes.
+    /// Flow control: the sender has passed on this many of the bytes that it received, so the peer may send as many again.
     Credit(WireId, u32),
     /// The sender closes its direction.
     Close(WireId),

@@ -40,6 +40,7 @@ impl Syntax {
 
     /// Explains how to set a section in the environment or on the command line, which have no section headers.
     pub fn section(self, key: &str, value: &Value, shape: &Shape) -> Option<String> {
+        // `Shape::Table` is one section, and `Shape::Tables` a list of sections. A key such as `hosts.0` is an entry of a list.
         let (list, index) = key.rsplit_once('.').unwrap_or((key, ""));
         let is_entry = index.parse::<usize>().is_ok();
         let entry = |key: &str, fields: &[Field]| {

@@ -186,6 +186,7 @@ mod tests {
         ] {
             assert!(client_port(bad).is_err(), "{bad}");
         }
+        // The default listeners are 5222 (STARTTLS), 5223 (direct TLS) and 5443 (web).
         let listeners = crate::Listeners::default();
         let starttls = ["a:5222", "a:5223", "a:5443", "a:15222"]
             .map(|address| listeners.expect_starttls(address));

@@ -310,6 +310,7 @@ mod tests {
                      hosts = ['c.example']";
         let mut found = config(wrong).expect_err("much");
         found.sort();
+        // Errors name `further_names` by its current name, `additional_names`. `conference.a.example` is the service for rooms.
         let expected = [
             "components.0.secret",
             "components.1.class",

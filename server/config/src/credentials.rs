@@ -1,4 +1,6 @@
 //! Reads the secrets in lists of sections from credentials that are named after their entry, such as `hooks.crm.secret`.
+//!
+//! A *credential* is a file in the directory that systemd passes to a service as `CREDENTIALS_DIRECTORY`.
 
 use std::path::Path;
 

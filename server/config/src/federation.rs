@@ -329,6 +329,8 @@ mod tests {
                      [[federation.rules]]\nban_lists = ['pubsub.x']\nproof = 'certificate'";
         let mut found = problems(wrong);
         found.sort();
+        // Errors name `attempt_seconds` by its current name, `connect_timeout_seconds`. The only default host is `localhost`. The
+        // last rule has two mistakes: its ban list lacks a node, and cannot be combined with `proof`.
         let expected = [
             "federation.connect_timeout_seconds",
             "federation.domains.0.address",

@@ -9,9 +9,10 @@ use eider_storage::Error;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
-/// A read does not use a connection all the time.
+/// More reads than connections may run at once, because a read does not use its connection all the time.
 const READS_PER_CONNECTION: usize = 4;
-/// Two such waits and a read must fit into the time for which one attempt extends a session's duplicate checks.
+/// The longest wait for a turn. `sent` waits twice, and then reads. All of that must fit into `ATTEMPT_TIME` (30 seconds) in
+/// `core/src/sessions/resends.rs`, or the session's period of duplicate detection could expire meanwhile.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 
 pub(super) struct HistoryReads {

@@ -1,7 +1,9 @@
 //! Routes stanzas from remote servers and components. They take the same path as stanzas from clients: the same pipeline, the
 //! same writer and the same replies. In a cluster, they are first forwarded to the member that serves the addressee, its *home*.
 //!
-//! A *doubt* marks a message that may be a resend, and must be compared with the stored messages first.
+//! A *doubt* marks a message that may be a resend, and must be compared with the stored messages first. `peers.enter` returns a
+//! guard that keeps an address on this member or, as its error, the slot to forward to. `Turn::Admitted` tells the router that
+//! such a guard is already held, and `Turn::Now` that it is not.
 
 use std::sync::Arc;
 
@@ -53,6 +55,7 @@ impl InboundRoute for Router {
         self.refuse_arrival(stanza, &error);
     }
 
+    /// Bounces an outbound stanza. Returns false if the error could not be stored, so that the stanza must stay in the outbox.
     fn returned(&self, outbound: Outbound, error: StanzaError) -> BoxFuture<'_, bool> {
         Box::pin(async move {
             self.metrics.stanza_error(&error);
@@ -168,12 +171,14 @@ impl Router {
             return self.handle_locally(stanza, Turn::Admitted).await;
         };
         let doubts = &self.resends.federation;
+        // This process received the stanza itself, and only a remote server can have resent it. The local streams detect that.
         if self.sessions.peers.is_own(run) && !doubt.as_ref().is_some_and(Doubt::is_repeated) {
             doubts.forget_reported_doubt(from);
             return self.handle_locally(stanza, Turn::Admitted).await;
         }
+        // Record the doubt, or its absence, for the duplicate check of this message.
         doubts.tell(from, run, doubt.as_ref());
-        // A local stream may carry the same message, before or after this one.
+        // A local stream may carry the same message, before or after this one. Its cache of recent messages would lack this one.
         doubts.forget_stream_keys(from, to);
         self.handle_locally(stanza.clone(), Turn::Admitted).await;
         doubts.forget_stream_keys(from, to);
@@ -189,6 +194,7 @@ impl Router {
         let (Some(from), Some(to)) = (stanza.from(), stanza.to()) else {
             return;
         };
+        // A response that a local task is waiting for goes to that task.
         if self.remote_domains.answers().take(&stanza) {
             return;
         }

@@ -1,4 +1,7 @@
 //! Routes IQ requests and responses. In a cluster, this runs on the member that serves the addressee.
+//!
+//! `request_kind` is `Some(true)` for a `set`, `Some(false)` for a `get`, and `None` for a response. `Destination::Component` is
+//! a built-in service, such as rooms; external components count as `Destination::Remote`.
 
 use std::sync::Arc;
 
@@ -129,6 +132,7 @@ impl Router {
             return Step::Done;
         }
         let is_own = to.bare_str() == from.bare.as_str();
+        // Requests that always get an empty result are answered without running a handler.
         if self.routes.answers_empty(target, &payload, host, is_own) {
             answer(from, Some(iq_result(stanza, None)));
             return Step::Done;

@@ -38,6 +38,7 @@ impl Router {
         stanza: &Stanza,
     ) -> Option<Step> {
         let to = recipient(config, stanza)?;
+        // `Some(None)` means that the account is known not to exist, and `None` that it is not cached.
         match self.cache.cached(to.bare_str()) {
             Some(Some(_)) => return None,
             Some(None) => {}

@@ -1,5 +1,9 @@
 //! XEP-0356: stanzas that privileged components send on behalf of accounts. They take the same path as the accounts' own
 //! stanzas. Administrative operations act for accounts in the same way.
+//!
+//! Each stanza is routed from an *acting* handle, which stands in for a session of the account and captures the immediate reply.
+//! `remote_domains.tell` sends the answer to the component. `request_kind` is `Some(true)` for an IQ `set`, `Some(false)` for a
+//! `get`, and `None` for anything else.
 
 use std::sync::Arc;
 
@@ -292,6 +296,8 @@ impl Router {
 }
 
 impl Actor for Router {
+    /// Sends a stanza as `sender`, and returns the error that the sender would get. `repeated` is set if the same message may
+    /// already have been sent since that time, and turns on duplicate detection.
     fn act<'a>(
         &'a self,
         sender: &'a BareJid,

@@ -110,6 +110,8 @@ impl Router {
         // Cleared before the lookup, so that a concurrent change of the account sets it again.
         from.set_may_be_restricted(false);
         let known = from.account.map(|_| self.cache.cached(from.bare.as_str()));
+        // From the outside in, the three options are `None` if the sender has no account id, if the account is not cached, and
+        // if it does not exist.
         let account = match known {
             None | Some(Some(None)) => return true,
             Some(Some(Some(account))) if !account.is_restricted() => return true,

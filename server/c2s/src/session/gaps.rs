@@ -1,5 +1,8 @@
 //! Ensures that a session cannot be resumed if it has missed stanzas, which is called a [`Gap`]. Also tracks whether the
 //! session's mirror, its backup on another cluster member, would have a gap after a failover.
+//!
+//! `Gap::State` means that the client's state may be stale, for example a room's occupant list; a connected client can continue.
+//! `Gap::Messages` is worse: a message, a contact request or the user's removal from a room was missed.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -112,6 +115,7 @@ impl Session {
 /// Whether a held stanza could not be recovered after a failover. That includes pubsub events: the next member does not know that
 /// one is missing, so it does not resend the node's last item.
 fn is_lost_in_failover(delivery: &Delivery) -> bool {
+    // `position` is 0 unless the stanza is in a room's archive.
     delivery.gap_if_dropped().is_some()
         || (delivery.position == 0 && delivery.stanza.has("event", ns::PUBSUB_EVENT))
 }

@@ -1,4 +1,8 @@
 //! A session's part in its account's subscriptions to rooms (MUC/Sub). The rest is in `muc/src/subscriptions/sessions.rs`.
+//!
+//! A subscriber gets a room's messages as *events*, without joining. Rooms *replay* missed ones from their archives. A *mention*
+//! is a copy of a room's message that is stored for the mentioned account. It is *withdrawn* if the original has been retracted
+//! or deleted.
 
 use eider_base::tasks;
 use eider_core::sessions::control::Resume;
@@ -18,6 +22,7 @@ impl Session {
 
     /// Whether this is a chat state from a subscribed room, which would only fill the queue of a disconnected session.
     pub(super) fn is_needless_event(&self, delivery: &Delivery) -> bool {
+        // An event that is neither in the room's archive (`position`) nor stored for the account (`debt`), and has no content.
         self.stream.is_none()
             && delivery.position == 0
             && delivery.debt.is_none()
@@ -26,7 +31,8 @@ impl Session {
     }
 
     /// Starts to check whether the subscribed rooms can still replay everything that a resuming client has missed, and whether
-    /// the mentions in its queue still stand. The queue cannot lose a stanza, so otherwise the client has to log in again.
+    /// no mention in its queue is withdrawn. A stanza cannot be taken out of that queue, so if either check fails, the client has
+    /// to log in again.
     pub(super) fn check_replay(&mut self, resume: &Resume) {
         if !matches!(resume, Resume::Asked { .. }) {
             return;

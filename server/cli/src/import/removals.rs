@@ -1,4 +1,7 @@
 //! Reports the records that a repeated import removes because the old server no longer has them. A dry run predicts them.
+//!
+//! *Staged* records are those that this import has read from the old server. Each has an *owner*: an account, a room or, with an
+//! empty name, the host.
 
 use std::collections::BTreeMap;
 
@@ -113,6 +116,7 @@ async fn absent(
         records,
         after,
     };
+    // First list the values that earlier imports stored, and that have not been changed in Eider since.
     let (mut values, mut after) = (BTreeMap::new(), Some(String::new()));
     while after.is_some() {
         let page = job.target.ask(request(Vec::new(), after)).await?;
@@ -123,7 +127,8 @@ async fn absent(
         );
         after = page.next;
     }
-    // Archived messages are never removed.
+    // Then send the staged records. The server returns their keys, and those values are not absent. The two ranges skip
+    // `Kind::Archived`, because archived messages are never removed.
     for kinds in [Kind::Account..=Kind::Setting, Kind::Offline..=Kind::Offline] {
         let mut cursor = Cursor::new(staged, kinds);
         while !cursor.is_done() && !values.is_empty() {

@@ -1,5 +1,8 @@
 //! Sends the staged records to the server, grouped by owner (an account or a room). The server skips records that it already has,
 //! so any request can be repeated.
+//!
+//! *Staged* records are those read from the old server into a temporary store, `Staging`. It also keeps the report: `settle`
+//! counts a record's outcome, and `remark` adds a warning. An `Origin` is the file and line that a record came from.
 
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
@@ -57,6 +60,7 @@ pub async fn all(job: Job<'_>, staging: &mut Staging) -> Result<Removals, Failur
         Target::Stopped(_) | Target::New => OWNERS_AT_ONCE,
     };
     while !page.is_empty() {
+        // Only owners of one rank run at once. Accounts rank first, by number of SCRAM hashes, then rooms and groups.
         for same_rank in page.chunk_by(Staged::has_rank_of) {
             stream::iter(same_rank)
                 .map(Ok)
@@ -117,6 +121,7 @@ impl Sender<'_> {
 
     async fn send_owner(&self, staged: &Staged) -> Result<(), Failure> {
         let keep = kinds_to_keep(self.job, &self.staging.borrow(), &staged.owner)?;
+        // An owner without a name stands for the host, which has only shared groups.
         if staged.owner.name.is_empty() || self.send_batches(staged, &keep).await? {
             self.files_and_groups(staged).await?;
         }
@@ -136,7 +141,8 @@ impl Sender<'_> {
         }
     }
 
-    /// Sends all of an owner's records but its uploads. Returns false if the server refuses the owner.
+    /// Sends all of an owner's records but its uploads. Returns false if the server refuses the owner. The server removes records
+    /// of earlier imports that are missing now, unless their kind is in `keep`.
     async fn send_batches(&self, staged: &Staged, keep: &[Kind]) -> Result<bool, Failure> {
         let owner = address(&staged.owner);
         let mut cursor = Cursor::new(staged, Kind::Account..=Kind::Offline);

@@ -127,7 +127,8 @@ pub async fn import(global: &Global, arguments: Import) -> Result<(), Failure> {
         confirm_names: arguments.confirm_names,
         ..UserImport::default()
     };
-    // A server of version 0.2 would ignore these options. It refuses a request without `text`.
+    // A server of version 0.2 would silently ignore these options. Sending the list as a file instead of as `text` makes that
+    // server refuse the request.
     if input.match_groups || input.fill_down || !input.columns.is_empty() {
         input.set_file(text.as_bytes());
     } else {

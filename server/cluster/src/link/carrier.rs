@@ -2,6 +2,9 @@
 //!
 //! Each end keeps the frames that the other has not confirmed. A new connection starts with the number of frames that each end
 //! has received, so the link resumes without loss or duplicates.
+//!
+//! That first frame is a *hello*. It also names the link: `own` is the sender's number for its end, and `peer` is the number that
+//! it remembers for the other end, or 0 for a new link. A link resumes only if both hellos name the same two ends.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

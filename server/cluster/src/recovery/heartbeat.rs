@@ -1,5 +1,8 @@
 //! The heartbeat: a record in the database that changes for as long as the cluster has a majority, and that says on which database
 //! the cluster may be recovered.
+//!
+//! The *founding record* is the row that names the cluster that owns the database. Recovery is *armed* if the heartbeat permits
+//! it. A recovery replaces the lost cluster with a new one, which one member, its *founder*, then starts.
 
 use std::sync::Arc;
 
@@ -255,6 +258,8 @@ mod tests {
 
     #[test]
     fn the_heartbeat_keeps_its_bytes() {
+        // In postcard's encoding: the version; `cluster`; the fields from `renewals` to the tag of `Origin::Recovering`; `lost`;
+        // `has_founder` and the length of `replaced`; and its one entry.
         let stored: [&[u8]; 6] = [
             b"\x01",
             &[9; 16],

@@ -59,7 +59,8 @@ fn seeds(name: &str, scenario: Scenario) {
     println!("{name}: clusters that served, by seed: {clusters:?}");
 }
 
-/// Returns the number of clusters that have served.
+/// Runs one seed, and returns the number of clusters that have served. Machines 0 to 2 form the first cluster; added ones are 3
+/// and 4. `restart(_, true)` also erases the disk. `database.cut` cuts off exactly the given machines, and reconnects the rest.
 async fn run(seed: u64, scenario: Scenario) -> Result<usize, Failure> {
     let world = World::new(seed);
     world.add_machines(3);

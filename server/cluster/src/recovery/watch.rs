@@ -1,7 +1,10 @@
 //! Watches the heartbeat while a member waits for a majority, and replaces the cluster once it has been silent for long enough.
 //!
-//! Only a member with an empty directory can found the new cluster. A survivor therefore leaves the founder open. It discards its
-//! state only after the replacement is committed, because until then that state could be part of a majority.
+//! The *heartbeat* is a record in the database that a cluster keeps changing while it has a majority.
+//!
+//! Only a member with an empty directory can start (*found*) the new cluster. A member that still has the old cluster's state
+//! therefore records `NOBODY` as the founder, and the next empty member takes that role without waiting. The old state is
+//! discarded only after the replacement is committed, because until then it could be part of a majority.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -107,6 +110,7 @@ impl Watch {
             LocalState::Certified => self.certified_for += INTERVAL,
             LocalState::Empty | LocalState::Waiting(_) => {}
         }
+        // Rewrite the heartbeat unchanged. Silence counts only while a live member could have written to the database too.
         self.database.touch_heartbeat().await?;
         if before.as_ref() == Some(&owner) {
             self.silence += INTERVAL;
@@ -144,7 +148,7 @@ impl Watch {
                 Progress::Silent(self.timeout - self.silence)
             });
         }
-        // Members without the option serve without a heartbeat, and so do those that were rolled back to version 0.2.0.
+        // Members without `cluster.auto_recover` serve without a heartbeat, and so do those rolled back to version 0.2.0.
         if self.database.is_active(owner.cluster, self.timeout).await? {
             self.silence = Duration::ZERO;
             return Ok(Progress::Idle);
@@ -168,7 +172,8 @@ impl Watch {
         Ok(Progress::Idle)
     }
 
-    /// A copy of the database is silent too, and a fence there would not stop the cluster that uses the original.
+    /// Why the cluster must not be replaced, above all if this database may be a copy. The heartbeat in a copy is silent too, and
+    /// fencing there would not stop the cluster that uses the original.
     async fn obstacle(&self, heartbeat: &Heartbeat) -> Result<Option<RecoveryObstacle>, Error> {
         let identity = self.database.identity().await?;
         if let Some(obstacle) = heartbeat.obstacle_for(&identity, &self.secret_digest) {

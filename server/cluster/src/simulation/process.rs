@@ -164,6 +164,7 @@ impl Process {
                 .live()
                 .is_some_and(|up| election.links().len() + 1 >= up.len());
             let is_ready = settled <= Instant::now() && is_linked_to_all;
+            // The index into `READINESS_BY_NUMBER`.
             let number = u8::from(self.world.spreads) * (1 + u8::from(is_ready));
             if published != Some(number) {
                 let (key, value) = (key(own.member), Bytes::from(vec![number]));
@@ -283,6 +284,7 @@ fn key(member: MemberId) -> Vec<u8> {
 impl Serving for Process {
     fn slot_readiness(&self, member: MemberId) -> SlotReadiness {
         let found = self.store.get(&key(member)).ok().and_then(|got| got.0);
+        // A key is orphaned if the run that wrote it is dead.
         let published = found.filter(|found| !found.orphaned);
         published.map_or(SlotReadiness::Unknown, |published| {
             READINESS_BY_NUMBER[usize::from(published.value[0])]
