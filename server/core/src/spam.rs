@@ -3,6 +3,10 @@
 //!
 //! A stranger is somebody who has neither a presence subscription with the account nor has written to it. Both need an action of
 //! that person, so a spammer cannot arrange either.
+//!
+//! An account is trusted (no limits), *new* for a configured time after `Trust::NewSince`, or ordinary after that time. New
+//! accounts have their own limits, and also share one limit per host. The counts are in the database, whose verdict `First`
+//! allows a stanza and counts one more stranger, while `Again` allows it without counting one.
 
 pub mod addressees;
 mod decisions;

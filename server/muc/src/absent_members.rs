@@ -80,6 +80,7 @@ impl Task {
         if position == 0 {
             let wakes = self.wakes(message).await;
             if let Some(push) = self.shared.post.delivery.push() {
+                // A wake is a push notification for one account. `false` says that it was not stored with the message's commit.
                 wakes.iter().for_each(|wake| push.wake(wake, false));
             }
         }

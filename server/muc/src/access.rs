@@ -301,7 +301,8 @@ pub(crate) fn archive_config(config: &Config, membership: &RoomMembership) -> Op
     (room.is_open && room.archived).then_some(room)
 }
 
-/// The rows that can keep a user out despite her own. There are none if she is a member of a room of her own host.
+/// By room, the other affiliation rows that decide on a user's access: those of the owners, whose contact policies apply, and
+/// that of her domain. They are not read if she is a member of a room of her own host.
 async fn deciding_rows(
     accounts: &AccountCache,
     user: &BareJid,

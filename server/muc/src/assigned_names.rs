@@ -1,5 +1,9 @@
 //! Keeps users from taking, as a nickname, the name that was assigned to somebody who belongs to the room
 //! (`core/src/account/assigned_names.rs`).
+//!
+//! An *assigned name* is a display name that an administrator or an account source has given to an account. `holders` are the
+//! accounts that have been assigned a name, whereas `Affiliations::holder` is the one that has reserved a nickname in this room.
+//! A nickname is *closed* to a user who is not among its holders, if one of them belongs to the room.
 
 use std::collections::HashMap;
 

@@ -133,11 +133,14 @@ impl Task {
                 delivery::note_blocks(&self.shared.cache, &client).await;
                 self.rejoin(&client, &address, position)
             }
+            // A follower is a session of a subscriber (MUC/Sub).
             Work::Follower(job) => {
                 Box::pin(self.handle_follower_job(job)).await;
                 Effects::default()
             }
+            // Removes the occupants that have not rejoined in time after their cluster member failed.
             Work::Absent => self.remove_absent(),
+            // Stanzas for these federated users may have been lost.
             Work::Missed(visitors) => self.remove_federated_users(&visitors),
             Work::Event(_)
             | Work::MaybeResent(..)
@@ -193,7 +196,8 @@ impl Task {
         });
     }
 
-    /// Sends a client the missed joins, leaves and other broadcasts that are not archived, followed by `then`.
+    /// Sends a client the missed joins, leaves and other broadcasts that are not archived, followed by `then`: a stanza with its
+    /// archive position, or with 0 if it has none.
     async fn send_missed_notes(
         &mut self,
         to: &Arc<SessionHandle>,

@@ -1,7 +1,8 @@
 //! Enforces contact policies in rooms. A contact policy limits the domains with which an account may communicate, so the
 //! account must never share a room with a user whom the policy excludes.
 //!
-//! No policy excludes the account's own domain, so a room whose occupants all have the same domain needs no check.
+//! No policy excludes the account's own domain, so only a *mixed* room, whose occupants may have different domains, needs a
+//! check.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -77,6 +78,8 @@ impl Shared {
         let is_writing = stanza.kind() == Kind::Message && room.is_inside(input);
         let x = x.or_else(|| is_writing.then(|| Element::new("x", ns::MUC)));
         let x = x.filter(|_| room.occupants.may_differ_from(user.bare.domain()));
+        // Only a join, or a subscriber's message, is checked. It needs no check either if all occupants are of the sender's
+        // domain, or if the room's own rules refuse it anyway.
         let Some(Ok(rank)) = x.map(|x| room.admits(input, Join::parse(&x).password.as_deref()))
         else {
             return Ok(Some(leaving));

@@ -1,5 +1,8 @@
 //! Detects messages that a client resends after a failed resumption, so that occupants do not see them twice. Only the sender
 //! gets the original reflection again, because its client is waiting for one.
+//!
+//! A *reflection* is the copy of a groupchat message that its sender gets back. `failed` lists the sessions that the sender could
+//! not resume, newest first. A message matches by its origin-id, or by its plain id if one of those sessions sent the original.
 
 use std::collections::HashMap;
 use std::hash::BuildHasher as _;

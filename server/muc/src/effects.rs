@@ -1,4 +1,8 @@
 //! Carries out the effects that a room's state machine returns.
+//!
+//! The state machine does no I/O: it answers each event with effects, such as stanzas to send and changes to store. A *frame* is
+//! one broadcast, and *followers* are the sessions of the room's subscribers (MUC/Sub). `done` reports a job's outcome to its
+//! sender.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -23,6 +27,7 @@ impl Task {
         let mut queue = VecDeque::from(out.0);
         self.list_occupants();
         while let Some(effect) = queue.pop_front() {
+            // Any effect can change the number of occupants, which `list_occupants` updates for room searches.
             let more = self.run_one_effect(effect, &mut queue, done).await;
             self.list_occupants();
             queue.extend(more.0);
@@ -71,6 +76,7 @@ impl Task {
             Effect::Read(to, read_position) => {
                 self.read_next_page(to, read_position, Duration::ZERO)
             }
+            // A message that is not archived (`false`) is sent at once, unless earlier ones still wait for their commit.
             Effect::Commit(stanza, from, false) if self.committing.is_empty() => {
                 return self.broadcast_unstored(stanza, &from);
             }

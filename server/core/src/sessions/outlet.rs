@@ -33,7 +33,8 @@ pub trait Outlet: Send + Sync {
         None
     }
 
-    /// See [`SessionDescriptor::epoch`](crate::peers::messages::SessionDescriptor::epoch).
+    /// The revision of the slot table at which the session's home opened its slot. If two homes report a session for the same
+    /// client, the higher epoch is current.
     fn epoch(&self) -> u64 {
         0
     }

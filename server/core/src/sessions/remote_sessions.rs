@@ -86,6 +86,7 @@ impl Outlet for HomeForwarder {
     }
 
     fn put(&self, mut delivery: Delivery) -> Result<(), Refused> {
+        // A room does not resend a private message. Forward it as a copy, so that the real mailbox records a gap if it drops it.
         if delivery.origin == Origin::Room && !delivery.is_repeated_by_room() {
             delivery.origin = Origin::Copy;
         }
@@ -247,7 +248,8 @@ impl Sessions {
         }
     }
 
-    /// The epoch ([`SessionDescriptor::epoch`]) of a remote or local session.
+    /// The epoch ([`SessionDescriptor::epoch`]) of a remote or local session: the revision of the slot table at which its home
+    /// opened its slot. If two homes report a session for the same client, the higher epoch is current.
     pub fn epoch(&self, session: &SessionHandle) -> u64 {
         let own = || self.peers.epoch(session.bare.as_str());
         session.mailbox.epoch().unwrap_or_else(own)

@@ -7,6 +7,9 @@
 //! If the connection breaks again before the resends are acknowledged, the client sends them a third time, and the originals belong
 //! to an even earlier session. A resumption id therefore also names the earlier sessions, its [`Lineage`]. They are ignored if the
 //! newest one began more than `LINEAGE_MAX_AGE` ago, because the client has then had time to read its acknowledgements.
+//!
+//! A session is *lost* if it ended uncleanly. `failed` is always the lineage that a stream failed to resume, newest first. A
+//! *resend key* is the stored digest of a message that its account does not archive; it is compared like an archived message.
 
 pub mod federation;
 mod fingerprint;

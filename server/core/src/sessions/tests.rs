@@ -1,4 +1,7 @@
 //! Tests of the session registry: which session is added, which is closed to make room, and which reads unacknowledged messages.
+//!
+//! The last argument of `insert` is the account's session limit. A session is disconnected if its `waits_until` (expiry time) is
+//! not 0, and `waits_since` is the time of the disconnection.
 
 use std::time::SystemTime;
 
@@ -14,6 +17,7 @@ fn session(account: i64) -> Arc<SessionHandle> {
     Arc::new(SessionHandle::new(full, account, None, since, 1024))
 }
 
+/// The heir is the session that reads the account's unacknowledged messages. Among connected ones, the highest priority wins.
 #[test]
 fn a_connected_session_is_preferred_for_unacknowledged_messages() {
     let sessions = Sessions::default();

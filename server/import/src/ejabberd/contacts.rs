@@ -1,5 +1,8 @@
 //! Reads ejabberd's rosters and subscription requests. Rows are held until the end of the dump, and then joined with their
 //! groups.
+//!
+//! The column `subscription` is B (both), T (to), F (from) or N (none). The column `ask` shows unanswered requests: I (incoming),
+//! O or S (outgoing), or B (both).
 
 use eider_xmpp::{Element, ns};
 

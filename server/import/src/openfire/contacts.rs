@@ -7,6 +7,8 @@ use crate::dump::Row;
 use crate::record::{Contact, Kind, Owner, Record, Viewers};
 
 impl Reader<'_> {
+    /// Reads a row of `ofRoster`. `ask` is 0 if the user's own subscription request is unanswered, and `recv` is 1 if the
+    /// contact's is. Both are -1 without a request.
     pub(super) fn contact(&mut self, row: &Row) -> Outcome {
         let (owner, jid) = (self.user(row)?, row.text("jid")?);
         let (to, from) = match row.integer("sub")? {

@@ -12,6 +12,8 @@ use crate::files;
 const BLOCK_BYTES: u64 = 32 << 10;
 
 impl Reader<'_> {
+    /// The text of a LOB, which is stored as UTF-16. The table `lob_ids` has its length in characters, and `lobs` its extents:
+    /// runs of `count` blocks that start at block `address` of the file, and at block `offset` of the LOB.
     pub(super) fn lob(&self, id: &str) -> Result<String, Failure> {
         let characters = self.held_values("lob_ids", id)?.concat().parse::<usize>();
         let characters = characters.map_err(|_| "the script does not describe its payload")?;

@@ -1,5 +1,9 @@
 //! Decides which accounts and rooms (*owners*) can be imported, and computes the totals that are checked before the import
 //! starts.
+//!
+//! In the table `owner`, `head` is the `seq` of the account or room record, `problem` is why the owner is skipped, and `hashes`
+//! has one bit for each usable SCRAM hash. The owner with an empty name is the host, which owns shared groups. A *source* is one
+//! path on the command line. The table `unread` lists the kinds of data that could not be read completely.
 
 use rusqlite::params;
 

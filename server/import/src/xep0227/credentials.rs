@@ -27,6 +27,7 @@ pub fn add(account: &mut Account, element: &Element) -> Result<(), String> {
             account.password = Some(password.ok_or("its password is not in base64")?);
         }
         _ => {
+            // The element `account` of Eider's own export.
             account.disabled |= element.attr("disabled") == Some("true");
             account.created_at = time(element.attr("created"));
             for keys in element
@@ -78,6 +79,7 @@ fn scram(element: &Element) -> Option<Keys> {
     if element.attr("mechanism") != Some(name) {
         return None;
     }
+    // Eider stores several keys, concatenated, for a password that clients normalise in different ways. These are the others.
     if let Some(more) = element.child("more-keys", ns::EIDER_EXPORT) {
         keys.stored_key
             .extend(values::base64(more.attr("stored")?)?);

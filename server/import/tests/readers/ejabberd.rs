@@ -49,6 +49,8 @@ fn message<'a>(found: &'a Collected, address: &str, kind: Kind) -> &'a Message {
     }
 }
 
+/// With `type` 1, `password` is the password itself, and otherwise it is the stored SCRAM key if there are iterations. `twice` is
+/// `SHA1_KEY` with base64 applied twice. A `banned` element disables its account, unless it is empty, as after an unban.
 #[test]
 fn credentials_of_every_version() {
     let twice = "QVFFQkFRRUJBUUVCQVFFQkFRRUJBUUVCQVFFPQ==";
@@ -115,6 +117,7 @@ fn an_export_that_ends_among_the_vcards_gets_a_warning() {
     )));
 }
 
+/// `subscription` is F (from) or N (none). `ask` is O for an outgoing request, and I for an incoming one.
 #[test]
 fn a_request_alone_is_no_contact() {
     let found = collect(&source("roster",
@@ -199,6 +202,7 @@ fn a_group_of_all_users_gets_every_account_and_sees_other_groups() {
     assert!(found.skips[1].1.ends_with("more than 2000 members"));
 }
 
+/// The type `t` is j (JID) or n (everyone), and `action` is a (allow) or d (deny).
 #[test]
 fn a_default_list_that_only_blocks_is_the_block_list() {
     let found = collect(&source("privacy",
@@ -219,6 +223,8 @@ fn a_default_list_that_only_blocks_is_the_block_list() {
     assert_eq!(found.records.len(), 2);
 }
 
+/// Affiliations are o (owner), m (member) and n (none); subscriptions are s (subscribed) and p (pending). The two skips are node
+/// 2, which belongs to a pubsub service, and the item of the missing node 3.
 #[test]
 fn a_node_with_an_unreadable_access_model_is_private() {
     let found = collect(&source("pep",
@@ -342,6 +348,7 @@ fn compressed_messages_are_expanded() {
         compressed::expand(&stored[..stored.len() - 1], ANNA, ""),
         None
     );
+    // The version byte, and 1,000 nested `body` elements: 8 opens one, 2 ends its attributes, and 4 closes it.
     let nested = [&[1][..], &[8, 2].repeat(1000), &[4].repeat(1000)].concat();
     assert_eq!(compressed::expand(&nested, ANNA, ""), None);
 
@@ -370,6 +377,7 @@ fn uploads_belong_to_the_account_of_their_directory() {
         "insert into users(username, password) values ('anna', 'x');",
     );
     let root: PathBuf = source.path.with_file_name("upload");
+    // ejabberd names an account's directory after its user name, or after the SHA-1 of its address, as here for Anna.
     let hashed = "0d21b9f610440a3774db33a4019c4ce53b971eea";
     for directory in [hashed, "anna", "nobody"] {
         std::fs::create_dir_all(root.join(directory).join("secret")).unwrap();

@@ -6,6 +6,7 @@ fn problem(text: &str) -> &'static str {
     parse_file(text.as_bytes()).unwrap_err().problem
 }
 
+/// For each item of a `.list` file: its first line and its field `n`, or the line of its error.
 fn items(text: &str) -> Vec<Result<(u64, f64), u64>> {
     let mut list = List::new(text.as_bytes());
     std::iter::from_fn(|| list.next_item().unwrap())

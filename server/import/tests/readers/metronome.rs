@@ -5,6 +5,8 @@ use eider_import::{Kind, Record};
 
 use crate::prosody::{assert_has, read};
 
+/// The expected values come from `tests/data/metronome`. For each row of the list, the owner must have exactly one record of that
+/// kind, whose debug form contains the text.
 #[test]
 fn every_store() {
     let found = read(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/metronome"));

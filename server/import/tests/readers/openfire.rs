@@ -44,6 +44,8 @@ fn keys(found: &Collected, owner: &str, kind: Kind) -> Vec<String> {
         .collect()
 }
 
+/// In `SAMPLE`, Juliet has an encrypted password, and Romeo only SCRAM keys. Tybalt is locked out permanently, and the nurse's
+/// lockout has expired.
 #[test]
 fn accounts_keep_their_credentials_and_lockouts() {
     let found = read_text("openfire-accounts", SAMPLE);
@@ -60,6 +62,7 @@ fn accounts_keep_their_credentials_and_lockouts() {
     assert!(!account(&found, "nurse").disabled);
 }
 
+/// The replaced text is the value of the sample's property `passwordKey`.
 #[test]
 fn a_wrong_key_yields_no_password_and_is_reported() {
     let found = read_text(
@@ -71,6 +74,8 @@ fn a_wrong_key_yields_no_password_and_is_reported() {
     assert!(found.warnings[0].contains("passwordKey"));
 }
 
+/// Juliet's roster in `SAMPLE` has Romeo (mutual), the friar (her request is pending) and Paris (only his request). One of her
+/// two PEP nodes holds private bookmarks, which also become private XML.
 #[test]
 fn contacts_groups_and_pep_are_read() {
     let found = read_text("openfire-contacts", SAMPLE);
@@ -148,6 +153,8 @@ fn a_room_keeps_its_configuration_and_affiliations() {
     assert_eq!(affiliations.collect::<Vec<_>>(), expected);
 }
 
+/// In `SAMPLE`, message 11 from Romeo is archived and also offline. Only Juliet has a stanza-id for it, `s-1`, so Romeo's copy
+/// gets the row's id. In the room, 12 is only in the monitoring plugin's archive, and `s-2` is both there and in the room's log.
 #[test]
 fn messages_keep_their_ids_and_are_read_once() {
     let found = read_text("openfire-messages", SAMPLE);
@@ -164,6 +171,8 @@ fn messages_keep_their_ids_and_are_read_once() {
     }
 }
 
+/// The item's payload is the large object 5, which `LOBS` places in block 1 of the `.lobs` file; a block has 32 KiB. A `.log`
+/// file that is not empty has changes that the script lacks, which causes a warning.
 #[test]
 fn version_4_in_the_embedded_database() {
     let scratch = Scratch::new("openfire-script");

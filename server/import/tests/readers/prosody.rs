@@ -120,6 +120,7 @@ fn a_vcard_is_made_of_open_nodes_only() {
     assert!(found.of("juliet@example.org", Kind::VCard).is_empty());
 }
 
+/// The occupant-id is Prosody's HMAC of Romeo's address and the room's salt. It exposes the logged address `a@b` as forged.
 #[test]
 fn the_occupant_id_tells_the_sender() {
     let room = "return { _jid = 'garden@example.org', _data = { occupant_id_salt = 'salt' }, ['romeo@example.org'] = 'owner',
@@ -169,6 +170,8 @@ item({ name = 'request', key = 'unused', when = 1, with = 'romeo@example.org', a
     assert!(found.warnings[0].contains("an upload has no file"));
 }
 
+/// Juliet's account is left out, because her damaged row might have disabled it. A time in whole seconds gets its `sort_id` added
+/// as microseconds, to keep the order.
 #[test]
 fn a_dump_in_any_order_replaces_the_files_beside_it() {
     let dump = r#"-- PostgreSQL database dump

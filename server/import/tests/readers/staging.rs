@@ -43,6 +43,7 @@ fn message(id: &str, at: i64) -> Record {
     })
 }
 
+/// Each skip as `LINE COUNT REASON`. `staged` numbers its records from line 1.
 fn skips(staging: &Staging) -> Vec<String> {
     let mut all = Vec::new();
     staging
@@ -108,6 +109,8 @@ fn data_without_a_usable_owner_is_reported() {
     assert_eq!(staging.batch(&mut cursor).unwrap().0, [group("anna")]);
 }
 
+/// There are 250 messages at each time from 0 to 9, so 250 are too old for the limits. A batch has 1,000 records: the first has
+/// the account and 999 messages, and rejecting the second skips the other 1,501.
 #[test]
 fn batches_follow_time_and_a_refusal_skips_the_rest() {
     let mut records: Vec<_> = (0..2_500)
@@ -157,6 +160,8 @@ fn keys_and_numbers_are_read_in_every_form() {
     );
 }
 
+/// A repeated import removes no data of an *unread* kind. Unread contacts imply unread requests, and one bad offline message
+/// without an owner protects nobody.
 #[test]
 fn unreadable_data_protects_its_owner_or_else_the_host() {
     let mut staging = Staging::new(None).unwrap();
@@ -176,6 +181,8 @@ fn unreadable_data_protects_its_owner_or_else_the_host() {
     assert_eq!(unread("anna", "example.com"), []);
 }
 
+/// `add_missing_accounts` adds none for `bot`, which is named as a local user, for `damaged`, whose own account record is
+/// unreadable, or for `bert`, who is on another host.
 #[test]
 fn users_of_an_account_source_need_no_account() {
     let mut staging = Staging::new(None).unwrap();
@@ -213,6 +220,7 @@ fn users_of_an_account_source_need_no_account() {
     );
 }
 
+/// A kind is *covered* if the source has all data of it. A repeated import removes nothing of an uncovered kind.
 #[test]
 fn a_row_of_unknown_host_and_kind_prevents_all_removals() {
     let blocked = Record::Blocked {

@@ -1,4 +1,9 @@
 //! Tests of the ledger, which tracks an account's unacknowledged messages (debts). An acknowledgement pays a debt.
+//!
+//! A debt is identified by its archive position, and a session by its key: `claim(3, 1, …)` lets session 1 read position 3 from
+//! storage, and `leave(3, 2)` records that session 2 had no room for it. `caught_up(last_position, drops_at_start)` ends a read
+//! of the archive, and fails if the ledger has overflowed since that read began. `take_dirty` returns the state to store, if
+//! changed.
 
 use super::*;
 

@@ -21,6 +21,8 @@ fn stored_message(position: i64) -> Delivery {
     }
 }
 
+/// Takes the mail as a session that still holds `held_bytes` unacknowledged. Those bytes and the taken ones count against the
+/// limit until the next take, so it takes two calls to free a mailbox completely.
 fn take(mailbox: &Mailbox, held_bytes: usize) -> Mail {
     match mailbox.poll_take(&mut Context::from_waker(Waker::noop()), held_bytes) {
         Poll::Ready(mail) => mail,
@@ -65,6 +67,8 @@ fn after_an_overflow_stored_messages_stay_in_storage_until_read() {
     assert_eq!(mailbox.push(stored_message(7)), Ok(()));
 }
 
+/// The first stanza always fits, and so do answers. Pushes about the account's own changes may use twice the limit. Beyond that,
+/// the session gets a control that ends it.
 #[test]
 fn a_full_mailbox_still_accepts_answers_and_pushes() {
     let mailbox = Mailbox::new(LIMIT_BYTES);
@@ -189,6 +193,7 @@ async fn half_empty_completes_when_the_client_has_acknowledged_enough() {
     waiting.await.expect("no panic");
 }
 
+/// A session may delay senders by 30 seconds within 120. A wait that times out uses up all 30.
 #[tokio::test(start_paused = true)]
 async fn a_client_that_does_not_read_delays_a_burst_once() {
     let mailbox = Mailbox::new(LIMIT_BYTES);
