@@ -72,6 +72,7 @@ fn print_findings(report: &Report) -> Vec<String> {
 }
 
 fn main() -> ExitCode {
+    // The scenarios start this same binary as each member (`kvd`) and as `kvctl`, selected by an environment variable.
     if let Some(arguments) = cell::daemon_if_asked() {
         return ExitCode::from(daemon::main(&arguments));
     }
@@ -86,6 +87,7 @@ fn main() -> ExitCode {
     let launcher = Launcher(&[]);
     let (members, rounds) = (options.members, options.rounds);
     process::checker::build();
+    // Re-executes this binary in its own Linux namespaces (a cell), if possible. The number is a time limit in seconds.
     let mode = cell::enter(&words, options.plan.time.as_secs() * 2 + 3600);
     let findings = match options.scenario.as_str() {
         "faults" => print_findings(&run(&options.plan, mode, launcher)),

@@ -13,6 +13,10 @@
 //!   (`Core::elect_if`). Otherwise it could grant a vote in between, and then run against the winner.
 //!
 //! A sole voter starts an election at startup, in `raft::core`.
+//!
+//! A *configuration* is a set of voters; there are two while the voters are being changed. A vote is *committed* once a quorum
+//! has granted it, so it names an elected leader. `Core::silence` is the time since the last contact with a leader, and
+//! `Core::heard` resets it. A `core.vote_state().await?` whose result is unused only checks that openraft is still running.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

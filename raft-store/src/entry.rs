@@ -1,6 +1,12 @@
 //! The contents of a log entry: callers' writes (proposals), and at most one [`InternalCommand`], applied last.
 //!
-//! The encoding is `[format 2][has command 1][command][count][proposal]…`. Lease renewals are not written to the log.
+//! An *incarnation* identifies one run (process) of a member: it is the index of the entry that registered the run. For each live
+//! incarnation, the state keeps the results of recent proposals (its *result window*), so that a resent proposal is not applied
+//! twice. A key may be owned by an incarnation. When the owner is declared dead, the key is *orphaned* until `CleanUp` deletes
+//! it.
+//!
+//! The encoding is `[format: u16][has command: u8][command, if any][count: varint][proposal]…`. Lease renewals are not written to
+//! the log.
 
 use crate::codec::{self, Reader, Writer};
 use crate::ids::{Incarnation, MemberId, ProposalId, Revision};
@@ -52,7 +58,8 @@ pub enum Op {
     Write(Write),
     /// Each write has its own result, and sees the effects of the earlier ones.
     Batch(Vec<Write>),
-    /// Replaces a proposal whose outcome is unknown.
+    /// Changes no key. A caller that got no result for a proposal sends this with the same id. If the original was applied, the
+    /// caller gets its stored result. Otherwise the no-op uses up the id, so that the original can never be applied.
     Nop,
 }
 
@@ -104,9 +111,9 @@ pub enum InternalCommand {
     Dead(Incarnation),
     /// Removes the next orphaned keys of a dead incarnation, at most [`Limits::clean_up_keys`].
     CleanUp(Incarnation),
-    /// Removes a member permanently: its incarnation dies and its id gets a tombstone.
+    /// Removes a member permanently: its incarnation is declared dead, and its id can never register again.
     Remove(MemberId),
-    /// Raises the cluster format.
+    /// Raises the cluster format: the version of the replicated data that every member must be able to read.
     Format(u16),
 }
 

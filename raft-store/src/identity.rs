@@ -1,8 +1,10 @@
 //! The identity of a data directory: its member id, its cluster, and whether it has ever had a log.
 //!
-//! `[magic 8][format 2][member 8][has had a log 1][has a cluster 1][cluster 16][founder 1][CRC-32C 4]`. Once a member has had a
-//! log, it refuses to start without one: a member that lost its votes must not return under the same id. Format 1 had no cluster
-//! fields. Its members had no peers, so each gets a cluster of its own.
+//! The file's layout, with sizes in bytes:
+//! `[magic 8][format 2][member 8][has had a log 1][has a cluster 1][cluster 16][founder 1][CRC-32C 4]`.
+//!
+//! Once a member has had a Raft log, it refuses to start without one: a member that lost its votes must not return under the same
+//! id. Files of format version 1 have no cluster fields. Their members had no peers, so each gets a cluster of its own.
 
 use std::io;
 use std::path::Path;

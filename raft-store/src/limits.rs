@@ -1,5 +1,9 @@
 //! Limits, with their units. Those that the state machine enforces ([`Limits`]) must be the same on every member. They
 //! are part of the cluster format, so they are not configurable. Only tests reduce them.
+//!
+//! A *proposal* is one caller's write or batch, and a *record* is a stored key with its value. An *incarnation* identifies one
+//! process of a member, and its *window* holds the results of its recent proposals. A *hello* is the first message on a
+//! connection.
 
 use std::time::Duration;
 

@@ -12,6 +12,9 @@
 //!
 //! The founding record is written last. After a power cut before that, the new directory is incomplete or not ready,
 //! and the next attempt needs another directory.
+//!
+//! The *founding record* is one row outside the Raft log that names the current cluster. An *incarnation* identifies one process
+//! of a member by the index of the entry that registered it. *Reserved* keys are the store's own, internal ones.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -277,6 +280,7 @@ fn forget_members(state: &mut State, member: MemberId, info: &MemberInfo) -> Res
     for id in known {
         apply_command(state, InternalCommand::Remove(id))?;
     }
+    // Only a live incarnation can propose the deletions, so register a temporary one. It is declared dead at the end.
     let registration = Registration {
         member,
         nonce: BootNonce(0),

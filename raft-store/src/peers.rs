@@ -128,6 +128,7 @@ mod tests {
             member: OTHER,
             incarnation: Incarnation(incarnation),
         };
+        // Each call applies one entry, from index 1 on. A run's incarnation is the index of the entry that registered it.
         assert_eq!(events(register(OWN, None, 8)), []);
         assert_eq!(events(register(OTHER, None, 9)), [up(2, 9)]);
         assert_eq!(events(register(OTHER, Some(2), 10)), [gone(2), up(3, 10)]);

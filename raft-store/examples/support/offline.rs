@@ -1,5 +1,8 @@
 //! The `kvctl` commands that work on a stopped daemon's directory. Each creates a new cluster: `recover` from one
 //! surviving member, `restore` from a saved snapshot, and `refound` from nothing.
+//!
+//! `founding` is the path of the founding record: a file, shared by all members, that names their cluster. The commands make it
+//! name the new cluster. `old` is the id of the cluster that is replaced.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};

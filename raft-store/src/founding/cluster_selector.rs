@@ -1,7 +1,8 @@
 //! Carries out the founding decision: reads the record, queries peers and claims the row, until the cluster is known.
 //!
 //! The founding record is one row, stored outside the Raft log, that names the cluster and the member that may found (create)
-//! it.
+//! it. To *claim* the row is to try to insert it. To *greet* an address is to connect and exchange hello messages, in which each
+//! member reports its cluster and its last log entry.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -226,10 +227,12 @@ impl ClusterSelector {
             .collect()
     }
 
+    /// Writes the choice to the identity file. `founder` is true if this member founds, or tries to found, the cluster.
     async fn save_cluster(&mut self, cluster: ClusterId, founder: bool) -> Result<(), OpenError> {
         let choice = ClusterChoice { cluster, founder };
         let disk = &*self.parts.disk;
         let took = self.identity.save_cluster(disk, &self.dir, choice)?;
+        // The latency of a simulated disk. It is zero on a real one.
         sleep(took).await;
         Ok(())
     }

@@ -68,6 +68,8 @@ impl RecordMonitor {
         match assess(self.cluster, row, leading) {
             Assessment::Fine => Ok(RecordNames::ThisCluster),
             Assessment::Create(row) => self.create(row).await,
+            // This member leads, so founding is complete, but the stored row still names the founder. `row` names none. Writing
+            // it keeps a founder whose disk was rolled back from founding the same cluster again.
             Assessment::Retire(row) => {
                 let done = self.with_timeout(self.record.replace(self.cluster, row));
                 if done.await? {
@@ -77,6 +79,7 @@ impl RecordMonitor {
                     self.create(row).await
                 }
             }
+            // The read may be stale. `create` never overwrites a row, and reliably returns the existing one.
             Assessment::Other(_) if leading => self.create(completed_row(self.cluster)).await,
             Assessment::Other(other) => Ok(RecordNames::MaybeOther(other)),
         }
@@ -102,6 +105,7 @@ impl RecordMonitor {
     }
 }
 
+/// Which cluster the row names. `MaybeOther` comes from a read, which may be stale, and `Other` from `create`.
 enum RecordNames {
     ThisCluster,
     Other(ClusterId),

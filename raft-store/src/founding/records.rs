@@ -1,6 +1,7 @@
 //! File-based founding records: [`FileRecord`] for several members on one machine, and [`Alone`] for a single member.
 //!
-//! `[magic 8][format 2][uuid 16][founder 8][CRC-32C 4]`, written to a temporary file, synced and renamed under a lock.
+//! The layout, with sizes in bytes, is `[magic 8][format 2][uuid 16][founder 8][CRC-32C 4]`. It is written to a temporary file,
+//! synced and renamed under a lock.
 //!
 //! The founding record is one row, stored outside the Raft log, that names the cluster and the member that may found (create)
 //! it.

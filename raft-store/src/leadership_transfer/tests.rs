@@ -1,6 +1,7 @@
 //! Tests leadership transfers under load, and with each participant killed at each stage.
 //!
-//! `Fabric` is the simulated network. The first member founds the cluster, and is its first leader.
+//! `Fabric` is the simulated network. The first member founds the cluster, and is its first leader. `cluster` takes each
+//! voter's clock drift in parts per million. In `put(key, false, timeout)`, `false` means that the key has no owner.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;

@@ -2,6 +2,7 @@
 //!
 //! A lease lasts 6 s: its holder stops using it after 5.5 s, and the leader declares the run dead after 6.5 s. `Fabric` is the
 //! simulated network, and closing a member's `gate` pauses it like SIGSTOP. `members[0]` has id 1, and is the first leader.
+//! The flag in `put(key, flag, timeout)` makes the writing run the key's owner.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -35,6 +36,7 @@ fn assert_exclusive(members: &[Member]) {
             let Some(state) = other.core.machine().read() else {
                 continue;
             };
+            // `run.0` is the index of the run's registration. The state has a window (of recent results) only for live runs.
             let dead = state.applied() >= run.0 && state.window(run).is_none();
             assert!(
                 !dead,

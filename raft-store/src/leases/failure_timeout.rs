@@ -69,6 +69,7 @@ impl Leases {
                 owner: Some(run),
             },
         };
+        // A ticket reserves an id for one write, and `fate` yields the result. `forget` gives it up if nothing was sent.
         let Ok(mut ticket) = self.0.waiters.begin(1) else {
             return;
         };
@@ -76,6 +77,7 @@ impl Leases {
             return ticket.forget();
         };
         let outcome = timeout(core.clock().wait(WRITE_TIMEOUT), ticket.fate()).await;
+        // `leave` removes the write from the queue, and returns whether a leader may have received it.
         if outcome.is_err() && !queue_guard.leave() {
             ticket.forget();
         }

@@ -1,4 +1,7 @@
 //! The leader's lease duties: granting renewals, declaring silent runs (member processes) dead, and removing their keys.
+//!
+//! An `Incarnation` identifies a run by the index of the log entry that registered it. The keys that a dead run owned are
+//! *orphaned*. The `ledger` records when each run last renewed. A run is *condemned* once this leader refuses its renewals.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

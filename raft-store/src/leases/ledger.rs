@@ -1,5 +1,6 @@
 //! The leader's record of when each run (one process of a member) last renewed its lease, and which runs may be declared dead.
-//! Does no I/O. All times are on the leader's clock.
+//! Does no I/O. All times are on the leader's clock. `LEASE` is 6 s, `LEASE_MARGIN` 0.5 s and `SUSPEND_EARLY` 1 s. A run may
+//! announce a *failure timeout*, by which it agrees to be declared dead sooner than after a whole lease.
 //!
 //! The holder of a lease uses it for `LEASE - LEASE_MARGIN` from when it sent the granted renewal. A grant requires a quorum
 //! response after the leader received the renewal, so any later leader took office after it was sent. Each leader waits

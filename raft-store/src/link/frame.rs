@@ -1,4 +1,6 @@
-//! Stream framing, `[length of the body 4][channel 2][body]`, and control messages.
+//! Stream framing and control messages. A frame is `[length of the body: u32][channel: u16][body]`, little-endian.
+//!
+//! Channels 0 to 2 carry control messages, requests and replies. Those from 16 on are the application's named streams of frames.
 
 use bytes::{Buf, Bytes, BytesMut};
 
@@ -10,9 +12,9 @@ use crate::limits::{FRAME_BYTES, HELLO_BYTES};
 pub(super) const HEAD_BYTES: usize = 6;
 /// A [`Control`] message.
 pub(super) const CONTROL: u16 = 0;
-/// `[number 8][request]`.
+/// `[number: u64][request]`.
 pub(super) const REQUEST: u16 = 1;
-/// `[number of the request 8][reply]`.
+/// `[number of the request: u64][reply]`.
 pub(super) const REPLY: u16 = 2;
 /// First channel number. The sender assigns the numbers.
 pub(super) const FIRST_CHANNEL: u16 = 16;
@@ -127,7 +129,7 @@ pub(super) enum Control {
     /// Answered at once by a [`Control::Pong`] with the same number.
     Ping(u64),
     Pong(u64),
-    /// Assigns `number` to the channel `name`. `token` is the sender's incarnation.
+    /// Assigns `number` to the channel `name`. `token` is the sender's incarnation, which identifies its process.
     Open {
         number: u16,
         token: u64,
@@ -222,7 +224,7 @@ fn name(from: &mut Reader<'_>) -> Result<String, Error> {
     Ok(text.to_owned())
 }
 
-/// Splits a request or reply into `[number 8]` and its body. The body is copied, so that the read buffer can be freed.
+/// Splits a request or reply into its number and its body. The body is copied, so that the read buffer can be freed.
 pub(super) fn numbered(body: &[u8]) -> Result<(u64, Bytes), Error> {
     let mut from = Reader::new(body);
     let number = from.u64("number of a request")?;

@@ -1,4 +1,7 @@
 //! Requests and replies between members. All are safe to repeat and to deliver late.
+//!
+//! A `Vote` is a term and a candidate; in a leader's requests it identifies that leader. A *proposal* is a caller's write or
+//! batch. Each process of a member *registers* in the log, and the index of that entry is its `Incarnation`.
 
 use bytes::Bytes;
 
@@ -15,7 +18,8 @@ pub(crate) enum ConnectionClass {
     Calls,
     /// Snapshots, on a connection of their own.
     Snapshot,
-    /// Channels only, on the application's runtime. Older members do not know it, so it is dialled only after an offer.
+    /// Channels only, on the application's runtime. Older members do not know it, so it is dialled only after the peer has
+    /// announced its support on the `Calls` connection.
     Traffic,
 }
 
@@ -117,6 +121,7 @@ pub(crate) enum Appended {
     Some(Option<LogId>),
     /// `previous` is not in the log.
     Conflict,
+    /// The receiver has this higher vote, so the sender is no longer the leader.
     Higher(Vote),
     /// A newer append from the same sender replaced this one in the queue.
     Superseded,

@@ -7,6 +7,10 @@
 //! A torn last frame looks like one that was acknowledged and corrupted later. A marker frame, the *seal*, narrows that window:
 //! written 50 ms after the last sync, it proves that the previous frame was durable. If a member still restarts with less than it
 //! acknowledged, its peers detect that (`raft::promises`).
+//!
+//! The log is stored in files (*segments*). A *spare* is a preallocated segment without frames. Each frame is one synced write,
+//! and contains a hash of its predecessor (the *chain*). The *tail* caches the newest entries, and *marks* are a sparse index of
+//! frames.
 
 use super::frame::{self, ALIGN_BYTES, Chain, Frame, HEAD_BYTES, Kind, Record, frame_bytes};
 use super::preallocation;

@@ -4,6 +4,9 @@
 //! In openraft, a voter change is two entries within one call that has no deadline. If the leader fails in between, the
 //! joint configuration remains. Each change therefore runs in its own task, which later terms do not wait for. Every
 //! pass first checks for a joint configuration, and completes it by repeating the change.
+//!
+//! A *view* is what the leader knows about all members, and a *step* is the one change derived from it. `rows` are the members'
+//! registrations in the replicated state. A member is *steady* while it responds and is caught up.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
@@ -289,6 +292,7 @@ impl Reconciler {
         let sample = self.observe(term, now, leaving);
         let view = state.view_builder.view(&sample, &self.0.rules);
         let next = next_step(&view, &self.0.rules);
+        // Refuse the lease renewals of members that are being removed, so that their processes are declared dead.
         for member in view.runs_to_end(&self.0.rules) {
             if let Some(row) = sample.rows.get(member) {
                 self.0.leases.condemn(term, row.incarnation);

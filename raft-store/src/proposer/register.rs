@@ -104,7 +104,8 @@ impl Registrar {
         }
     }
 
-    /// This member's latest incarnation, read after a barrier. With an empty log there is none, and no barrier is possible.
+    /// This member's latest incarnation, read after a barrier: a wait until all acknowledged writes are applied here. Returns
+    /// `None` if that fails, and `Some(None)` if there is no incarnation. With an empty log, no barrier is possible or needed.
     async fn latest(&self, limit: Duration) -> Option<Option<Incarnation>> {
         if self.core.log().log_state().last.is_none() {
             return Some(None);

@@ -12,6 +12,9 @@
 //! - A late or repeated message has a lower vote than the target's committed one, so it cannot depose the target. Under a later
 //!   leader it fails the check of the current leader.
 //! - If the target fails, the voters hold a vote without a lease, and elect a leader in the next term after the usual timeout.
+//!
+//! A *vote* is a term and a candidate. It is *committed* once a quorum has granted it, and then identifies a leader. The paths
+//! above are in openraft's source.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

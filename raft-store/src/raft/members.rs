@@ -134,6 +134,7 @@ impl Core {
     }
 
     async fn change(&self, change: ChangeMembers<u64, EmptyNode>) -> Result<(), ChangeError> {
+        // `true` keeps former voters as learners.
         match self.raft().change_membership(change, true).await {
             Ok(_) => Ok(()),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => {

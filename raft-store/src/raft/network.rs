@@ -6,6 +6,9 @@
 //!   quarters of the timeout have passed. All requests to an unresponsive peer share ten attempts per second.
 //! - A leader without a quorum's response for one second goes *mute*: it sends pings instead of appends, even for reads. Unlike
 //!   appends, pings do not keep followers from electing another leader. It resumes once a quorum answers the pings.
+//!
+//! A *vote* is a term and a candidate, ordered by term first. In a leader's requests it identifies that leader.
+//! `promises` records what each peer has acknowledged. A peer that has lost such data is *barred*, and is sent nothing more.
 
 use std::future::Future;
 use std::sync::Arc;

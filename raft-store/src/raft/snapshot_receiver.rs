@@ -43,6 +43,7 @@ impl Receiving {
             return Reply::Unfit;
         };
         let own_vote = core.vote();
+        // The sender is a deposed leader. This reply ends its transfer, and the higher vote in it makes it step down.
         if vote < own_vote {
             return Reply::SnapshotInstalled { vote: own_vote };
         }

@@ -1,5 +1,5 @@
-//! Sends the published snapshot to a peer that needs purged entries. The transfer is resumable and rate-limited, and is retried
-//! until it succeeds or openraft cancels it.
+//! Sends the newest durable (*published*) snapshot to a peer that needs purged entries. The transfer is resumable and
+//! rate-limited, and is retried until it succeeds or openraft cancels it.
 //!
 //! openraft sets no timeout and retries immediately, so failures are handled here, by waiting and repeating the offer. It sends
 //! the peer no heartbeats meanwhile. Snapshot messages replace them, and their replies count as contact with the peer. A leader
@@ -29,7 +29,7 @@ const RESEND_DELAY: Duration = Duration::from_secs(1);
 enum TransferReply {
     /// The peer has this many bytes, so the next chunk starts at this offset.
     Have(u64),
-    /// The peer has the snapshot, or no longer needs it.
+    /// The transfer is over: the peer has the snapshot, no longer needs it, or follows a newer leader. Carries the peer's vote.
     Installed(Vote),
     /// The peer rejected the snapshot, which must be sent again.
     Bad,
@@ -93,6 +93,7 @@ impl Client {
                     }
                     let sent =
                         peer_offset.map_or(0, |peer_offset| offset.saturating_sub(peer_offset));
+                    // The rate limit: `pause` is the minimum time for this many bytes.
                     sleep_until(began + pause(sent)).await;
                     peer_offset = Some(offset);
                 }

@@ -90,6 +90,7 @@ impl Arguments {
         }
         parsed.dir = dir.ok_or("no directory")?;
         let shared = [parsed.secret.is_some(), parsed.founding.is_some()];
+        // Fails unless all three options are given, or none of them.
         if shared.contains(&parsed.listen.is_none()) {
             return Err("--listen, --join-secret-file and --founding go together".into());
         }

@@ -2,6 +2,9 @@
 //!
 //! A channel is a named stream of frames between two members. `near` is its end on member A, and `far` its end on B. Each frame
 //! has a six-byte header, which counts towards the reader's credit.
+//!
+//! Two members normally have two connections (`streams`). A *traffic* channel gets a third, if both sides offer it by opening the
+//! channel with `traffic_channel`. `runs_over` sets each peer's oldest valid run, so that all earlier ones count as dead.
 
 use super::*;
 use crate::limits::CHANNEL_BYTES;
