@@ -65,6 +65,7 @@ fn protect_host_admins(caller: &Caller, request: &Request, config: &Config) -> R
                 .is_some_and(|own| rules.administers(own, Some(host), false))
     };
     for account in logins(request, config) {
+        // The other hosts that the account administers. `None` stands for the whole server.
         let elsewhere = rules.administered_elsewhere(&account);
         if !elsewhere.into_iter().all(|host| host.is_some_and(is_own)) {
             let what = format!(

@@ -169,6 +169,8 @@ pub(crate) fn read(text: &str, host: &str, options: &Options) -> Result<Sheet, F
     }
     sheet.warnings = irregular::warnings(&table, &layout);
 
+    // If there is a column of user names, every row must normally fill it in. One exception is a file in which version 0.2
+    // (`former`) saw no such column: it derived the user names from the names, and the file must remain importable.
     let former = FormerLayout::of(&table.header);
     let has_user = layout
         .find(Column::User)

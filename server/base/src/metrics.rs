@@ -163,6 +163,9 @@ macro_rules! metrics {
     };
 }
 
+// After `=` comes the method of `Families` that creates the metric. Its arguments are the names of the labels, or for a histogram
+// the first bucket's bound and the number of buckets, each twice as high as the last. `sampled` is a gauge and `sampled_total` a
+// counter, whose values an `on_scrape` function sets again for each scrape.
 metrics! {
     /// Open connections, logged in or not.
     pub connections: Level = level,

@@ -17,6 +17,7 @@ const RETENTION: Duration = Duration::from_secs(90);
 /// The anonymous sessions from a slot's latest move.
 struct MovedSessions {
     run: Run,
+    /// The revision of the slot table at which the old home got the slot. A later move has a higher one, and replaces this entry.
     epoch: u64,
     until: Instant,
     sessions: Vec<MovingSession>,

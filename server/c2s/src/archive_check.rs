@@ -74,6 +74,7 @@ async fn is_complete(
     let Ok(page) = parts.storage.archive_query(account, filter, &NEWEST).await else {
         return false;
     };
+    // Go from the newest message backwards. Once one is in the queue, the session has received the older ones too.
     for row in page.rows.iter().rev().filter(|row| is_for(handle, row)) {
         let id = parts.stanza_ids.encode(account, row.pos.0);
         let has_id = |sent: &Sent| String::from_utf8_lossy(&sent.bytes).contains(id.as_str());
@@ -84,6 +85,7 @@ async fn is_complete(
             return false;
         }
     }
+    // If there are more messages than this page, an older one may be missing.
     page.complete
 }
 
@@ -109,8 +111,10 @@ fn reserve(parts: &SessionParts, handle: &SessionHandle, position: i64) -> bool 
         let Some(entry) = entry.filter(|entry| !entry.ledger.is_paid(position)) else {
             return false;
         };
+        // Record the debt without a session that holds it, and make this session read its stored messages.
         entry.ledger.add(position, Holders::new());
         let _ = handle.mailbox.control(Control::CatchUp);
+        // Either the session has read the message already, or the debt now stays unpaid until it has.
         entry.ledger.can_skip_live(position, handle.key) || entry.ledger.leave(position, handle.key)
     })
 }

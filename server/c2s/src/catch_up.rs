@@ -47,7 +47,8 @@ pub type Page = Result<OwedPage, eider_storage::Error>;
 pub struct CatchUp {
     /// The archive position up to which the session has read.
     pub cursor: i64,
-    /// The value of [`eider_core::sessions::ledger::Ledger::drops`] when the catch-up started.
+    /// How often the ledger had overflowed and forgotten debts when the catch-up started. If that happens again meanwhile, the
+    /// catch-up may have skipped some, and must be repeated.
     pub drops: u64,
     /// The page being read.
     pub reading: Option<BoxFuture<'static, Page>>,
@@ -118,6 +119,7 @@ impl OwedMessages {
         cursor: i64,
     ) -> BoxFuture<'static, Page> {
         if let Some(Some(cached)) = self.cache.cached(&bare) {
+            // Discard the cached count, because it is unknown how many messages will remain owed.
             cached.owed.forget();
         }
         let this = self.clone();

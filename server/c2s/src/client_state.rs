@@ -77,6 +77,7 @@ impl ClientState {
 
     /// Whether a stanza must not be held back because it is a room's copy of the user's own read marker, which removes a
     /// notification.
+    /// The user's addresses in rooms are among the recipients of the session's directed presence.
     pub fn is_urgent(&self, stanza: &Stanza, to: &SessionHandle) -> bool {
         self.inactive
             && stanza.has("displayed", ns::MARKERS)
@@ -150,6 +151,7 @@ fn presence_urgency(presence: &Stanza) -> Urgency {
     let Some(x) = presence.child("x", ns::MUC_USER) else {
         return Urgency::Presence;
     };
+    // Status code 110 marks the user's own presence in a room (XEP-0045).
     let concerns_user =
         |child: &Element| child.attr("code") == Some("110") || child.name() == "destroy";
     if x.children().any(concerns_user) {

@@ -23,6 +23,7 @@ struct Mirror {
     account: i64,
     /// The saved session as JSON, without its queue ([`MirrorUpdate::state`]).
     state: Box<str>,
+    /// The counters of stream management: the stanzas handled from the client, and those that the client has acknowledged.
     handled: u32,
     acknowledged: u32,
     /// When the newest acknowledged stanza arrived here, in microseconds.
@@ -82,6 +83,8 @@ impl Mirror {
             saved.seats.0.get_mut(*seat as usize)?.heard = *position;
         }
         saved.mirrored = Some(self.paid);
+        // `is_unsure`: the client may resend messages that the failed member stored but did not count. `has_missed`: presence
+        // that was held back for an inactive client is lost.
         (saved.is_unsure, saved.has_missed) = (true, saved.has_missed || self.is_inactive);
         saved.stored(self.id.into(), AccountId(self.account))
     }
@@ -91,6 +94,7 @@ impl Mirror {
 #[derive(Default)]
 struct RunMirrors {
     by_key: HashMap<u64, Box<Mirror>, RandomState>,
+    /// The stanzas that this run has sent last. An update can refer to one by its number instead of repeating it.
     repeats: Repeats,
 }
 

@@ -14,6 +14,7 @@ pub fn assume_missed(
     session: &SessionHandle,
     is_affected: impl Fn(&str) -> bool,
 ) {
+    // Joining a room sends directed presence to `room@service/nick`, so each remote full JID that got one counts as a room.
     let is_remote_occupant = |address: &Jid| {
         let is_host = parts.config.borrow().host(address.domain()).is_some();
         !(is_host || address.is_bare() || parts.presence.is_room(address))

@@ -88,7 +88,7 @@ pub enum Step {
 }
 
 impl Step {
-    /// Keeps the addressee's slot on this member until an IQ `set` has completed.
+    /// Keeps the addressee's slot on this member until an IQ `set` has completed. `request_kind` is `Some(true)` for a `set`.
     fn holding_slot(self, request: &Stanza, slot_guard: SlotGuard) -> Step {
         match self {
             Step::Run(run) if slot_guard.holds_slot() && request_kind(request) == Some(true) => {
@@ -244,6 +244,7 @@ impl Router {
                 self.sessions.peers.enter(&to)
             };
             return match slot_guard {
+                // `enter` returns the slot instead of a guard if the stanza must go to the slot's home as a peer message.
                 Err(slot) => self.ask_remote_home(from, stanza, slot),
                 Ok(_) if stanza.kind() != Kind::Iq => self.to_pubsub(from, stanza),
                 Ok(slot_guard) => self
@@ -310,7 +311,8 @@ impl Router {
         stanza: &Stanza,
         turn: Turn,
     ) -> Step {
-        // The slot stays on this member until the writer or the room has the message.
+        // The slot stays on this member until the writer or the room has the message. `Err(slot)` means that the message goes to
+        // that slot's home, which applies the recipient's rules. Only the sender's are then applied here.
         let slot_guard = if turn.holds_slot(from, to) {
             Ok(SlotGuard::default())
         } else if self.may_be_partly_stored(from, stanza, destination) {
@@ -384,6 +386,7 @@ impl Router {
         if let Some(step) = self.check_duplicate(from, stanza, &message) {
             return step;
         }
+        // A sender without an account, such as a remote user, has no archive here, so the recipient's is checked instead.
         match message.rows.first().filter(|_| from.account.is_none()) {
             Some(row) => self.commit_once(from, stanza, row.owner, message),
             None => self.submit(from, message),

@@ -129,6 +129,7 @@ pub async fn list(config: &Config, tls: &TlsContext) -> Result<Vec<CertificateIn
             let origin = certificate.map(|one| one.origin);
             let newest = record.certificates.first();
             let newest = newest.filter(|_| origin == Some(Origin::Ordered));
+            // `unproven` has the names that failed validation. `refused` is a failure that pauses all of the host's orders.
             let last_failure = record.unproven.get(&name).or(record.refused.as_ref());
             let last_failure = last_failure.filter(|_| config.acme.agree_terms);
             let mut problem = last_failure.map(|failure| failure.what.clone());

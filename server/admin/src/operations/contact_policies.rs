@@ -68,6 +68,7 @@ impl Operation for ContactPolicySet {
         if let Some(name) = &self.group {
             let _editing = lock_editing(host).await;
             let before = existing(context, &format!("{name}@{host}")).await?.1;
+            // `Everyone` is what `default` parses to, and means that no policy is set. The text `everyone` gives `Exempt`.
             let talks_to = Some(policy).filter(|policy| *policy != ContactPolicy::Everyone);
             let after = SharedGroup {
                 talks_to,

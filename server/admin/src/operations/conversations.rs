@@ -83,7 +83,8 @@ impl Operation for ConversationList {
         let states = States::read(context.storage(), account).await?;
         let listed = service.list(&context.config, &known, &states).await?;
         let mut list = listed.items;
-        // A room's messages are in its own archive, which belongs to the room's host.
+        // `owner` is whose archive has the messages: the account's for a chat, and the room's for a room. A room's archive
+        // belongs to the room's host, which the caller must therefore administer too.
         let may_read = |room: &str| {
             host_of(room, &context.config).is_some_and(|host| context.caller.hosts.allows(host))
         };
@@ -100,6 +101,7 @@ impl Operation for ConversationList {
         list.retain(|one| one.unread > 0 || self.unread_only != Some(true));
         let page = &list[..list.len().min(self.limit.max(1) as usize)];
         let latest = service.latest_messages(page).await?;
+        // There are fewer rows than conversations in `page` if the messages are too large for one response.
         let rows = latest.items;
         let peers = &context.live()?.accounts.sessions.peers;
         let next = (rows.len() < list.len()).then(|| cursor(&list[rows.len() - 1], peers));

@@ -415,6 +415,7 @@ impl Operation for GroupShow {
     }
 }
 
+/// The empty values that replace these fields in a change's result, if the caller lacks the scope for reading them.
 fn group_details() -> Value {
     json!({ "room": null, "members": [], "names": {}, "shown_to": [], "talks_to": null })
 }

@@ -1,4 +1,4 @@
-//! Operations that send messages.
+//! Operations that send messages. `acting` sends a stanza on behalf of an account or a host, as a client would.
 
 mod content;
 mod once;
@@ -64,6 +64,7 @@ impl Operation for MessageSend {
         vec![self.from.as_deref().unwrap_or(&self.to)]
     }
 
+    /// It runs on the home of the room, or else of the sending account, or else of the recipient.
     fn place(&self, config: &Config) -> Option<&str> {
         let is_room = Jid::parse(&self.to).is_ok_and(|to| host_of_room(config, &to).is_some());
         let from = self.from.as_deref().filter(|_| !is_room);
@@ -121,7 +122,7 @@ struct Route {
 }
 
 impl Route {
-    /// Sends the message. For `repeated`, see [`acting::send_again`].
+    /// Sends the message. With `repeated`, it may already have been sent since that time, and a duplicate is dropped.
     async fn send(
         &self,
         context: &Context,
@@ -148,6 +149,7 @@ impl Route {
                 .await
                 .ok()??,
         };
+        // The messages that the archive's owner has received from the sender (`false`: not outgoing), newest first.
         let mut recent =
             RecentMessages::archived(context.storage(), owner, self.sender.as_str(), false);
         loop {

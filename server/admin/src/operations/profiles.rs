@@ -93,6 +93,7 @@ impl Operation for ProfileShow {
     }
 }
 
+/// The empty values that replace these fields in a change's result, if the caller lacks the scope for reading them.
 fn profile_details() -> Value {
     json!({ "name": null, "email": null, "phone": null, "avatar": null, "groups": [] })
 }

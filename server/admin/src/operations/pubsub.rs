@@ -117,6 +117,7 @@ impl Operation for PubsubShow {
     }
 }
 
+/// The empty values that replace these fields in a change's result, if the caller lacks the scope for reading them.
 fn node_details() -> Value {
     json!({ "title": "", "owners": [], "publishers": [], "members": [], "banned": [] })
 }

@@ -1,5 +1,5 @@
 //! The operation behind `eider user rebind`. An account from an external source, such as LDAP, is bound to a person's permanent
-//! id there. This binds it to the id of whoever has its user name now.
+//! id there, which is stored as its *subject*. This binds it to the id of whoever has its user name now.
 
 use eider_core::account::changes;
 use eider_core::account::changes::{Account, Change};
@@ -71,6 +71,7 @@ impl Rebinding<'_> {
         })?;
         let new = match &found {
             Found::Exists(person) | Found::Disabled(person) => subject(source.kind, person),
+            // The source has no lookups. Clear the subject, so that the next login binds the account.
             Found::CannotTell => None,
             Found::Absent => {
                 self.counts.absent += 1;

@@ -289,6 +289,7 @@ async fn find(context: &Context, id: &str, host: Option<&str>) -> Result<Report,
 ///
 /// A report discloses only messages from the reported address, in the reporter's own archive or in that of a room.
 async fn messages(context: &Context, report: &Report) -> Result<Vec<Evidence>, Failure> {
+    // A report that another server has forwarded brings its messages along.
     if report.is_received {
         let all = Element::parse_stored(format!("<x>{}</x>", report.evidence));
         let evidence = |forwarded: Element| Evidence {
@@ -312,6 +313,8 @@ async fn messages(context: &Context, report: &Report) -> Result<Vec<Evidence>, F
         own = ids.find(storage, reporter, &report.messages).await?;
     }
     for id in &report.messages {
+        // Find the archive and the position in it. An id that is not from the reporter's archive is decoded, since a stanza-id
+        // encodes both. It may then point into anybody's archive, so only a room's message is accepted below.
         let place = reporter.zip(own.get(id).map(|position| position.0));
         let place = place.or_else(|| ids.locate(id));
         let Some((owner, position)) = place.filter(|_| bytes < MESSAGES_BYTES) else {
@@ -332,7 +335,8 @@ async fn messages(context: &Context, report: &Report) -> Result<Vec<Evidence>, F
             continue;
         };
         let message = Stanza::parse_stored(row.bytes).ok();
-        // A report names the writer of a room's message if the reporter may know who that is.
+        // A room's message is from a nickname, and `row.peer` is its real sender. A report has that address instead of the
+        // nickname if the reporter may know it.
         let is_by_reported = Some(owner) != reporter && row.peer == report.reported;
         if let Some(message) =
             message.filter(|message| is_by_reported || message.from().is_some_and(is_reported))

@@ -204,6 +204,8 @@ impl Retraction<'_> {
                         continue;
                     };
                     let (mut retracted, mut erased) = (0_u64, 0_u64);
+                    // The flag is `erase`. The first pass announces the retractions. The second announces nothing, and removes
+                    // the sender's identity from the archive. Each returns false if it was interrupted.
                     let mut is_done = rooms
                         .retract_all(&room, sender, reason, false, &mut retracted)
                         .await;

@@ -240,6 +240,7 @@ fn audited_change(
     json!({ "room": room, "fields": fields, "affiliations": affiliations, "subscribe": subscribe })
 }
 
+/// The empty values that replace these fields in a change's result, if the caller lacks the scope for reading them.
 fn room_details() -> Value {
     json!({ "name": "", "owners": [], "admins": [], "members": [], "banned": [], "settings": [] })
 }

@@ -1,5 +1,8 @@
 //! Operations that test a host's account source, and the creation of its accounts before their first login. The tests need only
 //! the configuration, so the command line also runs them itself.
+//!
+//! An account is *bound* to a person's permanent id in the source, which is stored as its `subject`. Somebody else who gets the
+//! same user name later has another id (`Binding::Mismatch`). A source is `unusable` if none of the users seen so far can log in.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -232,6 +235,7 @@ impl SourceTest {
         let (source, steps) = (open(config, &self.host)?, &Steps::default());
         let probe = |source: Arc<dyn Source>| async move { source.probe(steps).await };
         let mut tested = SourceTested::default();
+        // The 1 is the time limit, as a multiple of the source's `timeout_ms`.
         if let Err(fault) = source.ask(1, probe).await {
             tested.problem = Some(fault.0);
         } else if let Ok(listed) = timeout(GROUPS_TIMEOUT, source.list(steps)).await {

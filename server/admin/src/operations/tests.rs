@@ -1,4 +1,4 @@
-//! Tests of the table: its released JSON, authorization, and what the audit log may record.
+//! Tests of the table of all operations: their released JSON, authorization, and what the audit log may record.
 
 use std::collections::HashSet;
 
@@ -8,7 +8,8 @@ use serde_json::Value;
 use super::{Caller, FrontEnd, Limit, Request, authorize, table};
 use crate::protocol::FailureKind;
 
-/// Operations with a request as other versions send it. Every secret is `hunter2`.
+// Each line has an operation's name, a space, and a request as other versions send it. Every secret is `hunter2`. A request
+// mentions `one.example` exactly if an administrator of only that host may run it.
 const REQUESTS: &str = r#"status {"request":"status"}
 reload {"request":"reload"}
 status {"request":"status","member":"1"}

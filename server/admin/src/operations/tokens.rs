@@ -166,7 +166,8 @@ fn too_many(limit: usize) -> Failure {
         .hint("remove expired or unused tokens; see `eider token list`")
 }
 
-/// Checks a new token against the limit for its host and the existing names, and returns the name under which to store it.
+/// Checks a new token against the limit for its host and the existing names, and returns the name under which to store it. That
+/// is `NAME@HOST` if a token of another host already has the name.
 async fn admit(context: &Context, name: &str, hosts: &[String]) -> Result<String, Failure> {
     let all = context.storage().token_list(None, "", u32::MAX).await?;
     if all
@@ -304,6 +305,7 @@ impl Operation for TokenRemove {
         if let Some(at) = found
             && storage.token_remove(host, &tokens[at].name).await?
         {
+            // Pause the hooks that this token has added, by checking the rights of all creators that are tokens.
             let sessions = context.accounts().sessions;
             sessions.hooks.recheck(|by| by.token.is_some()).await;
             return Ok(Count { count: 1 });

@@ -209,6 +209,7 @@ impl Operation for UserRemove {
     }
 }
 
+/// The empty values that replace these fields in a change's result, if the caller lacks the scope for reading them.
 fn account_details() -> Value {
     json!({ "name": null, "last_seen": null, "last_login": null, "limited": null })
 }

@@ -343,6 +343,7 @@ mod tests {
 
     const DAY_US: i64 = 86_400_000_000;
 
+    /// Archives one message for each of these days since the epoch.
     async fn archive(storage: &dyn Storage, owner: AccountId, days: std::ops::Range<i64>) {
         let mut commit = Commit::default();
         for day in days {
@@ -421,6 +422,7 @@ mod tests {
     #[tokio::test(flavor = "multi_thread")]
     async fn metrics_are_kept_as_long_as_a_chart_can_show_them() {
         let (config, storage, _) = with_an_account("eider-old-metrics").await;
+        // Five-minute rows are kept for 2 days, and hourly rows for 30. On day 100, the first row of each pair is too old.
         let row = |(step_seconds, day): (u32, i64)| eider_storage::MetricRow {
             step_seconds,
             at: Timestamp(day * DAY_US),

@@ -1,4 +1,8 @@
 //! Decides what each column of a list means, from its heading, its cells and the administrator's assignments.
+//!
+//! Columns *compete* if only one of them can be used, such as `Login` and `Email` for the user name. The lowest *rank* wins. An
+//! assigned column has rank 0, the basic headings of `FIRST_HEADINGS` (`User name`, `Name`, `Class`) have the ranks up to that
+//! table's length, and less certain ones, such as `Email` or `Student ID`, follow.
 
 use std::collections::BTreeMap;
 

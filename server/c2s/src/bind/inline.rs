@@ -71,6 +71,7 @@ impl Binding {
             failed,
         };
         match self.pass_to_session(previd, resume) {
+            // The session sends the stream back if it cannot resume. It drops the channel if it keeps the stream.
             Some(Outcome::HandedOver) => match returned.await {
                 Ok(stream) => self.stream = Some(stream),
                 Err(_) => return Some(Outcome::HandedOver),
@@ -103,6 +104,7 @@ impl Binding {
         let handle = self.register_session(full, config).await?;
         handle.set_carbons(request.carbons && host.has(Feature::Carbons));
         if self.account.is_some() && host.has(Feature::Archive) {
+            // A Bind 2 client is expected to fetch its offline ("owed") messages from the archive itself (XEP-0386 §3.2).
             handle.set_fetches_owed();
         }
         Ok(handle)

@@ -42,6 +42,7 @@ impl Router {
         destination: Destination<'_>,
         stanza: &Stanza,
     ) -> Option<Step> {
+        // `mailbox.home()` is `None` for a session on this member, as opposed to a remote session.
         let applies = stanza.kind() == Kind::Iq
             && matches!(destination, Destination::Account(_) | Destination::Remote)
             && to.bare_str() != from.bare.as_str()
@@ -82,6 +83,7 @@ impl Router {
         ) else {
             return Some(self.load(from, stanza, vec![from.bare.clone(), to.bare()]));
         };
+        // The sender's privacy list is skipped, because `check_privacy_list` applies it.
         let own = sender.map_or(Ok(()), |sender| sender.check(to, PrivacyList::Skip));
         let list = PrivacyList::At(&self.sessions, to, Traffic::Iq);
         let error = if let Err(refusal) = own {

@@ -104,6 +104,7 @@ impl Router {
             doubt: self.doubt(from, &sender_side),
         };
         let (done, handled) = oneshot::channel();
+        // `done` takes the archive position of the sender's row. `Ok(0)` means that the message is handled and has none.
         let (writer, from) = (self.writer.weak(), from.clone());
         let on_reply = move |reply| match (reply, writer.upgrade()) {
             (Some(Verdict::Accepted), Some(writer)) => {
@@ -122,6 +123,9 @@ impl Router {
 
     /// Handles the recipient's side of a message from another member, whose process is `run`: applies the recipient's rules, drops
     /// a duplicate, and stores or delivers the message. Returns when the sender's next message may start.
+    ///
+    /// `weight` is that of the sender's traffic class. `is_behind` is set if the sender's earlier messages still wait for their
+    /// commit. The message then goes through the writer even if nothing is stored, so that it does not overtake them.
     pub async fn receive(
         &self,
         stanza: Stanza,
@@ -143,6 +147,8 @@ impl Router {
         };
         let owner = self.duplicate_check_account(&mut message).await;
         if let Some(owner) = owner.filter(|_| may_be_duplicate) {
+            // `true` means that a new message will be stored. The result is `Again` for a duplicate, and `Unknown` until the
+            // earlier messages are loaded. Before loading them, wait for the writer to commit those that it still has.
             let run_check =
                 || doubts.with_duplicate_check(&message.stanza, owner, true, |check| check);
             let (mut check, max_in_flight) = (
@@ -262,6 +268,7 @@ impl Router {
         let to = stanza.to().cloned().unwrap_or_else(|| from.bare.to_jid());
         // A request to a full JID is only forwarded, so it changes nothing on the server.
         let is_change = !is_read && to.resource().is_none();
+        // The ticket keeps an account's changes in order, even if its session is replaced while one is unanswered.
         let ticket = is_change.then(|| self.write_order.ticket(from.bare.as_str(), to.as_str()));
         tasks::spawn(async move {
             if let Some(ticket) = &ticket {

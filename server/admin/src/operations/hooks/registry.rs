@@ -1,4 +1,7 @@
 //! Lists hooks with the state that all members report, and adds and removes them at run time.
+//!
+//! A hook is either *configured* in the file, or *added* by command and stored in the database. Its `queue` is the unique key
+//! under which its waiting events are stored. Names can repeat between hosts; `NAME@HOST` then tells the hooks apart.
 
 use std::sync::Arc;
 

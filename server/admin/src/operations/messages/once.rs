@@ -184,6 +184,8 @@ impl Route {
             };
             return side.has(context, message, since).await;
         }
+        // The sender is a host, which has no archive, so look at the recipient's side. A recipient that does not archive the
+        // message stores only a key for duplicate detection.
         let owner = context.account_id(&Account::of(&self.to.bare())).await?;
         let key = arrival_key(owner, message, since).map(|own| own.key);
         let storage = context.storage();

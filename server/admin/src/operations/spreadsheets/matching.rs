@@ -1,4 +1,12 @@
-//! Makes groups match a list: proposes what becomes of each group and who has left, and applies only what is confirmed.
+//! `--match-groups`: makes a host's groups match an imported list, for example a school's classes in a new year. It proposes
+//! changes, and applies only those that the administrator has confirmed.
+//!
+//! A group's *successor* is the listed group with largely the same people, such as 6a for last year's 5a. With a successor, a
+//! group keeps its name (`Update`) or changes it (`Rename`). Without one, it gives up its name if other people are listed under
+//! it (`Retire`). These three kinds are *proposed*. A list need not cover the whole host, so the other two must be confirmed by
+//! name: only some of the group's members are listed, elsewhere (`Unlisted`), or none is (`Absent`).
+//!
+//! A *leaver* is an enabled account that the list lacks or marks as disabled. If it is confirmed, the import disables it.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -14,6 +22,7 @@ struct Matching<'a> {
     input: &'a UserImport,
     accounts: &'a HostAccounts,
     listed: Listed,
+    // The accounts that have a row in the list, except those that it marks as disabled.
     with_row: HashSet<String>,
     /// For each account, the indexes of its groups.
     memberships: HashMap<String, Vec<usize>>,

@@ -1,4 +1,5 @@
-//! Finds which existing group has become which group of a list. Their members decide, because next year's 5a is another class.
+//! Finds each existing group's *successor*: the group in an imported list that continues it, and inherits its room. Members
+//! decide this, not names: in a new school year, the people of 5a are listed as 6a, and 5a is another class.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -54,6 +55,8 @@ impl Pair<'_> {
     fn is_same_group(&self, common_min: usize) -> bool {
         let (common, members) = (self.common, self.group.members.len());
         let is_half_of_list = common * 2 >= self.listed;
+        // Under the same name, half of the listed people must be members, or a third if most members stay. A group without a room
+        // has no history to protect, and one from a directory cannot be renamed.
         if self.group.name == self.name {
             let has_grown = common * 2 > members && common * 3 >= self.listed;
             return is_half_of_list
@@ -61,6 +64,7 @@ impl Pair<'_> {
                 || !self.group.has_room
                 || self.group.from_directory;
         }
+        // Under a new name, the common people must be at least half of each group, and few may come from other groups.
         let is_merger = self.from_others * 2 > common;
         common >= common_min && common * 2 >= members && is_half_of_list && !is_merger
     }

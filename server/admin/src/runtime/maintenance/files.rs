@@ -1,5 +1,9 @@
 //! Maintenance of uploaded files. It registers files that clients uploaded directly to a bucket, and deletes expired files. It
 //! also cleans up files without a database row and rows without a file, which a crash or a manual change can leave behind.
+//!
+//! A *slot* here is an upload slot (XEP-0363): a row that is created before its file is uploaded. An *arrival* is a file that a
+//! client has put in the bucket under a temporary key. To register, or *finalise*, it is to copy it to its final key and mark its
+//! row as stored. `now` is `None` until the system clock has run for an hour without a jump, and nothing is then deleted by age.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -295,6 +299,7 @@ mod tests {
         );
         assert_eq!(remove_expired(s, store, Some(at(30))).await.unwrap(), 1);
         assert_eq!(reconcile(s, store, 0xab, at(30)).await.unwrap(), 0);
+        // The row aa3 has lost its file, and the files aa5 and aa5.0.part are old and have no row. aa4 and aa6 are too recent.
         assert_eq!(reconcile(s, store, 0xaa, at(30)).await.unwrap(), 3);
         let mut left = folder.list("aa").await.unwrap();
         left.sort();

@@ -73,6 +73,7 @@ pub fn downsample<'a>(
     series: &[&Series],
     period: Period,
 ) -> Vec<Row> {
+    // Over time, `Sum` and `Cluster` mean a weighted average (see `add`). Quantiles are averaged too.
     let over_time = |series: &&Series| match series.measure {
         Measure::Quantile(_) => Aggregation::Sum,
         _ => series.across(),

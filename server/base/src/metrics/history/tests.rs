@@ -1,4 +1,7 @@
 //! Tests of the arithmetic of the history.
+//!
+//! The keys name series of `charts.rs`. `sessions` is averaged over time, and summed over members. `limit-share` keeps its
+//! maximum, and `disk-free` its minimum. Each member reports `members-up` for the whole cluster, so it is not summed.
 
 use super::*;
 use crate::metrics::Metrics;
@@ -70,6 +73,7 @@ fn longer_steps_average_gauges_and_keep_extremes() {
 
 #[test]
 fn a_replaced_member_counts_once_and_a_gap_stays_a_gap() {
+    // One member runs throughout the first step, and another is replaced after 100 seconds. Nobody runs in the second step.
     let series = series(&["sessions", "members-up"]);
     let rows = [
         row(0, 300, &[10.0, 2.0]),
