@@ -1,4 +1,7 @@
 //! Converts the configuration and the messages of a room from another server.
+//!
+//! In a `RoomConfig`, `is_open` means unlocked. `anonymous_up_to` is the archive position up to which senders' real JIDs may have
+//! been hidden. `anonymity_changes` counts the changes of `shows_jids`, and occupant ids (XEP-0421) depend on it.
 
 use std::collections::BTreeMap;
 

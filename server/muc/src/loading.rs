@@ -195,6 +195,7 @@ impl Task {
                 continue;
             };
             let presence = Stanza::parse_stored(stored.presence.clone()).ok();
+            // `true`: a former occupant need not give the room's password again.
             let may_enter = room.access().enter(&from.bare, true).is_ok()
                 && self
                     .shared
@@ -211,8 +212,8 @@ impl Task {
                 missing.insert(key, stored);
             }
         }
-        // Record the subject and anonymity for clients that are behind. Then move both checkpoints to the current step,
-        // so that a rejoining session does not take the steps so far for broadcasts lost in transit.
+        // Record the subject and anonymity for clients that are behind. A rejoining session is sent the steps since the older of
+        // two checkpoints again, in case they were lost in transit. Move both to the current step, to exclude those so far.
         room.note_room_state();
         room.notes.checkpoint();
         room.notes.checkpoint();

@@ -1,4 +1,7 @@
 //! XEP-0452: finds the members that a message mentions, and notifies those who are not in the room.
+//!
+//! The *notified* accounts are those that want notifications while absent: owners, admins, members, and users who have reserved a
+//! nickname. A nickname's *key* is its normalized form, which look-alike nicknames share.
 
 use std::collections::BTreeSet;
 
@@ -118,6 +121,7 @@ impl Room {
             for part in keys[at..].iter().take(NICK_PARTS_MAX) {
                 words.push_str(part);
                 let key = words.trim();
+                // The first reserved nickname that sorts at or after `key`. Add more words only while it starts with `key`.
                 match self.affiliations.nicks_from(key).next() {
                     Some((nick, account)) if nick == key => {
                         found.extend(self.affiliations.if_notified(account));
@@ -133,8 +137,8 @@ impl Room {
     }
 }
 
-/// Whether a stanza is a mention notification whose text the room's archive has lost. Asking the archive covers moderation,
-/// retraction, clearing, erasure and the end of the room alike.
+/// Whether a stanza is a mention notification whose original message has since been retracted or deleted from the room's archive.
+/// This one check covers moderation, retraction, clearing the archive, erasure and destroying the room.
 ///
 /// # Errors
 /// If the database fails.

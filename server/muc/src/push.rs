@@ -2,6 +2,9 @@
 //! that holds an account's sessions later skips the devices that are connected.
 //!
 //! A room keeps a list of its accounts with push, so that a message costs nothing for the others.
+//!
+//! A `Wake` is one notification with the devices of one account that get it. `cache.registered` is the server's set of accounts
+//! that may have a push registration. A *badge* is the unread count on an app's icon.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -48,6 +51,7 @@ struct Candidate {
     is_occupant: bool,
 }
 
+/// Two counters that change with the server's push registrations and with the room's occupants.
 fn versions(shared: &Shared, room: &Room) -> Option<(u64, u64)> {
     let occupants = room.occupants.version();
     Some((shared.cache.registered.version(), occupants))
@@ -101,12 +105,14 @@ async fn prepare(shared: &Shared, room: &mut Room) {
     let loading = stream::iter(uncached).for_each_concurrent(LOADS_AT_ONCE, load);
     let _ = timeout_at(deadline, loading).await;
     room.wakeable.timed_out_at = (Instant::now() >= deadline).then(Instant::now);
+    // Keep the accounts that have push, and those not loaded yet. `cached` is `Some(None)` if an account does not exist.
     room.wakeable.accounts.retain(|Candidate { account, .. }| {
         let cached = cache.cached(account.as_str());
         cached.is_none_or(|known| known.is_some_and(|known| known.push.is_some()))
     });
 }
 
+/// Lists the local accounts that may have push and are occupants, or want notifications while absent.
 fn list(shared: &Shared, room: &Room) -> Wakeable {
     // Read first, so that a concurrent registration makes the list outdated.
     let built_for = versions(shared, room);
@@ -167,7 +173,7 @@ async fn may_notify(shared: &Shared, config: &Config, room: &Room, account: &Bar
     })
 }
 
-/// The devices whose badge a message changes although it does not notify them, because the room is in the account's list.
+/// The badge update for a member or subscriber who is not notified of a message, but whose unread count it changes.
 fn badge(push: &Push, room: &Room, account: &CachedAccount, message: &Stanza) -> Option<Wake> {
     let jid = account.bare().as_str();
     let wake = push.badge_for_room(account, message, room.gets_messages(jid))?;

@@ -97,7 +97,8 @@ impl Shared {
         }))
     }
 
-    /// Whether a nickname stands for somebody else than `user`, who has reserved it or been assigned it as a name.
+    /// Whether a nickname belongs to someone other than `user`. It does if another account has reserved it in this room, or if it
+    /// is the display name that an administrator or account source has assigned to a member, and not also to `user`.
     async fn is_anothers_nick(
         &self,
         room: &ReportedRoom,
@@ -111,10 +112,15 @@ impl Shared {
             || (!holders.contains(user) && holders.iter().any(is_member)))
     }
 
+    /// Removes from a report the room messages that the reporter may not report. If the report names a nickname, and the reporter
+    /// may know the one person who wrote its messages, `report.jid` becomes that person's real JID. Returns whether the address
+    /// that was originally reported should still be blocked.
     async fn examine(&self, reporter: &SessionHandle, report: &mut Report) -> Result<bool, Error> {
         let ids = &self.ids.messages;
+        // `None` until a room has been looked up, and `Some(None)` if it was not found.
         let mut room = None;
         let mut writers = Vec::new();
+        // Each stanza-id encodes the owner of its archive. Unknown ids and those of the reporter's own archive stay unchecked.
         for id in std::mem::take(&mut report.messages) {
             if ids
                 .locate(&id)
@@ -158,6 +164,7 @@ impl Shared {
                 report.messages.push(id);
             }
         }
+        // The report concerns a person only if all its room messages have the same known writer.
         writers.dedup();
         let writer = writers.pop().filter(|_| writers.is_empty()).flatten();
         let writer = writer
@@ -166,7 +173,7 @@ impl Shared {
             return Ok(true);
         };
         let given: Jid = std::mem::replace(&mut report.jid, writer.to_jid());
-        // Only blocking the nickname hides the writer's messages in the room.
+        // Only blocking the nickname hides the writer's messages in the room, so it stays blocked unless it is another user's.
         let nick = given.resource().unwrap_or_default();
         Ok(!self.is_anothers_nick(&room, &writer, nick).await?)
     }

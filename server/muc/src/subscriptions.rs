@@ -3,6 +3,9 @@
 //! A subscription is stored in the account's row of the affiliations. This file has the rules for it, and `requests.rs` handles
 //! the protocol. Each available session of a subscriber reports to the room (`sessions.rs`), which sends it events from then on
 //! (`followers.rs`). Nothing is stored per message and subscriber: missed messages come from the room's archive (`replay.rs`).
+//!
+//! A subscription's *nodes* are the kinds of event that it gets, such as messages or subject changes. `rows` are the new
+//! affiliation rows that a change will store.
 
 pub(crate) mod followers;
 mod replay;
@@ -138,7 +141,8 @@ impl Affiliations {
         rows.extend(ended.into_values());
     }
 
-    /// Adds an operator's changes of subscriptions to the rows of a change.
+    /// Adds an operator's changes of subscriptions to the rows of a change. `wanted` has each account's JID, with the nickname to
+    /// subscribe under, or `None` to unsubscribe.
     pub(crate) fn add_subscriptions(
         &self,
         config: &RoomConfig,
@@ -267,6 +271,7 @@ impl Room {
                     ..Publication::new(Node::Affiliations, event)
                 })));
             }
+            // `is_subscription` marks a MUC/Sub request, which reports the change to the account's sessions itself.
             if old.subscription != new.subscription && !ranks.is_subscription {
                 changed.push(&row.jid);
             }

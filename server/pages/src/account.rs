@@ -1,4 +1,8 @@
 //! The account page, on which users change their password, manage devices and their passwords, and invite others.
+//!
+//! The server keeps no session for this page. After the login, each form carries a *ticket* in a hidden field: an encrypted,
+//! short-lived proof of the login. A *device password* is an additional password for one device. A `Visitor` is the browser that
+//! sent the request, with its address and language.
 
 use std::sync::Arc;
 

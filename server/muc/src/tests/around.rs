@@ -1,4 +1,7 @@
 //! Tests a room together with real mailboxes and a database: full mailboxes, catching up, and loading after a crash.
+//!
+//! A session remembers the rooms that it is in as recipients of its *directed presence* (`add_directed`). A room that is loaded
+//! readmits a stored occupant only if its session still has that record. The argument `9` is always an arbitrary limit.
 
 use bytes::Bytes;
 use eider_base::metrics::Metrics;
@@ -158,6 +161,7 @@ async fn a_client_whose_missed_messages_were_deleted_is_removed() {
     let sessions = Arc::new(Sessions::default());
     let mut inside = Vec::new();
     let mut clients = Vec::new();
+    // Only messages 3 and 4 are left. `first` has missed message 2, so it is removed with status 333. `second` can catch up.
     for (nick, heard) in [("first", 1), ("second", 2)] {
         let client = client(&format!("{nick}@localhost/1"));
         let address = format!("coven@{SERVICE}/{nick}");
@@ -181,6 +185,7 @@ async fn a_client_whose_missed_messages_were_deleted_is_removed() {
     let coven = BareJid::parse(&format!("coven@{SERVICE}")).expect("a JID");
     let mut delivered = [Vec::new(), Vec::new()];
     while delivered[0].is_empty() || delivered[1].len() < 2 {
+        // Reporting a client as active makes the room load.
         presence.awake(&clients[0], &coven).await;
         for (delivered, client) in delivered.iter_mut().zip(&clients) {
             delivered.extend(take_queued(client));
@@ -287,6 +292,7 @@ async fn joins_that_arrive_together_keep_their_order_and_respect_assigned_names(
     let no_keys = Credentials::default();
     let teacher = storage.account_create("localhost", "wang", &no_keys, Timestamp(0), &[]);
     let teacher = teacher.await.expect("an account");
+    // This assigns the name to the room's owner, so nobody else may use it or a look-alike as a nickname.
     let stored = store_profile(&*storage, teacher, &profile::named("王老师")).await;
     stored.expect("a profile");
     let settings = RoomConfig {

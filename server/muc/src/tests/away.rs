@@ -14,7 +14,8 @@ fn reference(uri: &str) -> String {
     format!("<reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:{uri}'/>")
 }
 
-/// Anna is an occupant. Bert and Carl are absent members with reserved nicks.
+/// Anna and Emil are occupants. Bert and Carl are absent members with reserved nicknames, and the only ones whom `mentioned` can
+/// return: it leaves out occupants, outcasts (Dora) and whole domains (`y`).
 fn bench() -> Bench {
     let mut bench = Bench::new(
         RoomConfig::default(),
@@ -84,6 +85,7 @@ fn replies_and_explicit_mentions_count() {
     let id = bench.room.occupant_id(&BareJid::parse("bert@x").unwrap());
     let id = Element::parse(id.as_str()).unwrap();
     let id = id.attr("id").unwrap();
+    // XEP-0513: `<active/>` addresses only active users. `<noping/>` notifies nobody, and turns off the search in the text.
     let mention = |modifier: &str| {
         format!("<mention xmlns='urn:xmpp:mentions:0' occupantid='{id}'>{modifier}</mention>")
     };

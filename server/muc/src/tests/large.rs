@@ -1,4 +1,7 @@
 //! Tests the indexes that keep joins and catching up from visiting every occupant.
+//!
+//! A *granted* role is one that does not follow from the occupant's affiliation. `notable` is the index of the occupants who have
+//! one, or whose presence is broadcast in a room that hides ordinary occupants. A *step* is the number of a broadcast.
 
 use super::*;
 use crate::read_position::PRESENCES_MAX;
@@ -24,6 +27,7 @@ fn join(bench: &mut Bench, nick: &str) -> (Arc<SessionHandle>, Vec<String>) {
 
 #[test]
 fn a_join_visits_only_shown_occupants_and_granted_roles() {
+    // Only the presence of moderators is broadcast. Anna is one because she is the owner.
     let config = r#"{"broadcast":{"participant":false,"visitor":false}}"#;
     let config = serde_json::from_str(config).expect("a configuration");
     let mut bench = Bench::new(config, &[("anna@x", Affiliation::Owner)]);
@@ -59,6 +63,7 @@ fn a_client_gets_each_missed_presence_once_however_many_there_were() {
     let (anna, _) = join(&mut bench, "anna");
     let since = bench.room.live_position().step;
     let [_, carl] = ["bert", "carl"].map(|nick| join(&mut bench, nick).0);
+    // Enough updates to push Bert's join out of the index of recent presences, after which all occupants are visited.
     for number in 0..=PRESENCES_MAX {
         let status = format!("<status>{number}</status>");
         bench.ask(

@@ -291,6 +291,7 @@ fn table_7_changes_of_affiliations() {
     let mut cells = 0;
     let found = |requester| {
         let row = |was| {
+            // `false`: the target is not the requester.
             let may = |is| match affiliation::may_change(requester, false, was, is) {
                 Ok(()) => "yes",
                 Err(condition) => condition.as_str(),
@@ -299,7 +300,7 @@ fn table_7_changes_of_affiliations() {
         };
         Affiliation::ALL.map(row)
     };
-    // To outcast, none, member, admin, owner.
+    // Rows are the target's old affiliation and columns the new one, both in the order outcast, none, member, admin, owner.
     let below = "yes yes yes forbidden forbidden";
     let above = "not-allowed not-allowed not-allowed forbidden forbidden";
     let all = "yes yes yes yes yes";

@@ -3,6 +3,9 @@
 //! A wrong password counts against both its account and its address. The recent failures of one account or address are called its
 //! *history*. `history.rs` delays attempts before a limit is reached: such an attempt waits for its *turn*. `cluster_sync.rs`
 //! shares the results with other cluster members.
+//!
+//! Many clients try each SASL mechanism in turn with the same password, which is one *round*. A *mark* is a hash by which a
+//! repeated wrong password is recognised. SCRAM does not reveal the password, so such a failure is marked by its time instead.
 
 mod cluster_sync;
 mod history;
@@ -163,6 +166,7 @@ impl Attempts {
         if let Some(wait) = state.logins.wait(account, logins, MINUTE, now) {
             return Err(wait);
         }
+        // With a limit of 1, `wait` returns `Some` exactly if the account has logged in from this address within the TTL.
         let known_key = (account.to_owned(), address);
         let is_known = state
             .known_addresses

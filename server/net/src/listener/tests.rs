@@ -5,6 +5,9 @@ use std::time::Instant;
 
 use super::proxy_protocol::{Error, parse_v1, parse_v2, read};
 
+/// Builds a header of version 2. `command` is the version and the command: 0x21 for PROXY, 0x20 for LOCAL. `family` is 0x11 for
+/// TCP over IPv4, 0x21 for TCP over IPv6, 0x12 for UDP, 0x31 for a Unix socket and 0x00 if unspecified. `rest` has the source and
+/// destination addresses, then their ports, then any extensions.
 fn v2(command: u8, family: u8, rest: &[u8]) -> Vec<u8> {
     let mut header = b"\r\n\r\n\0\r\nQUIT\n".to_vec();
     header.extend([command, family]);

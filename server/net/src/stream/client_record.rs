@@ -1,6 +1,10 @@
 //! Keeps the record of a client that logs in with SASL2, and issues, rotates and invalidates its tokens (XEP-0484 §3.5).
 //!
 //! Most reconnects change nothing in the record, and so write nothing to the database.
+//!
+//! Tokens are not stored, but derived from the record and their expiry time, so an expiry stands for its token. `token_expiry` is
+//! the newest token. `previous_expiry` is the one before it, which stays valid until the newest is used. `keys_fingerprint`
+//! identifies the password under which both were issued; for a device password, it is that password's id.
 
 use aws_lc_rs::digest::{SHA256, digest};
 use eider_storage::{ClientRecord, LoginRecord, Timestamp};

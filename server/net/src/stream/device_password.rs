@@ -2,6 +2,9 @@
 //! separately.
 //!
 //! A SCRAM challenge has one salt, so all passwords of an account share their salts, and a proof is tried against each.
+//!
+//! `ScramKeys` can hold several keys, one after another in `stored_key` and `server_key`. *Decoy* keys are fake ones that match
+//! no password, and hide whether an account exists.
 
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use eider_base::metrics::LoginOutcome;

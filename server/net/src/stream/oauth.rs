@@ -57,8 +57,8 @@ pub(super) fn provider_unavailable(reason: &str) -> Refusal {
 }
 
 impl LoginCheck<'_> {
-    /// Returns the account of a person whom the provider has authenticated, and stores the evidence of that login for later
-    /// checks.
+    /// Returns the account of a person whom the provider has authenticated, and creates it if necessary. Also stores the login's
+    /// *evidence* in `grants`: the token data with which the server later checks that the provider still accepts this person.
     pub(super) async fn provider_login(
         &mut self,
         vouched: &AuthenticatedUser,
@@ -77,8 +77,9 @@ impl LoginCheck<'_> {
         );
         let known = self.look_up().await?;
         let existing = known.filter(|login| login.status.subject.as_deref() == subject);
-        // For an existing account, record the evidence first, which rejects an outdated token. The next step enables the account,
-        // and an outdated token must not do that.
+        // A token is outdated if it is older than the provider's last refusal of this person. `vouched` enables a disabled
+        // account, which such a token must not do. So for an existing account, record the evidence first, which rejects that
+        // token.
         if let Some(login) = &existing {
             let is_current = grants.record(login.id, &vouched.evidence).await;
             if !is_current.map_err(|fault| self.outage(&fault))? {

@@ -1,4 +1,8 @@
 //! Tests of the limits on login attempts, one rule per test.
+//!
+//! An address from which an account has logged in is *known* for that account. Failures from known addresses are counted
+//! separately, both for the account and for the address. `failed` returns `Ok` with the delay of the response, or `Err` with the
+//! time to wait if a limit was already reached. A *mark* identifies a wrong password.
 
 use super::*;
 
@@ -195,6 +199,7 @@ fn a_repeated_wrong_password_counts_once() {
     );
     assert_eq!(begin().repeat_delay(old, now), None);
     begin().failed(Some(old), now).expect("counted");
+    // Each repetition is delayed one second longer, up to `MAX_FAILURE_DELAY`.
     for seconds in [0, 1, 2, 3, 4, 4] {
         assert_eq!(
             begin().repeat_delay(old, now),
@@ -226,6 +231,7 @@ fn repeated_failures_are_reported_by_account_and_address() {
     };
     let start = Instant::now();
     let at = |minutes: u64| start + MINUTE * u32::try_from(minutes).expect("few");
+    // Ten failures within an hour are reported. The three failures of one attempt count once.
     for minute in 0..10 {
         assert!(
             attempts.repeated_failures(at(minute)).is_empty(),

@@ -1,4 +1,7 @@
 //! Tests of members that exchange their failed logins, one rule per test.
+//!
+//! `LIMITS` allows 3 failures per account and 5 per address within 300 seconds. At a limit, an attempt must wait until the oldest
+//! failure expires. An address from which an account has logged in is *known*, and has a separate count for that account.
 
 use std::sync::Arc;
 
@@ -171,6 +174,8 @@ fn a_login_forgives_and_makes_an_address_known_at_all_members() {
 fn a_repeated_password_counts_once_on_all_members() {
     let now = Instant::now();
     let [member_a, member_b] = two_members(now);
+    // A mark identifies a wrong password. The first failure below has none, as with SCRAM, and is retracted when the same
+    // password fails with its mark, as with PLAIN. The first repetition is not delayed, and the second by one second.
     let mark = member_a.mark(b"salt", &"old");
     assert_eq!(mark, member_b.mark(b"salt", &"old"));
     let mut round = begin(&member_a, "a@x", IP_A, now);
