@@ -226,7 +226,8 @@ pub async fn run(options: &Options) -> Result<bool> {
     let server_kinds: Vec<ServerKind> = server_kinds
         .filter(|server_kind| pairs.as_flattened().contains(server_kind))
         .collect();
-    // Each server's main host must come first; see `ejabberd::config`.
+    // Each server's main host must come first. ejabberd would otherwise present a test host's certificate for all its hosts
+    // on direct TLS connections; see `ejabberd::config`.
     let mut hosts: Vec<Host> = server_kinds
         .iter()
         .map(|server_kind| Host::primary(*server_kind))
@@ -242,6 +243,7 @@ pub async fn run(options: &Options) -> Result<bool> {
     let mut failures = Vec::new();
     if runs_all || options.table {
         println!("{}", table::heading());
+        // The first server of each pair initiates in this round (`true`), and the second in the next.
         failures.extend(table::round(&pairs, true).await);
         // Restart the servers, so that the round in the other direction has no open streams.
         services.iter_mut().for_each(Service::stop);

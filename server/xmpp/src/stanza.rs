@@ -1,4 +1,7 @@
 //! RFC 6120 §8: a stanza is stored as its received bytes, with an index of the fields that routing needs
+//!
+//! The *content namespace* is a stream's default namespace, such as `jabber:client` or `jabber:server`. A stanza inherits it from
+//! the stream that it is written to, and the rest of the server always sees it as `jabber:client`.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -120,7 +123,7 @@ impl Address {
     }
 }
 
-/// The attributes of a stanza whose positions are indexed.
+/// The attributes of a stanza whose positions are indexed. These are unrelated to a cluster's slots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Slot {
     Lang,

@@ -77,6 +77,7 @@ pub(crate) fn random_element(random: &mut Random, name: &str, depth: usize) -> S
     out
 }
 
+/// An empty `name` selects a random name, and sometimes another default namespace. `prefixes` are those in scope.
 fn write_element(
     random: &mut Random,
     out: &mut String,

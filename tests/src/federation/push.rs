@@ -1,4 +1,7 @@
 //! Push notifications (XEP-0357) from Eider to app servers behind Prosody. The requests and their answers cross federation.
+//!
+//! The app servers are mocks of fpush (Monal) and p2 (Conversations). A `Verdict` is what one did with a notification: it refuses
+//! those for a device that it was told to `forget`.
 
 use std::path::PathBuf;
 use std::process::Output;
@@ -12,7 +15,8 @@ use super::testbed::Testbed;
 use super::{Host, ServerKind, eider};
 use crate::scripts::client::{Client, SM};
 
-/// Eider's `push.refusals` in these tests. It sends a device at most one notification per second, so the default takes long.
+/// Eider's `push.refusals` in these tests: the number of refused notifications that ends a device's registration. Eider sends a
+/// device at most one notification per second, so the default takes long.
 pub const REFUSALS: usize = 3;
 
 /// Part of the name of each account that sends.
@@ -27,6 +31,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
     Offline,
+    /// The connection is broken, and the session can be resumed.
     Hibernating,
 }
 
@@ -189,6 +194,7 @@ impl Tests {
         eider::add_account(&self.directory, &account)?;
         let mut client = authenticate(ServerKind::Eider, &self.domain, &user).await?;
         client.bind("phone").await?;
+        // Stream management, with resumption and with acknowledgements.
         client.enable_sm(true, true).await?;
         client.send(b"<presence/>").await?;
         let enable = self.app_server.register(&node);

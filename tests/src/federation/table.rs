@@ -1,5 +1,9 @@
 //! Tests each combination of initiating server, TLS mode and certificate. Either a chat message and
 //! its reply arrive, or the expected error does.
+//!
+//! In each pair of servers, the first is the *verifier*, which always has a valid certificate and checks the other's. A `Server`
+//! certificate is valid only for server authentication, and `Both` for client authentication too. With `On`, a domain has
+//! dialback, but its peers still require a trusted certificate. `ServerKind::Second` is a second Eider.
 
 use std::time::Duration;
 
@@ -127,6 +131,7 @@ async fn talk(from: &Host, to: &Host, must_succeed: bool) -> Result<()> {
             refused.attr("id") == Some("question"),
             "the error has the wrong id: {refused}"
         );
+        // Waits until everything that was pending for the recipient is in its `queue`.
         recipient.barrier().await?;
         let got = recipient.queue.iter().find(|node| node.name == "message");
         ensure!(got.is_none(), "the bounced message was delivered: {got:?}");

@@ -12,8 +12,10 @@ pub(super) fn feed(input: &[u8]) {
     let (process, thread) = (std::process::id(), std::thread::current().id());
     let path = std::env::temp_dir().join(format!("eider-fuzz-dump-{process}-{thread:?}"));
     std::fs::write(&path, input).expect("the temporary directory is writable");
+    // An empty list selects all tables.
     let all = notes(&path, &[]);
     let selected = notes(&path, &["notes"]);
+    // `ofUser` is Openfire's table of accounts.
     if memchr::memmem::find(input, b"ofUser").is_some() {
         let source = Source::new(&path, Some("example.org"));
         let _ = openfire::read(&source, &mut Collected::default());
@@ -31,6 +33,7 @@ fn notes(path: &Path, tables: &[&str]) -> Option<Vec<String>> {
         let row = row.ok()?;
         assert!(row.line() >= line, "lines only increase");
         line = row.line();
+        // Reading a missing column fails only if the row is damaged.
         intact &= row.bytes("").is_ok();
         for column in row.columns() {
             let _ = (row.text(column), row.integer(column), row.boolean(column));

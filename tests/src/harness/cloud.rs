@@ -1,5 +1,8 @@
 //! A mock of AWS instance metadata, an autoscaling group, secrets and a DNS zone. It follows the AWS documentation, because no
 //! existing program provides these, and records its requests.
+//!
+//! A *hook* is a lifecycle hook, which the instance must complete before the group puts it in service (`begins`) or terminates
+//! it (`ends`). A hook is *open* once the group accepts its completion.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -149,6 +152,7 @@ async fn answer(
     if !signed.starts_with(&format!("AWS4-HMAC-SHA256 Credential={KEY}/")) {
         return (StatusCode::FORBIDDEN, "not signed by this machine").into_response();
     }
+    // Route 53's paths begin with the version of its API.
     if path.starts_with("/2013-04-01/") {
         return change_records(cloud.zone.as_ref(), path, &body);
     }

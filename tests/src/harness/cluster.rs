@@ -129,6 +129,7 @@ impl Cluster {
             if !extra.contains("settle_seconds") {
                 member.change_config("[cluster]\nsettle_seconds = 0\n")?;
             }
+            // In mixed-version tests, every second member starts with the older binary. Otherwise this does nothing.
             if number % 2 == 1 {
                 member.change_version();
             }
@@ -261,6 +262,7 @@ impl Cluster {
             .iter()
             .map(|member| member["slots"].as_u64().unwrap_or(0));
         let shares: Vec<u64> = shares.collect();
+        // With `cluster.spread` off on a member, there is no balance to wait for. The status reports that option as `spreads`.
         let does_not_spread = |member: &&serde_json::Value| {
             member["configuration"].is_object() && member["part"]["spreads"] != true
         };
@@ -311,6 +313,7 @@ impl Cluster {
             .map(|file| String::from_utf8_lossy(&std::fs::read(file).unwrap_or_default()).into())
             .collect();
         let lines = logs.iter().flat_map(|log| log.lines());
+        // Such a line begins with its time, and has `change to the voters ID ID ID`. The IDs are counted by their digits.
         let changes = lines.filter_map(|line| {
             let (time, _) = line.split_once(' ')?;
             let (_, voters) = line

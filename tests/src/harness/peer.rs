@@ -72,6 +72,7 @@ impl Peer {
             tasks: Tasks::system(),
         };
         let (store, _) = raft_store::open(settings, parts).await?;
+        // An incarnation is the number that identifies one run of a member in the Raft store.
         let incarnation = store.ready(Instant::now() + TIMEOUT).await?.0;
         let cluster = store.founding_status().cluster.context("no cluster")?.0;
         let run = Run {
@@ -90,6 +91,7 @@ impl Peer {
     /// Publishes its member record.
     pub async fn publish(&self, record: &'static str) -> Result<()> {
         let own = self.store.status()?;
+        // Member records are stored under `m/MEMBER_ID`.
         let (key, deadline) = (format!("m/{}", own.member), Instant::now() + TIMEOUT);
         self.store
             .put_if(

@@ -1,4 +1,7 @@
 //! SCRAM logins (RFC 5802) with a valid proof, but another field forged.
+//!
+//! The *GS2 header* begins the client's first message: `n,,` means no channel binding, `y,,` that the client saw none offered,
+//! and `p=TYPE,,` binds the login to the TLS connection. The final message must repeat the header, followed by any binding data.
 
 use anyhow::{Context, Result, bail, ensure};
 
@@ -60,6 +63,7 @@ fn forged_final_messages() -> Vec<ForgedLogin> {
             nonce[..nonce.len() / 2].to_owned()
         }),
         nonce("the client's part of the nonce alone", |nonce| {
+            // The test client's nonce has 24 characters.
             nonce[..24].to_owned()
         }),
         nonce("a longer nonce", |nonce| format!("{nonce}x")),

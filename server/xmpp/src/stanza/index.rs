@@ -1,4 +1,8 @@
 //! RFC 6120 §8: validates and indexes a stanza in one pass
+//!
+//! The index (`Inner`) holds the byte offsets of the tags, the direct children, and the attributes that routing needs (`Slot`).
+//! The bytes must also be valid on any other stream. Usually, editing the start tag is enough for that; otherwise the stanza is
+//! parsed into a tree and serialised again.
 
 use std::borrow::Cow;
 
@@ -42,7 +46,10 @@ pub(super) fn receive(
 /// The result of scanning a stanza, before anything is inherited from its stream.
 struct Scanned {
     inner: Inner,
+    /// The start tag's own `xmlns` attribute. It is removed, so that the stanza inherits the namespace of each stream.
     default_ns: Option<Span>,
+    /// Whether the stanza must be serialised again: it depends on its stream's namespaces, a descendant uses a prefix that the
+    /// root declares, or the root's name has a prefix.
     reserialise: bool,
 }
 
@@ -111,6 +118,8 @@ impl Inner {
     }
 }
 
+/// Validates and indexes the stanza. `scanner.depth()` counts the elements that are open after a token, so a direct child starts
+/// at depth 2 and ends at depth 1.
 fn scan(bytes: &Bytes, context: &StreamContext, limits: &Limits) -> Result<Scanned, ParseError> {
     let mut scanner = Scanner::new(bytes, context, limits)?;
     let Some(Token::Start(root)) = scanner.next()? else {
@@ -124,6 +133,7 @@ fn scan(bytes: &Bytes, context: &StreamContext, limits: &Limits) -> Result<Scann
             Token::Start(start) if scanner.depth() == 2 => child = Some(child_at(&start)),
             Token::End(end) if scanner.depth() == 1 => {
                 if let Some(mut child) = child.take() {
+                    // `Span::new` only narrows the offset to 32 bits.
                     child.whole.end = Span::new(end, end).end;
                     inner.children.push(child);
                 }

@@ -1,4 +1,7 @@
 //! RFC 6120 §8: creates a modified copy of a stanza with one allocation
+//!
+//! A stanza (`Inner`) is its bytes and an index of byte offsets: of its tags, its direct children (`ChildAt`), and the attributes
+//! `from`, `to`, `id`, `type` and `xml:lang`, each of which is a `Slot`. A copy splices the bytes and shifts the offsets.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -145,6 +148,7 @@ impl<'a> Edit<'a> {
         inner.edit(slot, value)
     }
 
+    /// The attribute and the escaped value to write, or `None` for a removal.
     fn written(&self) -> Option<(Slot, &str)> {
         let text = match &self.value {
             Value::Remove => return None,
@@ -290,6 +294,7 @@ impl Inner {
         edits.sort_unstable_by_key(|edit| (edit.cut.start, edit.cut.end, edit.slot));
         let added = edits.iter().map(Edit::bytes).sum::<usize>();
         let appended: usize = append.iter().map(|fragment| fragment.xml.len()).sum();
+        // A self-closing tag that gets children loses its `/`, and gains `</name>`.
         let tags = if self.empty && appended > 0 {
             self.kind.as_str().len() + 2
         } else {
@@ -304,6 +309,7 @@ impl Inner {
                 .push(fragment.child.shifted(out.len() as isize));
             out.extend_from_slice(fragment.xml.as_bytes());
         }
+        // `Span::new` only narrows the offset to 32 bits.
         inner.close_start = Span::new(out.len(), out.len()).start;
         if self.empty && !inner.empty {
             out.extend_from_slice(b"</");

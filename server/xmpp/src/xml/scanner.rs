@@ -2,6 +2,9 @@
 //!
 //! quick-xml finds the markup, pairs the tags and splits the attributes. This module rejects input that quick-xml accepts but
 //! RFC 6120 §11 or XML 1.0 forbids.
+//!
+//! The *content namespace* is the stream's default namespace, such as `jabber:client` or `jabber:server`. Names and values are
+//! returned as byte ranges of the input (`Span`). A `prefix: u16` is the length of a name's prefix, or 0 if it has none.
 
 use std::borrow::Cow;
 
@@ -22,6 +25,7 @@ use crate::stream::StreamContext;
 const RESTRICTED: ParseError =
     ParseError::Restricted("comment, processing instruction or document type");
 
+/// A namespace declaration that is in scope until the element at `depth` ends.
 #[derive(Clone, Copy)]
 struct Binding {
     /// Empty for the default namespace.
@@ -255,6 +259,7 @@ impl<'a> Scanner<'a> {
         Ok(end)
     }
 
+    /// Checks a namespace declaration and brings it into scope. `references` says whether its value contains a `&`.
     fn declare(&mut self, prefix: Span, value: Span, references: bool) -> Result<(), ParseError> {
         let name = prefix.of(self.input);
         if self
@@ -272,6 +277,7 @@ impl<'a> Scanner<'a> {
         let is_literal = !references && raw.iter().all(|byte| *byte >= 0x20);
         let decoded = (!is_literal).then(|| normalise_attribute(value.str(self.input)));
         let uri = decoded.as_ref().map_or(raw, |decoded| decoded.as_bytes());
+        // Nothing may declare the prefix or the namespace of `xmlns`. The prefix `xml` and its namespace go only with each other.
         let reserved = uri == ns::XMLNS.as_bytes()
             || (uri == ns::XML.as_bytes()) != (name == b"xml")
             || name == b"xmlns";

@@ -26,7 +26,8 @@ struct Done {
     own_us: f64,
 }
 
-/// Runs in the child process: inserts rows for `seconds`, and prints the result.
+/// Runs in the child process: inserts rows for `seconds`, and prints the result. `rate` is in messages per second, or 0 for no
+/// limit.
 pub async fn insert(url: &str, batch: u32, seconds: u32, rate: u32) -> Result<()> {
     let mut connection = PgConnection::connect(url).await?;
     let cpu = process::cpu(std::process::id());
@@ -51,7 +52,8 @@ pub async fn insert(url: &str, batch: u32, seconds: u32, rate: u32) -> Result<()
     Ok(())
 }
 
-/// One statement with the rows of `batch` messages: a compact row for each side, as Eider's own statement has them.
+/// One statement with the rows of `batch` messages. As in Eider's own, each message has a row in the sender's archive and one in
+/// the recipient's. `owner` identifies the archive, `peer` the other party, and `words` is the text for searching.
 fn statement<'q>(first: u64, batch: u32) -> Query<'q, Database, PgArguments> {
     let (mut owners, mut positions, mut stanzas) = (Vec::new(), Vec::new(), Vec::new());
     let (mut peers, mut resources, mut words) = (Vec::new(), Vec::new(), Vec::new());
@@ -74,7 +76,7 @@ fn statement<'q>(first: u64, batch: u32) -> Query<'q, Database, PgArguments> {
 /// The text of [`packed_stanza`] as words.
 const WORDS: &str = "at for harbour is late meet or seven shall that the too we you";
 
-/// About as long as a packed stanza, in which two or three bytes stand for each piece of markup.
+/// Imitates the length of a stanza as the archive stores it, with two or three bytes (here dots) for each piece of markup.
 fn packed_stanza(n: u64, from: u64, to: u64) -> String {
     format!(
         "..u{from}@localhost/load'..u{to}...'....m{n}'>..{n:012} \

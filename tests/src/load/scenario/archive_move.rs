@@ -1,4 +1,7 @@
 //! Old history moves to an archive database beside archived chat: the rate, memory, disk load on both sides, and chat's latency.
+//!
+//! The server's *mover* task begins when a reload adds the archive database. Chat is measured in *windows* of five seconds. The
+//! old history is in January 2026, which the tables call month 24312 (2026 × 12).
 
 use std::time::Duration;
 
@@ -122,13 +125,16 @@ async fn one_size(run: &mut Run<'_>, rows: u32) -> Result<f64> {
 /// Gives each account delivered messages from January 2026. Every round of messages has its own order of accounts, so that an
 /// account's rows are scattered as on a real service, and the mover gains nothing from reading neighbours.
 async fn fill(main: &Postgres, rows_each: u32) -> Result<()> {
-    // Otherwise the server would compute the spans beside the chat.
+    // A span records the range of an archive's positions in one past month, for one peer or for all (''). The server computes
+    // spans when it closes a month. Wait until it has closed the past months, or it would do that work beside the chat.
     let began = Instant::now();
     let closed = "SELECT closed_below::bigint FROM archive_months";
     while main.query_number_in(MAIN, closed).await? == 0 {
         ensure!(began.elapsed() < LOGIN_TIMEOUT, "past months stay open");
         sleep(Duration::from_millis(100)).await;
     }
+    // Fill the month's partition, record its spans, give each archive an empty first row in the search index, and mark all
+    // messages as acknowledged.
     let sql = format!(
         "CREATE TABLE archive_2026_01 PARTITION OF archive FOR VALUES FROM (24312) TO (24313);
          ALTER TABLE archive_2026_01 DISABLE TRIGGER USER;
@@ -169,6 +175,7 @@ async fn chat_until_moved(
     chat: &mut Chat,
     server: &mut Server,
 ) -> Result<Vec<f64>> {
+    // This yields -1 when all moves have finished, and until then a number that grows with each step of a move.
     let sql = format!("SELECT CASE WHEN {UNFINISHED} = 0 THEN -1 ELSE {PROGRESS} END::bigint");
     let (mut windows, mut progress, mut last_progress_window) = (Vec::new(), 0, 0);
     while progress >= 0 {

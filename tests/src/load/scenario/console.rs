@@ -31,7 +31,7 @@ const PAGES: [&str; 2] = ["/console", "/console/charts"];
 const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 const SCRAPE_INTERVAL: Duration = Duration::from_secs(1);
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(120);
-/// Requests for the accounts page. The first tenth warms the caches, and does not count.
+/// Requests for the accounts page. The first 30 warm the caches, and do not count.
 const PAGE_REQUESTS: u32 = 330;
 /// The name of each measured list of accounts, its path, and an account that it must show.
 const ACCOUNT_PAGES: [(&str, &str, &str); 2] = [

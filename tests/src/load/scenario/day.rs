@@ -2,6 +2,9 @@
 //!
 //! One kind of action is played at a time, so that CPU time can be attributed to it. The services take turns in several rounds,
 //! so that other load on the machine affects them alike.
+//!
+//! A `Service` is a running Eider or ejabberd with a generated message history. It holds a database snapshot open, as a running
+//! backup would. A `Group` is the clients of one set of contacts, who also share a room.
 
 mod actions;
 pub mod badge;
@@ -153,11 +156,13 @@ impl Measured {
         let file = server.directory.join("backup").display().to_string();
         let before = service.cpu();
         server.command(&["backup".to_owned(), file], "").await?;
+        // Each webhook event stands for a message that the actions have added to the history.
         backup.add(
             before,
             service.cpu(),
             u64::from(service.history.messages) + events,
         );
+        // Room 0 is the busiest.
         let clear =
             ["--json", "room", "clear-history", history::room(0).as_str()].map(str::to_owned);
         let before = service.cpu();

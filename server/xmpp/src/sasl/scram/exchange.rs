@@ -1,4 +1,8 @@
 //! RFC 5802 §5: the server side of a SCRAM exchange
+//!
+//! *Channel binding* ties a login to its TLS connection, and is used by the `-PLUS` mechanisms. The *GS2 header* begins the
+//! client's first message. Its flag is `n` if the client does not support binding (`Unsupported`), `y` if the client saw no
+//! `-PLUS` mechanism (`NotOffered`), or `p=TYPE` (`Used`).
 
 use aws_lc_rs::constant_time;
 use base64::Engine as _;
@@ -53,6 +57,7 @@ pub struct ClientFirst {
     hash: ScramHash,
     username: String,
     authzid: Option<String>,
+    /// The message without its GS2 header, which is part of the text that the proof signs.
     bare: String,
     client_nonce: String,
     /// What `c=` has to hold: the GS2 header and the binding data.
@@ -193,12 +198,14 @@ impl Challenged {
         }
         self.auth_message.push_str(client.without_proof);
         let message = self.auth_message.as_bytes();
+        // The proof is ClientKey XOR the signature, and the stored key is ClientKey's hash (RFC 5802 §3).
         let proves = |stored_key: &[u8]| {
             let signature = hash.hmac(stored_key, message);
             let signed = client.proof.iter().zip(signature.as_ref());
             let client_key: Vec<u8> = signed.map(|(p, s)| p ^ s).collect();
             equal(hash.hash(&client_key).as_ref(), stored_key)
         };
+        // There is a pair of keys for each normalised form of the password, because clients normalise differently.
         let mut keys = self.keys.pairs();
         let (stored_key, server_key) = keys
             .find(|(stored_key, _)| proves(stored_key))

@@ -1,4 +1,10 @@
 //! Tests with the examples of RFC 5802 §5 and RFC 7677 §3, and with messages that must be rejected
+//!
+//! A client's first message is `FLAG,AUTHZID,n=USER,r=NONCE`. Its first two fields are the GS2 header. FLAG is `n` (no channel
+//! binding), `y` (supported, but not seen in the offer) or `p=TYPE`. The final message is `c=BINDING,r=NONCE,p=PROOF`, where
+//! BINDING is the header and the binding data in base64: `biws` is `n,,`, and `eSws` is `y,,`.
+//!
+//! The two flags of `ClientFirst::parse` say whether the client chose a `-PLUS` mechanism, and whether the server offered one.
 
 use std::cell::Cell;
 use std::num::NonZeroU32;
@@ -119,6 +125,7 @@ fn bindings() -> ChannelBindings {
     }
 }
 
+/// Runs a `-PLUS` exchange for an account with this `password`. The client always uses "secret", and binds to `client_data`.
 fn plus_exchange(
     hash: ScramHash,
     header: &str,

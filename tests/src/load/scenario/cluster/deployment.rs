@@ -11,7 +11,7 @@ use crate::load::process;
 use crate::load::scram::PASSWORD;
 use crate::load::server::{Archive, Engine, Kind, Members, Nodes, Plan, ROOMS, Site};
 
-/// Where a client connects, and where its account has its home. ejabberd has no homes.
+/// The numbers (0 to 2) of the member that a client connects to (`socket`), and of its account's home. ejabberd has no homes.
 #[derive(Clone, Copy)]
 pub struct Place {
     pub socket: usize,
@@ -34,6 +34,7 @@ impl Place {
 /// costs from run to run. Steps of 19 take an even sample: any two of the four places differ for 33 of 50 pairs.
 pub fn pairs(count: u32) -> Vec<Place> {
     let of_pair = |pair: usize| {
+        // The four lowest digits of `pair * 19` in base 3.
         let [a, b, c, d] = [1, 3, 9, 27].map(|unit| pair * 19 / unit % 3);
         [Place { socket: a, home: c }, Place { socket: b, home: d }]
     };

@@ -1,4 +1,7 @@
 //! The things that users do in a day, played by the clients of one group of contacts.
+//!
+//! A *group* is `GROUP_SIZE` consecutive accounts that are in each other's rosters and share a room. Two strangers write to it:
+//! the *newcomer*, who stays within the spam limits, and the *spammer*, a new account that may send a stranger only one message.
 
 use anyhow::{Context, Result, ensure};
 
@@ -304,6 +307,7 @@ impl Group {
 
     async fn read_archive(&mut self, action: Action, turn: u32) -> Result<()> {
         let (first, room) = (self.number * GROUP_SIZE, room(self.number));
+        // `word(1)` is the most frequent word of the generated history. An empty `<before/>` requests the newest page.
         let (user, contact, common) = (jid(first), jid(first + 1), word(1));
         if turn.is_multiple_of(SCROLLED_PAGES) {
             self.scrolled_to.clear();
