@@ -1,4 +1,7 @@
 //! Tests the command line as people and scripts use it: they run the built binary, with and without a running server.
+//!
+//! The exit codes are 1 for a general failure, 2 for wrong arguments, 3 for not found, 4 for already exists, 5 for a server that
+//! is not running, 6 for an invalid configuration, and 8 for problems that `check` or `reload` found.
 
 #[path = "cli/backup.rs"]
 mod backup;

@@ -1,4 +1,8 @@
 //! `eider backup` and `eider restore`: with files and pipes, and with and without uploads.
+//!
+//! `json` and `failure` run `eider` with these arguments and this standard input. `json` asserts success and returns the output
+//! lines. `failure` returns the exit code and standard error: 1 is a general failure, 2 wrong arguments, 3 not found, and 4
+//! already exists.
 
 use std::os::unix::fs::PermissionsExt;
 
@@ -97,6 +101,7 @@ fn a_backup_includes_uploads_and_is_refused_if_it_was_cut_short() {
     std::fs::create_dir_all(upload.parent().unwrap()).unwrap();
     std::fs::write(&upload, &content).unwrap();
     std::fs::write(upload.with_extension("0.part"), "incomplete").unwrap();
+    // The empty marker file that ties an upload directory to its database. It is backed up, but not counted as an upload.
     let marker = "data/uploads/ma/mark-00000000000000000000000000000001";
     std::fs::create_dir(source.path.join("data/uploads/ma")).unwrap();
     std::fs::write(source.path.join(marker), "").unwrap();

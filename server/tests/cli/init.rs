@@ -1,4 +1,7 @@
 //! `eider init` with options. `tests/packages` runs it on a system with the package installed.
+//!
+//! `json` and `failure` run `eider` with these arguments and this standard input, which is the administrator's password. `json`
+//! asserts success and returns the output lines. `failure` returns the exit code (4 means already exists) and standard error.
 
 use serde_json::json;
 

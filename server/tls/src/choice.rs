@@ -26,14 +26,14 @@ impl Origin {
     }
 }
 
-/// A certificate's rank among those for one name. The highest is presented.
+/// A certificate's rank among those for one name. The highest is presented. Fields are compared in the order of declaration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rank {
     pub is_valid: bool,
     pub origin: Origin,
     /// A newer certificate wins, even if a forgotten one expires later.
     pub not_before: SystemTime,
-    /// Whether its files have one of the preferred names in the option reference.
+    /// Whether its files are named `HOST.pem`, `HOST.crt` and `HOST.key`, or `HOST/fullchain.pem` and `HOST/privkey.pem`.
     pub has_preferred_name: bool,
     pub not_after: SystemTime,
 }

@@ -1,4 +1,8 @@
 //! Allocations (RFC 8656 §6), with their permissions (§9) and channels (§12).
+//!
+//! An *allocation* is a UDP port that the relay holds for one client, to exchange datagrams with *peers*, the other parties of a
+//! call. A *permission* admits one peer's IP address. A *channel* is a number that replaces a peer's address in relayed messages.
+//! Channels, links and peers here are unrelated to those of a cluster.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
@@ -23,7 +27,7 @@ pub(crate) const PEERS_MAX: usize = 64;
 /// Relay ports that are tried for one allocation, in case other programs are using them.
 const BIND_ATTEMPTS: usize = 64;
 
-/// Stands for the 5-tuple.
+/// Identifies a client, like the 5-tuple of RFC 8656: by its UDP address, or by the serial number of its TCP or TLS connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum ClientId {
     Udp(SocketAddr),

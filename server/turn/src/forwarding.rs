@@ -1,4 +1,8 @@
 //! Relays datagrams between clients and peers (RFC 8656 §11, §12).
+//!
+//! A client's *allocation* is its UDP port on the relay, and a *peer* is the other party of its call. Between client and relay, a
+//! datagram is wrapped either in channel data, which names the peer by a number, or in a Send or Data indication, which has the
+//! peer's address.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -65,6 +69,7 @@ impl State {
         // On this machine, only the port of another allocation can be a peer: other programs may use the relay range too.
         let is_local =
             peer.ip() == relayed.ip() || self.settings.public_addresses.contains(&peer.ip());
+        // `None` for a peer on another machine, and `Some(None)` for a local port that is no client's allocation.
         let owner = is_local.then(|| self.owners.get(&peer).copied());
         if owner == Some(None) || self.settings.is_service_port(peer) {
             return self.counts.refuse(Refusal::Peer);

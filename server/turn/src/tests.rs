@@ -196,6 +196,7 @@ async fn a_channel_belongs_to_one_peer() {
     assert_eq!(anna.bind(0x4002, address), Err(400));
     assert_eq!(anna.bind(0x4001, SocketAddr::new(PEERS, 9)), Err(400));
     assert_eq!(anna.bind(0x8000, SocketAddr::new(PEERS, 9)), Err(400));
+    // Channel data is a channel number and a length, of two bytes each, followed by the padded data. Channel 0x4002 is unbound.
     anna.relay.handle(&anna.client, b"\x40\x02\x00\x02no");
     anna.relay.handle(&anna.client, b"\x40\x01\x00\x03out\0");
     assert_eq!(receive(&socket).await.0, b"out");
@@ -238,6 +239,7 @@ async fn the_own_address_leads_only_to_allocations() {
     ben.permit(PUBLIC).unwrap();
     anna.send(of_ben, b"hello");
     assert_eq!(ben.indication().await, (of_anna, b"hello".to_vec()));
+    // Three requests got 403, and three datagrams to the other services were dropped.
     assert_eq!(relay.take_counts().refusals[&Refusal::Peer], 6);
 }
 
@@ -254,7 +256,7 @@ async fn credentials_must_be_current_and_the_same() {
     anna.allocate().unwrap();
     anna.session.credentials = credentials("ben", 60);
     assert_eq!(anna.permit(PEERS), Err(441));
-    // As if the allocation had been created with credentials that have since expired.
+    // As if the allocation had been created with credentials that have since expired. They keep it alive for 12 more hours.
     for (age, answer) in [(3_600, Ok(())), (13 * 3_600, Err(401))] {
         anna.session.credentials = credentials("anna", -age);
         let username = anna.session.credentials.username.clone();
@@ -349,6 +351,7 @@ async fn permissions_nonces_and_allocations_expire() {
     anna.allocate().unwrap();
     let (_socket, address) = peer(PEERS).await;
     anna.permit(PEERS).unwrap();
+    // A permission lasts 300 seconds. A nonce lasts an hour, and so does an allocation after the longest refresh.
     for (seconds, passed) in [(299, 1), (2, 0)] {
         advance(Duration::from_secs(seconds)).await;
         anna.send(address, b"x");

@@ -1,5 +1,8 @@
 //! XEP-0398: User Avatar to vCard-Based Avatars Conversion. Keeps an account's PEP avatar (XEP-0084) and its vCard avatar
 //! (XEP-0153) the same.
+//!
+//! An avatar is two PEP nodes: one has the image, and the other its metadata. A *profile* is the name and photo that an account
+//! gets from an administrator, an invitation or an account source, as opposed to the vCard that its user writes.
 
 use std::sync::{Arc, Weak};
 
@@ -179,6 +182,7 @@ impl Avatars {
         profile: &Profile,
         before: &str,
     ) -> Result<String, StanzaError> {
+        // `before` has the form `HASH/NAME`: the photo's hash and the name that were last published.
         let (old_hash, old_name) = before.split_once('/').unwrap_or_default();
         let (photo, name) = (
             eider_core::account::profile::photo(profile),
@@ -205,6 +209,7 @@ impl Avatars {
                 .with_child(change)
                 .with_children(options);
             match self.pep.publish(account, &pubsub).await {
+                // A temporary failure, such as a database error. An exceeded limit has the same error type, but is only logged.
                 Err(error) if error.kind == ErrorType::Wait && error.limit.is_none() => {
                     return Err(error);
                 }

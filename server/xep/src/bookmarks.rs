@@ -211,6 +211,8 @@ impl Locked<'_> {
     async fn write(&mut self, store: Legacy, storage: &Element) -> Result<(), StanzaError> {
         let interests = self.session.interests();
         let is_notified = interests.is_some_and(|all| all.include(ns::BOOKMARKS_OLD));
+        // A client that gets notifications from the legacy node has seen its latest content. Any other has seen what it last read
+        // or wrote. `seen` maps the hash of each room to the hash of its bookmark.
         let seen = match store {
             Legacy::Pep if is_notified => fingerprints(&self.last_notified),
             Legacy::Pep | Legacy::Private => self.session.bookmarks_seen(),
@@ -218,6 +220,7 @@ impl Locked<'_> {
         let seen: HashMap<u64, u64> = seen.into_iter().collect();
         let submitted = bookmarks::parse_legacy(storage);
         let mut list = self.stores.list();
+        // Remove only the rooms that the client has seen and has now left out.
         list.retain(|room, _| submitted.contains_key(room) || !seen.contains_key(&hash(&[room])));
         for (room, bookmark) in &submitted {
             let (key, content) = fingerprint(room, bookmark);

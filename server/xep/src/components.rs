@@ -1,6 +1,8 @@
 //! XEP-0114: Jabber Component Protocol, with namespace delegation (XEP-0355) and privileges (XEP-0356).
 //!
 //! This file has their service discovery. Components connect in `gateways/`, and `c2s/src/router/` routes their stanzas.
+//!
+//! A host can *delegate* a namespace to a component, which then answers the requests in that namespace instead of the server.
 
 use std::time::Duration;
 
@@ -73,6 +75,7 @@ pub async fn with_delegated_features(
         let namespace = delegation.namespace.as_str();
         // A delegation with attributes covers only part of the namespace.
         if delegation.attributes.is_empty() {
+            // Remove the server's features that are the namespace itself, or the namespace followed by `#` and a suffix.
             let rest = |feature: &str| {
                 feature
                     .strip_prefix(namespace)
@@ -88,6 +91,7 @@ pub async fn with_delegated_features(
             remote_domains.ask_now(request),
         ));
     }
+    // Skip timeouts, errors and results without a payload.
     let answers = join_all(queries)
         .await
         .into_iter()

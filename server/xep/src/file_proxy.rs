@@ -104,6 +104,7 @@ impl FileProxy {
         let replies = replies
             .into_iter()
             .map(|(_, reply)| reply.unwrap_or(Activation::Failed));
+        // The most informative reply wins. In ascending order: `Unknown`, `Failed`, `OneParty`, `Over` (a limit) and `Started`.
         replies.max().unwrap_or(here)
     }
 

@@ -1,4 +1,7 @@
 //! XEP-0430: Inbox, the list of an account's conversations.
+//!
+//! A conversation is a chat with a contact, or a room. Each is sent as one message, and the IQ result then has the totals. This
+//! inbox is unrelated to a session's queue of that name. A list is *incomplete* if an archive database was unavailable.
 
 mod changes;
 
@@ -103,7 +106,7 @@ impl Query {
     }
 }
 
-/// The `<fin/>` element with the totals of the whole list.
+/// The `<fin/>` element with the totals of the whole list. Muted conversations and rooms that the user left count as read.
 fn totals(list: &[Conversation]) -> Element {
     let unread = list.iter().filter(|one| one.counted() > 0).count();
     Element::new("fin", ns::INBOX)
@@ -115,6 +118,7 @@ fn totals(list: &[Conversation]) -> Element {
 /// The element with an entry's name and state, or an empty string if it has neither.
 fn details(entry: &Entry<'_>) -> String {
     let state = entry.conversation.state;
+    // A `Change` from the default state has the same XML form, with an attribute only for each value that is not the default.
     let differences = Change {
         mute: Some(state.mute).filter(|mute| *mute != Mute::Off),
         pinned: state.is_pinned.then_some(true),
@@ -303,6 +307,7 @@ impl Inbox {
             at,
             ..
         } = entry.conversation;
+        // `owner` owns the archive that has the messages: the account itself for a chat, and otherwise the room.
         let archive = if session.account == Some(*owner) {
             session.bare.as_str()
         } else {

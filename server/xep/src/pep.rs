@@ -1,4 +1,8 @@
 //! XEP-0163: Personal Eventing Protocol, which gives each account its own pubsub service (XEP-0060).
+//!
+//! A client's *interests* are the nodes for which its capabilities (XEP-0115) request notifications. When it gains an interest,
+//! it is sent that node's *last item*, the most recently published one, from its own account and from each contact whose presence
+//! it sees. A *service* here is an account's bare JID, and a *notice* is a notification with its recipients.
 
 pub mod audience;
 mod notices;
@@ -172,6 +176,7 @@ impl Pep {
         self.turns.acquire().await.ok()
     }
 
+    /// The context in which the pubsub engine runs a request of `from` to the account `service`. `set` is true for an IQ set.
     fn call<'a>(&self, service: &'a BareJid, from: &'a Jid, set: bool) -> Call<'a> {
         Call {
             service,
@@ -240,6 +245,7 @@ impl Pep {
         if request.is_own() {
             return Ok(());
         }
+        // The subscription state `from` means that the requester sees the account's presence.
         let contacts = self.parts.rosters.contacts(cached.id).await;
         if contacts
             .map_err(failed)?
@@ -344,6 +350,7 @@ impl Pep {
         session.last_items.start(session.ended(), async move {
             let mut services = vec![to.bare.clone()];
             if pep.parts.remote_domains.has(&to.full) {
+                // A federated client has no roster here. Use the local accounts to which it has sent presence.
                 services = to.directed().iter().map(Jid::bare).collect();
             }
             if let Some(account) = to.account

@@ -1,4 +1,8 @@
 //! XEP-0016: Privacy Lists, which are also the basis of XEP-0126. The lists are applied in `core/src/account/privacy.rs`.
+//!
+//! A privacy list is a named, ordered list of rules that allow or deny stanzas. A session uses its *active* list if it has
+//! selected one, and otherwise the account's *default* list. The block list (XEP-0191) consists of the addresses that the default
+//! list denies unconditionally, so a change to one can change the other.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -209,6 +213,7 @@ async fn store(
                     old_blocks.difference(&new_blocks).cloned().collect(),
                 ));
             }
+            // Another request has changed the lists since they were read, so start again.
             Ok(false) => {}
             Err(error) => {
                 parts.presence.apply_lists_later(account);

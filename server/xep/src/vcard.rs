@@ -1,4 +1,7 @@
 //! XEP-0054: vcard-temp
+//!
+//! An account can also have a *profile*: a name and details from an administrator, an invitation or an account source. Anybody
+//! can read a vCard, so the profile is stored separately, and added only for users of the same host and for contacts.
 
 use std::sync::Arc;
 
@@ -145,6 +148,7 @@ impl VCards {
             .profile_get(account)
             .await
             .map_err(|error| storage_error(&error))?;
+        // Clients write back the vCard that they have read. Remove the profile's values, which would otherwise become public.
         let card = profile::remove_from_vcard(request.payload.clone(), &given);
         let xml = card.to_xml();
         if xml.len() > request.config.limits.vcard_bytes as usize {
@@ -164,6 +168,7 @@ impl VCards {
             .vcard_written(request, account, photo.as_ref(), &before, &photo_hash)
             .await;
         let indexed = user_search::vcard_changed(&*self.storage, &request.to, account).await;
+        // Shared groups list the account under this name. If it has changed, the host's groups must be read again.
         let name = given
             .name
             .or_else(|| user_search::name_in_vcard(&request.to, &card));

@@ -352,6 +352,8 @@ impl Element {
     /// An upper bound on the serialised size, ignoring escapes. Elements that shared a prefix are each written with a
     /// declaration.
     pub(crate) fn written_bytes(&self, parent_ns: &str) -> usize {
+        // The constants count markup: 9 bytes for ` xmlns=''`, 4 for an attribute's space, `=` and quotes, and 5 for `<></>`. An
+        // attribute with a namespace also gets a generated prefix twice, and 9 bytes are allowed for each.
         let declaration = if *self.ns == *parent_ns {
             0
         } else {

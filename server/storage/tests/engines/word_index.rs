@@ -3,6 +3,10 @@
 //! A *compact* archive row contains its own packed stanza and words. The index has one *block* of word hashes for each range of
 //! positions. `fill` stores 1,100 rows, of which 100 are not compact. "The script" is `unpack-archive.sql`, which converts
 //! compact rows to the format of older versions.
+//!
+//! The rows of a block without hashes are searched directly. `store_tombstone` retracts the row at a position, and `delete_up_to`
+//! deletes rows as retention does. `check_searches` asserts that searches find only rows whose position passes its predicate.
+//! `forward` and `backward` request a page, by anchor position and limit.
 
 use std::sync::Arc;
 
@@ -79,6 +83,7 @@ async fn a_search_continues_through_more_blocks_than_one_statement_reads() {
         ..Commit::default()
     };
     s.archive_commit(commit).await.unwrap();
+    // Give each of the first 96 rows its own block, without hashes.
     let blocks =
         "INSERT INTO archive_words SELECT owner, pos - 1, pos, NULL FROM archive WHERE pos <= 96";
     server.sql("eider", blocks).expect("writes");

@@ -210,6 +210,7 @@ impl HostOrderer {
             Step::Submit => {
                 // A CA that cannot be reached gets no order, so that attempt does not count.
                 self.session(&config.acme).await?;
+                // Count the order against the daily limit first, so that a crash cannot leave it uncounted.
                 stored.record.count(now);
                 self.save(stored).await?;
                 self.submit_order(stored, &config.acme).await?;
@@ -518,6 +519,8 @@ impl HostOrderer {
             let at = |time: time::OffsetDateTime| time.unix_timestamp().max(0).unsigned_abs();
             let window = info.suggested_window;
             let (start, end) = (at(window.start), at(window.end));
+            // `renewed_at` is the scheduled renewal time. It stays if it is within the CA's window, and is otherwise drawn at
+            // random from the window.
             let renew_at = Window { start, end }.moment(Some(newest.renewed_at), random());
             if renew_at <= now {
                 let why = info.explanation_url.unwrap_or_default();
@@ -532,6 +535,7 @@ impl HostOrderer {
                 .as_secs()
                 .clamp(RENEWAL_INFO_MIN_SECONDS, RENEWAL_INFO_MAX_SECONDS);
         }
+        // Schedule the next request for renewal information.
         newest.asked_at = Pause {
             began: now,
             seconds,

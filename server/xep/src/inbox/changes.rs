@@ -1,5 +1,5 @@
-//! The request with which a client or a backend mutes, pins, archives, reads or deletes a conversation. The parts for which there
-//! is a standard are published in its form, so that other clients follow.
+//! The request with which a client or a backend mutes, pins, archives, reads or deletes a conversation. Reading is also published
+//! as a displayed marker (XEP-0490), and a room's pin in its bookmark (XEP-0469), so that standard clients see these changes.
 
 use eider_core::account::cache::CachedAccount;
 use eider_core::conversations::{Change, Conversation, Target};
@@ -29,6 +29,8 @@ impl Inbox {
             return Err(bad_request("the request changes nothing"));
         }
         let mut last_id = None;
+        // Deleting, archiving, and marking as read or unread refer to the messages so far, so they need the id of the archive's
+        // end.
         if change.needs_messages() {
             let found = self.find(&request, &account, &chat).await?;
             if change.read == Some(true) {
@@ -40,6 +42,7 @@ impl Inbox {
             last_id: last_id.as_deref(),
             is_bookmarked: false,
         };
+        // Deleting a conversation also unpins it. If it has a bookmark, the pin is stored there.
         if let Some(is_pinned) = change.pinned.or(change.deletes.then_some(false)) {
             let pinning =
                 self.bookmarks
@@ -83,6 +86,7 @@ impl Inbox {
         account: &CachedAccount,
         chat: &Conversation,
     ) -> Result<(), StanzaError> {
+        // A chat's messages are in the account's own archive, and a room's messages in the room's.
         let archive = if chat.owner == account.id {
             account.bare().as_str()
         } else {

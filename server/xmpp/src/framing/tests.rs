@@ -249,6 +249,7 @@ fn hostile_content() {
 
 #[test]
 fn floods() {
+    // Each exceeds one of `Limits::BEFORE_LOGIN`: a depth of 16, 32 attributes, 256 elements, 4 KiB per tag, 16 KiB per stanza.
     let deep = "<a>".repeat(17);
     let wide = format!("<a {}>", "b='' ".repeat(33));
     let many = format!("<a>{}", "<b/>".repeat(256));

@@ -1,4 +1,8 @@
 //! Tests of all states of an order, with an unpredictable CA, crashes at any point, and a clock that jumps.
+//!
+//! `Record::next` decides a host's next step, and `Order::next` that of an order at the CA. A failed name is retried after
+//! `FIRST_WAIT` (20 seconds), then after `SECOND_WAIT` (10 minutes). `Record::count` counts an order against `ORDERS_A_DAY`.
+//! `Record::refuse` pauses all orders, and its last argument is the CA's `Retry-After`.
 
 use std::collections::BTreeMap;
 
@@ -243,7 +247,8 @@ impl FakeCa {
         }
     }
 
-    /// Advances the order's state at the CA between two polls.
+    /// Advances the order's state at the CA between two polls. A name that starts with `never` always fails in the end. Other
+    /// names fail at random, unless `is_reliable` is set.
     fn advance(&mut self, now: u64, rng: &mut Rng, is_reliable: bool) {
         let Some((status, names)) = &mut self.order else {
             return;
