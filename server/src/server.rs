@@ -105,9 +105,10 @@ pub(crate) struct Setup {
     pub(crate) lifecycle: Lifecycle,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) calls: Arc<Calls>,
-    /// Set on a cluster member.
+    /// Set on a cluster member. It tells whether all members have a given archive database in their configuration.
     pub(crate) is_archive_shared: Arc<OnceLock<IsShared>>,
     alerts: Arc<alerts::LatestReport>,
+    /// The SCRAM keys that some accounts of each host lack. They decide which SASL mechanisms the host does not offer.
     withheld: Arc<stream::MissingKeysCache>,
     pub(crate) tracer: Tracer,
     pub(crate) log: LogControl,

@@ -2,6 +2,9 @@
 //!
 //! `Members::open` refuses while the database still has such a member's schema. On a migrated database, only the member's record
 //! in the Raft store shows its version.
+//!
+//! A record belongs to the run that wrote it, and is *orphaned* once that run has been declared dead. An *incarnation* is the
+//! number that identifies a run within its cluster.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,6 +47,7 @@ pub(super) async fn refuse(joined: &Joined, members: &Members) -> Result<(), Err
             return Ok(());
         }
         for (member, run) in runs {
+            // `silence` returns the idle time of the run's database connections, or `None` if it has none.
             let is_connected = matches!(members.silence(run).await, Ok(Some(_)));
             if is_connected {
                 // Hand over the leadership, if this member has it, so that the others need not wait for an election.
@@ -62,6 +66,7 @@ pub(super) fn start_fencing(joined: &Joined, members: Arc<Members>, stop: Cancel
     tasks::spawn(stop.run_until_cancelled_owned(fencing));
 }
 
+/// Polls for runs of unsupported members, and fences each of them once with `Members::kill`.
 async fn fence(store: Store, members: Arc<Members>, own: Run) {
     let mut fenced = Vec::<u64>::new();
     loop {

@@ -93,7 +93,8 @@ async fn first_link(config: &Config, core: Core) -> Option<String> {
             .await
             .ok()?;
     }
-    // An administrator's right to invite comes from the configuration alone, and must end with it.
+    // An account that is created with a link from `FIRST_LINK_CREATOR` gets a stored right to invite others. If the host has
+    // administrators, another creator is used, because their right must end when they are removed from the configuration.
     let creator = if host.admins.is_empty() {
         FIRST_LINK_CREATOR
     } else {

@@ -179,6 +179,7 @@ impl Core {
             metrics: parts.metrics.clone(),
         }));
         // Read the outbox first, so that messages left by an earlier run are sent before new ones.
+        // `Slot::KEEPER` has the components' domains and, on a single server, all remote domains too.
         self.take_over_domains(&Slots::from([Slot::KEEPER])).await?;
         components.resume_outbox().await?;
         let _ = self.outbound.components.set(components.clone());
@@ -211,6 +212,8 @@ impl Core {
         session_transfer::take(&self.parts, |_| true, &mut Vec::new(), &mut claimed).await?;
         let resumable = session_transfer::restore(&self.parts, claimed);
         self.announce_lost_sessions(self.parts.presence.leftover_records(|_| true).await?);
+        // On a single server, `Slot::KEEPER` stands for all domains and accounts. Record that the restart has broken the streams
+        // to remote servers, and queue the push notifications that were still pending.
         self.parts.presence.on_outage_in([Slot::KEEPER]);
         self.parts.presence.push.recover([Slot::KEEPER].into());
         self.start_background_tasks().await;

@@ -123,6 +123,8 @@ fn register(
     acknowledged: &Acknowledged,
 ) -> bool {
     let (handle, sessions) = (&restored.handle, &parts.sessions);
+    // A session that had only just begun may still get resends of its client's earlier messages, so turn on duplicate detection.
+    // `uncounted` is the most stanzas that a client resends. The `lineage` in the id names this session and its predecessors.
     let has_handled_few = (restored.sm.handled as usize) < parts.config.borrow().limits.uncounted();
     if let Some(account) = handle.account.filter(|_| has_handled_few) {
         let (lineage, now) = (parts.resumables.read(id), clock::timestamp());
@@ -135,6 +137,7 @@ fn register(
     {
         return false;
     }
+    // `debts` are the delivery debts in the session's queue, and `left` those that stayed in storage because it was full.
     sessions.with(handle.bare.as_str(), |entry| {
         if let Some(entry) = entry {
             let debts = restored.debts.iter();
@@ -142,6 +145,7 @@ fn register(
             entry.ledger.restore_left_debts(&restored.left, handle.key);
         }
     });
+    // A mirror may know acknowledgements that the failed home had not written. `paid` queues them for the next commit.
     if let Some(account) = handle.account.filter(|_| restored.mirrored.is_some()) {
         parts.writer.paid(account, acknowledged.clone());
     }
@@ -186,6 +190,7 @@ pub(crate) async fn give_away(
 ) -> Slots {
     let peers = &parts.sessions.peers;
     let slot = |handle: &SessionHandle| peers.slot(handle.bare.as_str());
+    // Stop accepting new sessions in these slots.
     peers.leave(&slots);
     // Let pubsub finish its current pages of notifications first, because they may have subscribers in these slots. A slot whose
     // page does not finish in time stays.
@@ -210,10 +215,12 @@ pub(crate) async fn give_away(
         }
     };
     resume_all_except(&slots);
+    // A slot also stays if other members have not accepted its peer messages in time.
     slots = &slots - &peers.flush_slots(&slots, time_limit).await;
     resume_all_except(&slots);
     // Work in a slot may be waiting for a closed slot, here or on another member. Such a slot stays, and the others move.
     slots = peers.close(&slots, time_limit).await;
+    // `settled` waits until the archive writer has finished all earlier messages, and returns false after a timeout.
     if !slots.is_empty() && parts.writer.settled().await {
         save_closed_slots(parts, &slots).await;
     } else {

@@ -2,6 +2,8 @@
 //!
 //! A stream that tries to resume a session just as it ends can still bind, whichever comes first. The presence of a session that
 //! replaces another is seen after the old session's end.
+//!
+//! `Server` has the account `juliet@localhost`. It serves a stream only up to its login, and then passes it to the test.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -80,6 +82,7 @@ async fn race_resumption(resume_first: bool, end: impl Fn() -> Control) {
     assert_eq!(handle.account, Some::<AccountId>(server.account));
     let (_client, authenticated) = log_in(&mut server).await;
     let (failed, returned) = tokio::sync::oneshot::channel();
+    // `previd` and `h` are the attributes of `<resume/>`. If the resumption fails, the stream comes back through `failed`.
     let resume = Resume::Asked {
         previd,
         h: 0,
@@ -115,6 +118,7 @@ async fn a_resumption_that_races_with_a_replacement_fails_cleanly() {
     race_resumption(true, || Control::Replaced).await;
 }
 
+/// A session with available presence. No task serves it, so stanzas for it stay in its mailbox.
 fn available(full: &str, account: AccountId) -> Arc<SessionHandle> {
     let full = full.parse().expect("a full JID");
     let handle = SessionHandle::new(full, Some(account), None, eider_base::clock::now(), 100_000);
@@ -139,6 +143,7 @@ async fn an_expired_session_goes_offline_before_its_resource_is_reused() {
             ..saved
         }
     };
+    // The session `late` expired long ago, and `back` can still be resumed. `viewer` observes the account's presence.
     let last_run = [
         saved("juliet@localhost/late", 10),
         saved("juliet@localhost/back", i64::MAX),
@@ -151,6 +156,7 @@ async fn an_expired_session_goes_offline_before_its_resource_is_reused() {
 
     let restored = core.restore_sessions().await;
     assert_eq!(restored.expect("read"), 1);
+    // A new login takes the resource `late` once the expired session has ended. The 9 is the account's session limit.
     let again = available("juliet@localhost/late", server.account);
     while let Err(InsertSessionError::Taken(before)) =
         sessions.insert(&again, Acknowledged::default(), 9)

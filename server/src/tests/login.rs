@@ -1,4 +1,8 @@
 //! Tests of successful negotiation, with a real TLS client over loopback.
+//!
+//! `Server` serves `localhost` with the default limits, and has one account, `juliet`, whose password is `PASSWORD`. After a
+//! login, it adds the dummy feature `<c host='localhost'/>`, and passes the stream to the test through `server.logins`. `connect`
+//! opens a connection in the clear. `connect_tls` uses direct TLS, and also opens the stream and reads its features.
 
 mod attempts;
 mod bad_input;

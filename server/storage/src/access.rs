@@ -130,10 +130,12 @@ pub(crate) const REVOKE_TOKENS: &str = "WITH RECURSIVE family (name) AS (
         SELECT name FROM api_token WHERE created_by = $1
         UNION SELECT t.name FROM api_token t JOIN family f ON t.created_by = 'token ' || f.name)
     DELETE FROM api_token WHERE name IN (SELECT name FROM family) RETURNING name";
+/// `state = 0` means that the invitation is unused.
 pub(crate) const REVOKE_INVITATIONS: &str =
     "DELETE FROM invitation WHERE host = $1 AND localpart = $2 AND state = 0";
-/// Removes the time from the `UNTIL JID` records of who destroyed a room. `$1` is a space and the JID. Without the time, a record
-/// no longer allows recreating the room, but an erasure of the account can still find it.
+/// `meta` records who destroyed a room under the key `room_destroyed_by/ROOM`, as an expiry time, a space and the account's JID.
+/// This removes the time: `$1` is a space and the JID. Without the time, a record no longer allows recreating the room, but an
+/// erasure of the account can still find it. The range of keys matches the prefix, because `0` follows `/` in ASCII.
 pub(crate) const REVOKE_ROOM_NAMES: &str =
     "UPDATE meta SET value = $1 WHERE key > 'room_destroyed_by/' AND key < 'room_destroyed_by0'
      AND substr(value, length(value) + 1 - length($1)) = $1";

@@ -1,5 +1,8 @@
 //! Copies a whole database between engines, table by table in key order, so that an interrupted copy can resume. A backup of
 //! PostgreSQL is a copy into an SQLite file, and a restore is a copy out of one.
+//!
+//! A `Lease` is a PostgreSQL connection. `MovedRows` reads the rows that have moved to archive databases, as if they were still
+//! in the main one. `TABLES[0]` is the key-value table `meta`.
 
 mod bulk_load;
 mod left_out;

@@ -65,7 +65,8 @@ fn forget_statements(dialect: Dialect) -> Vec<String> {
         Dialect::Sqlite => format!("CAST({text} AS BLOB)"),
         Dialect::Postgres => format!("convert_to({text}, 'UTF8')"),
     };
-    // The record of who destroyed a room has the value `UNTIL JID` (see `RoomGone`).
+    // `meta` records who destroyed a room under the key `room_destroyed_by/ROOM`, as an expiry time, a space and the account's
+    // JID. The range of keys matches that prefix, because `0` follows `/` in ASCII.
     let ending = bytes("' ' || $1");
     let destroyed = format!(
         "FROM meta WHERE key > 'room_destroyed_by/' AND key < 'room_destroyed_by0'

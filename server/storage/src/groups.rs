@@ -264,6 +264,7 @@ fn collect(rows: Vec<MemberRow>) -> Result<Vec<SharedGroup>, Error> {
     let mut groups: Vec<SharedGroup> = Vec::new();
     for row in rows {
         if groups.last().is_none_or(|last| last.name != row.name) {
+            // A viewer is a group whose members see this one. The empty name stands for all accounts of the host.
             let mut shown_to = split_names(row.viewers);
             let everybody = shown_to.iter().any(String::is_empty);
             shown_to.retain(|name| !name.is_empty());

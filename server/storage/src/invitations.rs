@@ -1,4 +1,8 @@
 //! Invitations (XEP-0401) and password reset links.
+//!
+//! The column `state` is 0 while an invitation is unused. It becomes 1 if the invitee registers with it, or 2 if the invitee
+//! sends it in a subscription request. In these two states it is *pending*, and `contact` has the invitee's JID. It becomes 3
+//! once no roster change is left to make. The column `kind` has the number of an `InvitationKind`.
 
 use async_trait::async_trait;
 

@@ -1,4 +1,7 @@
 //! Tests how failed logins are counted when a client tries several SASL mechanisms in turn.
+//!
+//! The only account is `juliet`. A wrong password that is repeated for one account counts once, even on a new connection. Once a
+//! limit is reached, even the right password gets `temporary-auth-failure`.
 
 use std::time::Duration;
 

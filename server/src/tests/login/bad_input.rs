@@ -1,4 +1,8 @@
 //! Tests of invalid input before login, each with the response that it must get.
+//!
+//! `Server` has the hosts `localhost` and `other.example`, one account, `juliet@localhost`, and 1,000 SCRAM iterations. By
+//! default, a stream is closed after three failures with one mechanism, and failures count against the limits for 300 seconds.
+//! `connect` opens a connection in the clear. `connect_tls` uses direct TLS, and also opens the stream and reads its features.
 
 use std::time::Duration;
 
@@ -168,7 +172,8 @@ async fn before_login() {
     }
 }
 
-/// mechanism | `b64` or `raw` | what is sent | condition | text. `PW` stands for the password.
+/// Each case has five columns: the mechanism; `b64` if the test encodes the initial response, or `raw` if it is sent as it is;
+/// that response, in which `PW` stands for the password; the expected condition; and a text that the failure must contain.
 const FAILURES: &[&str] = &[
     "DIGEST-MD5|raw||invalid-mechanism|",
     "|raw||invalid-mechanism|",

@@ -45,6 +45,7 @@ async fn a_connection_is_resumed_only_with_its_own_certificate() {
         let settings = Arc::new(settings);
         open(&server, &settings, HandshakeKind::Full).await;
         open(&server, &settings, HandshakeKind::Resumed).await;
+        // Reloading the same certificate keeps TLS sessions resumable. With `true`, the server gets a new certificate.
         server.reload(false);
         open(&server, &settings, HandshakeKind::Resumed).await;
         server.reload(true);

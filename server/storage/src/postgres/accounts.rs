@@ -342,6 +342,7 @@ pub(super) fn set_keys(id: AccountId, credentials: &Credentials) -> Statement<'s
 }
 
 async fn remove(lease: &mut Lease, id: AccountId) -> Result<bool, Error> {
+    // The non-contacts that the account has written to must still count against its host's spam limit.
     let keep_counting = sqlx::query(crate::strangers::KEEP_COUNTING);
     lease.execute(keep_counting.bind(id.0)).await?;
     let sql = "DELETE FROM account WHERE id = $1 RETURNING localpart || '@' || host";
@@ -394,6 +395,8 @@ pub(super) async fn delete_rows(
     ranges: &[PosRange],
     limit: i64,
 ) -> Result<(u64, i64), Error> {
+    // `o` finds the range of positions and monthly partitions to delete, and `d` deletes the rows. `r` lowers the reference
+    // counts of their shared messages. `archive_trim_spans` deletes the per-month position ranges that have no rows left.
     // Until the next vacuum, the search for the oldest rows passes those that earlier steps deleted. The lower bounds keep the
     // deletion from passing them again.
     let sql = format!(

@@ -1,4 +1,8 @@
-//! XEP-0313: the message archive on PostgreSQL. `crate::archive` explains owners, positions, debts and watermarks.
+//! XEP-0313: the message archive on PostgreSQL. An *owner* is an account or a room, and a *position* numbers its rows.
+//!
+//! In the column `flags`, 1 means that a row is archived (visible to queries), and 2 that it is a delivery debt. The SQL function
+//! `archive_scan(owner, after, before, is_backward, limit, flags)` reads rows. An owner's *placement* (`archive_placement`)
+//! records which of its rows have *moved* to an archive database.
 
 use async_trait::async_trait;
 use tokio::time::Instant;
@@ -185,6 +189,7 @@ impl Archive for Postgres {
         let ids: Vec<i64> = owners.iter().map(|(owner, _)| owner.0).collect();
         let limits = owners.iter().map(|(_, retention)| retention.limits(&steps));
         let (times, quotas): (Vec<Option<i64>>, Vec<Option<i64>>) = limits.unzip();
+        // An owner is due if its oldest row has expired, if it has a quota and any row, or if its oldest moved row has expired.
         let sql = "SELECT owner FROM unnest($1::bigint[], $2::bigint[], $3::bigint[]) u (owner, before, quota)
                    WHERE (SELECT min(at) < before FROM archive_scan(u.owner, 0, $4, false, 1, 1) WHERE before IS NOT NULL)
                    OR (quota IS NOT NULL AND EXISTS (SELECT FROM archive_newest(u.owner)))
@@ -316,6 +321,7 @@ async fn retain(
         first: Position(0),
         last: watermark.acked_up_to,
     });
+    // Archived rows below the cutoff, except debts that are not acknowledged. `$3` and `$4` are the acknowledged ranges.
     let mut condition = "pos < $2 AND flags & 1 = 1 AND (flags & 2 = 0 OR EXISTS
          (SELECT 1 FROM unnest($3::bigint[], $4::bigint[]) r (first, last) WHERE pos BETWEEN r.first AND r.last))"
         .to_owned();

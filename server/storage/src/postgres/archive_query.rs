@@ -1,4 +1,8 @@
 //! Archive queries on PostgreSQL: pages of messages, and debts (messages that no client has acknowledged yet).
+//!
+//! An *owner* is an account or a room, and a *position* numbers its rows. In the column `flags`, 1 means that a row is archived
+//! (visible to queries), and 2 that it is a delivery debt. Time increases with the position, except within a recorded *backward
+//! step* of the clock. `ClockSteps::around` widens a time to the two ends of such a step.
 
 use sqlx::postgres::{PgArguments, PgRow};
 use sqlx::{Arguments, AssertSqlSafe};
@@ -214,6 +218,8 @@ pub(super) async fn read_page(
 ) -> Result<ArchivePage, Error> {
     let order = order(request.direction);
     let bytes_max = i64::try_from(request.bytes_max).unwrap_or(i64::MAX);
+    // `scanned` has the scan's rows, and `candidates` is their number. `total` is the running size of their stanzas. Rows beyond
+    // `bytes_max` (`$14`) are left out, except the first.
     let select = format!(
         "SELECT {COLUMNS}, candidates FROM (SELECT *, sum({SIZE}) OVER seen AS total, row_number() OVER seen AS number,
          count(*) OVER () AS candidates FROM (SELECT *, {STANZA} AS stanza FROM scanned ORDER BY pos {order} OFFSET 0) s

@@ -1,4 +1,7 @@
 //! Conversation lists on PostgreSQL.
+//!
+//! A `Window` selects the newest rows of one archive between two positions, optionally with one peer. The rows up to an archive's
+//! `moved_up_to` are in an archive database. For past months, `archive_span` has each archive's range of positions.
 
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
@@ -22,6 +25,8 @@ impl Postgres {
     /// Reads all windows in one statement. Returns `None` for a window that needs its own query: one with a large stanza, or one
     /// whose rows can only be in an archive database.
     async fn batched_rows(&self, windows: &[Window]) -> Result<Vec<Option<ArchivePage>>, Error> {
+        // Column 6 is the stanza, or null if it is too large or the window has no row here. Column 8 is the window's number,
+        // counted from 1. Column 9 says whether the window reaches into an archive database.
         let sql = format!(
             "SELECT a.pos, a.at, a.flags, a.kind, a.peer, a.peer_resource,
              CASE WHEN {SIZE} <= {BATCHED_STANZA_BYTES} THEN stanza END, a.unpacked_size, w.number,

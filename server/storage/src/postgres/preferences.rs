@@ -102,6 +102,8 @@ impl Preferences for Postgres {
         bytes_max: u64,
     ) -> Result<(), Error> {
         check_key("the namespace and name of private XML", &[namespace, name])?;
+        // `others` is the size of the account's other entries, and `earlier` that of the XML being replaced, or -1 if there is
+        // none. XML that does not grow is accepted even above the limit.
         let sql = "INSERT INTO private_xml (account, namespace, name, xml) SELECT id, $2, $3, $4 FROM
                    (SELECT id FROM account WHERE id = $1 FOR UPDATE) a,
                    (SELECT coalesce(sum(octet_length(namespace) + octet_length(name) + octet_length(xml))

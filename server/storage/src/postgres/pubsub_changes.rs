@@ -1,4 +1,7 @@
 //! Changes to pubsub nodes on PostgreSQL. Each runs in its caller's transaction.
+//!
+//! A node's items and queued notifications (*events*) are numbered from one counter, `item_seq`. A *floor* is a number up to
+//! which the node has no events, so that reading its queue can start there. A floor of 0 is always valid.
 
 use sqlx::AssertSqlSafe;
 
@@ -144,7 +147,8 @@ pub(super) async fn configure(
     trim(lease, node, retention.items).await
 }
 
-/// The size of a service's items. Only a node that has used 100 numbers can have a row in `pubsub_counter`.
+/// The size of a service's items. A busy node, whose `item_seq` has passed 100, records further changes of its size in
+/// `pubsub_counter` instead of its own row.
 pub(super) async fn stored_bytes(lease: &mut Lease, service: &str) -> Result<u64, Error> {
     let sql = "SELECT coalesce(sum(bytes), 0)::bigint + coalesce(sum(CASE WHEN item_seq > 100 THEN
                (SELECT c.bytes FROM pubsub_counter c WHERE c.node = n.id ORDER BY c.seq DESC LIMIT 1) END), 0)::bigint
@@ -166,6 +170,7 @@ pub(super) async fn delete(
         // The queue limit does not apply to a node's last event.
         add_events(lease, node, &[notification]).await?;
     }
+    // The node stays until its events are sent. Changing its service to `SERVICE/ID` hides it, and frees its name.
     for sql in [
         "UPDATE pubsub_node SET service = service || '/' || id::text WHERE id = $1",
         "INSERT INTO pubsub_gone (node) VALUES ($1)",

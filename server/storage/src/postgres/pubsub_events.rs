@@ -1,4 +1,8 @@
 //! Pending pubsub notifications on PostgreSQL.
+//!
+//! Each node has a queue of *events*, which are numbered by `seq`. The column `told` records how far sending an event has got. A
+//! node's *floor* is a number up to which it has no events, so that reads can skip deleted rows; 0 is always valid. A deleted
+//! node stays until its queue is empty, with its service changed to `SERVICE/ID`.
 
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
@@ -10,7 +14,7 @@ use super::{Postgres, get};
 use crate::pubsub_events::check_pending_limits;
 use crate::{Error, PubsubEvent, PubsubEvents, PubsubPendingNode, PubsubRelation};
 
-/// The number and total size of a node's queued notifications, which are all above `floor` (see `pubsub_floors`).
+/// The number and total size of a node's queued notifications, which are all above `floor`.
 async fn pending(lease: &mut Lease, node: i64, floor: i64) -> Result<(i64, i64), Error> {
     let sql = "SELECT count(*), coalesce(sum(octet_length(message)), 0)::bigint FROM pubsub_event WHERE node = $1 AND seq > $2";
     let row = lease.one(sqlx::query(sql).bind(node).bind(floor)).await?;
@@ -70,7 +74,9 @@ impl PubsubEvents for Postgres {
         after: i64,
         limit: u32,
     ) -> Result<Vec<PubsubPendingNode>, Error> {
-        // Skips from node to node in the index. The range on `service` matches the prefix `SERVICE/`, as '0' follows '/'.
+        // `untold` finds the oldest event of each node, within the key ranges that the floors leave. `NOT EXISTS` holds a node
+        // back while a deleted node of the same name still has events.
+        // `untold` skips from node to node in the index. The range on `service` matches `SERVICE/`, as '0' follows '/'.
         // `LATERAL` and `OFFSET 0` force lookups by key. A join may scan a table, with all deleted rows that a backup still sees.
         // The subqueries hide the parameters from the planner, which would otherwise plan each execution again.
         let sql = "WITH RECURSIVE untold (node, seq, high) AS (

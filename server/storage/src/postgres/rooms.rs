@@ -1,4 +1,8 @@
 //! Rooms on PostgreSQL.
+//!
+//! A room owns an archive as an account does, so its id is an `AccountId`, and `removed_account` queues its archive for deletion.
+//! `room_gone` reserves the name of a destroyed room. In `room_occupant`, the column `heard` is the archive position up to which
+//! an occupant was sent all messages, and `live` says whether it was also sent all joins and leaves.
 
 use std::collections::BTreeMap;
 
@@ -446,6 +450,8 @@ impl Rooms for Postgres {
         after: &str,
         limit: u32,
     ) -> Result<Vec<RoomRecord>, Error> {
+        // Selects the rooms that may have a message of the sender: in an archive database, in a past month (`archive_span`), or
+        // in a recent one. `has_peer` then checks each of them.
         // `OFFSET 0` keeps the planner from turning this into a join that scans the whole archive.
         let sql = room!(
             "service = $1 AND name > $2

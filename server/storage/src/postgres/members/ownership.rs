@@ -1,6 +1,9 @@
 //! The queries that decide which cluster owns the database. `eider_cluster::recovery` has the rules that use them.
 //!
 //! Each write is a single statement, so that a frozen member holds no row lock.
+//!
+//! The *founding record* is the row that names the owning cluster. Its members keep renewing a *heartbeat* in the table `meta`.
+//! If the heartbeat stops, a new cluster may replace both.
 
 use std::time::Duration;
 
