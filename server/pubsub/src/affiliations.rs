@@ -1,4 +1,7 @@
 //! XEP-0060 §5.7 and §8.9: listing and changing the affiliations of nodes.
+//!
+//! For PEP, the account is the `sole_owner` of all its nodes. That affiliation is not stored and cannot be changed, and nobody
+//! else can become an owner. On a host's pubsub service, `sole_owner` is `None`, and owners are stored like other affiliations.
 
 use std::collections::HashSet;
 
@@ -146,6 +149,7 @@ impl Engine {
             eider_storage::Error::Conflict(_) => Problem::NotAcceptable,
             other => other.into(),
         })?;
+        // Update the subscriptions of these JIDs, which may have gained or lost access.
         let mut answer = Answer::default();
         for (jid, _) in &wanted {
             self.recheck(call, &node, &jid.bare(), &mut answer).await?;

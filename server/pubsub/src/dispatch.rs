@@ -1,5 +1,8 @@
 //! XEP-0060: dispatches each request to its handler. Also has the lookups that handlers share: a node, and the requester's rights
 //! on it.
+//!
+//! A *service* is either one account's nodes (PEP) or a host's *standalone* pubsub service. `Call::authority` has its ownership
+//! rules and limits. For PEP, `sole_owner` is the account; on a standalone service it is `None`, and nodes have their own owners.
 
 use bytes::Bytes;
 use eider_storage::{PubsubNode, PubsubRelation};
@@ -87,6 +90,8 @@ pub(crate) fn checked_name(name: &str) -> Result<(), Problem> {
     Ok(())
 }
 
+/// The nodes for which a request may queue notifications in the database. A standalone service uses this to wake the background
+/// task that sends them. `Anywhere` is for requests that can also affect other nodes, through collections.
 fn affected_nodes(request: &Request) -> Queued {
     match request {
         Request::Publish { node, .. } | Request::Retract { node, .. } | Request::Purge { node } => {
@@ -139,6 +144,8 @@ impl Engine {
                 tracing::warn!(service = %call.service, %error, "pubsub request failed");
             }
             let mut error = problem.to_error();
+            // For the metrics, the error names the exceeded limit, always by its PEP name. A standalone service has its own
+            // names, for example `pubsub_items` for `pep_items`.
             error.limit = error.limit.map(|limit| call.authority.limit(limit));
             error
         })

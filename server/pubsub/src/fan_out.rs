@@ -73,6 +73,7 @@ struct EventContext<'a> {
     /// The node that the event is about. Here its `owners` include the service's administrators.
     subject: Subject,
     admins: Vec<BareJid>,
+    /// `None` for an event that sends nothing, and only has the subscriptions rechecked.
     message: Option<Stanza>,
     is_about_items: bool,
     /// Whether the event announces the node's deletion.
@@ -129,6 +130,7 @@ impl Engine {
             return Ok(false);
         };
         let message = Stanza::parse_stored(event.message.clone()).ok();
+        // There is no subject if the event is about a child node that has since been deleted. Progress `None` ends an event.
         let Some(mut subject) = self.subject(&event, message.as_ref()).await? else {
             store_progress(notifier, || {
                 self.storage.pubsub_event_progress(node, event.seq, None)
@@ -282,6 +284,7 @@ impl Engine {
     ) -> Result<Option<Addressee>, Problem> {
         let mut matching: Vec<&Recipient> = Vec::new();
         for recipient in subscriptions {
+            // 0 is a subscription to the node itself. Any other number is one to a collection that many levels above it.
             let is_notified = match recipient.levels_below {
                 0 => {
                     self.is_notified_directly(context, recipient, &jid, notifier, token)

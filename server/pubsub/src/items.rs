@@ -19,7 +19,8 @@ use crate::{Answer, Call, Engine, Problem, paging};
 const MAX_ANSWER_BYTES: u64 = 256 * 1024;
 
 impl Engine {
-    /// §6.5: returns the requested items of a node.
+    /// §6.5: returns the requested items of a node. The page is chosen from the items' *heads*: their ids, sizes and times,
+    /// oldest first. `request.set` is the paging request (XEP-0059), and `max_items` asks for only the newest items.
     pub(crate) async fn items(&self, call: &Call<'_>, request: &Items) -> Result<Answer, Problem> {
         let (node, rights) = self.node(call, &request.node).await?;
         rights.may_retrieve(&node.config)?;
@@ -61,6 +62,7 @@ impl Engine {
                 .collect();
         }
         heads.retain(|item| !has_expired(&node, item.at, call.now));
+        // The items that `limit` has left out still count towards the page's index and total.
         let mut older_count = 0;
         if requested.is_none() && heads.len() == limit as usize {
             let count = self.storage.pubsub_item_count(node.id).await?;

@@ -135,6 +135,8 @@ impl Engine {
             source_ids.extend(above.into_iter().map(|(id, _)| id));
         }
         let mut affiliations: HashMap<_, _> = event.affiliations.iter().cloned().collect();
+        // An event about a child that joins or leaves is queued at the collection, but its subject is the child. The sources
+        // then begin one level above the subject, so `first` is 1 instead of 0.
         let child = message.and_then(child_of);
         let first = u32::from(child.is_some());
         if let Some(name) = child {
@@ -146,6 +148,7 @@ impl Engine {
             let states = states.await?.into_iter();
             affiliations = states.map(|row| (row.jid, row.state)).collect();
         }
+        // Sequence numbers are per node, so `event.seq` applies only to the subscriptions of the node that queued the event.
         let sources = (first..)
             .zip(source_ids)
             .map(|(levels_below, node)| Source {

@@ -31,6 +31,7 @@ impl Stream {
             // Ignore an unsolicited answer.
             return Ok(());
         };
+        // With an id, it is `<db:verify/>`, a query about our key. Without one, it is `<db:result/>` with the key of the peer.
         if request.id.is_some() {
             let answer = self.shared.verify(&request, key);
             self.channel.writer.send(serialise(&answer).as_bytes());
@@ -155,6 +156,7 @@ impl Shared {
             to: request.from.clone(),
             says: request.says.clone(),
         };
+        // `Some` means that the domain's server confirmed the key, and says how that server itself was authenticated.
         match outgoing::verify_key(self, &question, &terms).await {
             Ok(Some(AuthMethod::Certificate)) => valid(AuthMethod::Dialback),
             Ok(Some(_)) => valid(AuthMethod::Unproven),

@@ -402,6 +402,7 @@ mod tests {
         assert_eq!(queue.depth(), (0, None));
     }
 
+    /// With its overhead, each stanza counts as about 230 bytes, so two fit into the shared limit.
     #[test]
     fn all_queues_share_one_bound() {
         let all = Arc::<AtomicUsize>::default();

@@ -485,6 +485,7 @@ impl Stream {
     }
 
     /// Closes the stream, and reports the domains that may have missed stanzas or may resend some.
+    /// `Broke` reports that the remote server may resend stanzas, and `on_outage` that presence may have been lost.
     async fn end(&mut self, exit: Exit) {
         let was_confirmed = self.sending.is_all_confirmed();
         let mut domains: Vec<String> = self.sending.pairs().iter().map(|p| p.to.clone()).collect();

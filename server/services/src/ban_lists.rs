@@ -2,6 +2,9 @@
 //!
 //! This module subscribes to each list, rereads it in full periodically, and stores the contents. A list therefore still
 //! applies while its server is unreachable, and immediately after a restart.
+//!
+//! A `Source` identifies one subscription: the list's pubsub `service` and `node`, and its `reader`. The reader is the local
+//! subscriber, which is a group chat service, or a host if federation rules use the list.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -130,7 +133,9 @@ impl Follower {
             });
     }
 
-    /// Follows one list until it is no longer configured.
+    /// Follows one list until it is no longer configured, which closes `notices`. `missed` signals that a notification was
+    /// dropped because `notices` was full. The outer loop waits until this member is the keeper, and reads the whole list. The
+    /// inner loop applies notifications until another full read is due.
     async fn follow(
         self: Arc<Self>,
         list: Source,

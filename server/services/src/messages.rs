@@ -68,6 +68,7 @@ impl Post {
         // A possible duplicate is sent as a peer message even if its recipient is here, because only that path detects
         // duplicates.
         let doubt = doubt_of(None, repeated, stanza);
+        // `Ok` if this member handles the message itself, and `Err` with the slot whose home gets it as a peer message.
         let local = match doubt {
             Some(_) if matches!(destination, Destination::Account(_)) => {
                 Err(self.slot(to, destination))
@@ -123,7 +124,9 @@ impl Post {
         }
     }
 
-    /// Runs the pipeline, loading the data that it needs, and returns its decision.
+    /// Runs the pipeline, loading the data that it needs, and returns its decision: for example `Deliver` without storing,
+    /// `Commit` and then deliver, or `End` with an optional error reply. `sides` selects the sender's rules, the recipient's or
+    /// both.
     ///
     /// # Errors
     /// If that data cannot be read.
@@ -143,9 +146,11 @@ impl Post {
             let next = (self.pipeline).message(&config, from, to, destination, stanza, sides);
             let read = match next {
                 Next::Load(accounts) => self.load(&accounts).await,
+                // The size of the account's offline backlog.
                 Next::LoadOwed(account) => self.cache.load_owed(&account).await,
                 Next::LoadContacts(account) => self.load_contacts(&account).await,
                 Next::Commit(mut message) => {
+                    // If the message retracts an earlier one, find the archive rows that tombstones replace in the same commit.
                     if let Some(retraction) = Retraction::of(&config, &message) {
                         let found = retraction.tombstones(&self.cache, &self.writer).await;
                         message.tombstones = found.map_err(|error| storage_error(&error))?;

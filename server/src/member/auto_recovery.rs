@@ -1,4 +1,8 @@
 //! Runs automatic recovery (`cluster.auto_recover`) on a member, and reports it. `eider_cluster::recovery` has the rules.
+//!
+//! Members that hold a lease renew a *heartbeat* in the database, and members that wait to join watch it. If it stops for
+//! `auto_recover_seconds`, a new cluster replaces the lost one. Recovery is *armed* unless the heartbeat shows an *obstacle*,
+//! such as a member of an older version. A *pin* is an operator's assignment of a slot to a member.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -26,6 +30,7 @@ const JITTER_MS: u64 = 200;
 /// The recovery that created this cluster, once the heartbeat has shown one.
 type KnownRecovery = Arc<OnceLock<Recovered>>;
 
+/// A digest of the join secret, stored in the heartbeat. A waiting member with another secret does not replace the cluster.
 fn secret_digest(config: &Cluster) -> Vec<u8> {
     let key = hmac::Key::new(hmac::HMAC_SHA256, config.secret());
     hmac::sign(&key, b"eider cluster heartbeat")

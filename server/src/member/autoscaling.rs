@@ -2,6 +2,9 @@
 //!
 //! The instance counts as launched once the member is ready. When the group terminates it, the member first hands its slots and
 //! its vote to the others.
+//!
+//! `BEGINS` and `ENDS` are the names of the launch hook and the termination hook. `Group::go_on` completes a hook, and returns
+//! false if it is not open. `Group::wait` does not wait: it extends the hook's timeout.
 
 use std::convert::Infallible;
 use std::sync::Arc;

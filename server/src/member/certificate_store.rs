@@ -122,6 +122,7 @@ impl SharedRecords {
             );
         };
         while let Some(event) = watch.next().await {
+            // The watch has missed events, and delivers no more until it is resumed.
             if let Event::Resync { at } = event {
                 watch.resume(at);
             }
@@ -137,6 +138,8 @@ impl SharedRecords {
         tracing::info!("this member now orders the certificates for the cluster");
     }
 
+    /// Takes the lock if it is free, and returns whether this process holds it. An *incarnation* is the id of one run. An entry
+    /// that a run owns is *orphaned* once that run is dead, and can then be taken over.
     async fn try_lock(&self) -> bool {
         let (Ok((entry, _)), Some(own)) = (self.store.get(ORDERER), self.store.incarnation())
         else {

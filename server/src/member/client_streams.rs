@@ -106,6 +106,7 @@ impl Member {
                 returned = eider_cluster::relay(&mut client, home) => returned,
                 () = stop.cancelled() => None,
             };
+            // A stream that is given back comes with the slot table revision, in 8 bytes, and then the client's state.
             let returned = returned.and_then(|mut state| Some((state.try_get_u64().ok()?, state)));
             let Some((revision, state)) = returned else {
                 return self.pace_disconnect().await;
@@ -168,6 +169,8 @@ impl Member {
     /// home, gives the stream back to the member that has the socket, or relays the stream to the home.
     async fn route(self: Arc<Self>, mut authenticated: Authenticated) -> ClientHandling {
         let slot = self.peers.slot(authenticated.identity.account.as_str());
+        // `moved_session` is set if the stream already has a session, which is moving between members. `inline` is set if the
+        // client asked to bind or resume with its SASL2 login.
         let has_request = authenticated.moved_session.is_some() || authenticated.inline.is_some();
         if self.peers.admits(slot) && !has_request {
             // Wait for the client's next request, because the slot may move before it binds or resumes.

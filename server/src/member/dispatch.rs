@@ -69,9 +69,11 @@ impl MessageHandler for Dispatcher {
         parcel.dispatch(self, source, receipt)
     }
 
+    /// Delivers a stanza that `run` has sent directly to the mailbox of the local session `key`.
     fn pushed(&self, run: Run, key: u64, push: &Push) {
         let session = self.parts.sessions.take_push(run, key, push);
         let peers = &self.parts.sessions.peers;
+        // Count the traffic between members once, although several sessions may get the stanza.
         if push.is_first
             && !peers.is_own(run)
             && let Some((session, from)) = session.as_ref().zip(push.stanza.from())
@@ -90,6 +92,8 @@ impl MessageHandler for Dispatcher {
         }
     }
 
+    /// Repairs this member's state when slots get a new home or runs die. Returns the `Back` messages that ask rooms to continue
+    /// sending to local sessions, which the rooms' homes must receive before all others.
     fn moved(&self, moved_slots: &Slots, dead_runs: &[Run]) -> Vec<(Slot, messages::Back)> {
         let sessions = &self.parts.sessions;
         let old_view = sessions.peers.views().map(|views| views.borrow().clone());
@@ -98,6 +102,7 @@ impl MessageHandler for Dispatcher {
         let failed_slots: Slots = Slot::all().filter(is_failed).collect();
         if !dead_runs.is_empty() {
             sessions.remote_sessions.are_dead(dead_runs);
+            // Start the rooms' grace period for occupants whose sessions were on the dead runs.
             self.parts.router.rooms().await_absent();
             // The dead members may have changed account data without invalidating our caches.
             let peers = &sessions.peers;
@@ -126,6 +131,7 @@ impl MessageHandler for Dispatcher {
         })
     }
 
+    /// Notifies the sessions in these slots, whose mirrors now belong on another member.
     fn successors_changed(&self, slots: &Slots) {
         let sessions = &self.parts.sessions;
         for session in sessions.all() {

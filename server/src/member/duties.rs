@@ -62,6 +62,7 @@ pub(super) fn peers(
     let (config, metrics) = (setup.reloader.watch(), setup.metrics.clone());
     let key = slots::key(run.cluster);
     let peers = Peers::new(own, key, config, metrics, Box::new(connect));
+    // The configuration decides to which slots a host's names map, so update the mapping before each new one takes effect.
     let follow = peers.host_follower();
     setup.reloader.with_config_locked(|config| {
         follow(config);
@@ -151,6 +152,7 @@ impl Member {
     async fn take_slots(&self, slots: &Slots, live_runs: &BTreeSet<Run>) -> Option<()> {
         let _guard = self.takeover_lock.lock().await;
         let core = self.core()?;
+        // Take the archive lock, which members share. Without it, the database refuses this member's commits.
         self.retry(|| self.storage.claim()).await?;
         let (domains, names): (Slots, Slots) = slots.iter().partition(|slot| slot.is_of_domains());
         let (domains, names) = (
@@ -215,6 +217,7 @@ impl Member {
         core.dispatcher.cache.forget_where(is_in_slots);
         core.dispatcher.rosters.forget_all();
         core.extensions.avatars.forget_all();
+        // Expect duplicates, because this member does not know what these accounts have sent recently.
         parts.resends.suspect_all(is_in_slots);
         let mirrored = (core.dispatcher.mirrors).inherit(|run| !live_runs.contains(&run), slots);
         let mut mirrored: Vec<_> = mirrored.collect();
@@ -253,6 +256,7 @@ impl Member {
     }
 }
 
+/// The keeper election's callbacks. `begin` makes this member the keeper, `end` exits, and `opened` accepts a wire.
 impl eider_cluster::Home for Member {
     fn version(&self, member: MemberId) -> Version {
         let details = record::of(&self.store, member).unwrap_or_default();
@@ -299,11 +303,15 @@ impl eider_cluster::Home for Member {
     }
 }
 
+/// The rebalancer's callbacks. `open` prepares to serve slots, and `follow` switches to a new view (the table of homes) and
+/// starts serving them. `close` gives slots away, and returns those whose writes have finished within the time limit.
 impl Serving for Member {
     fn slot_readiness(&self, member: MemberId) -> SlotReadiness {
         let Some(details) = record::of(&self.store, member) else {
             return SlotReadiness::Unknown;
         };
+        // In a member's record, `spreads` is `cluster.spread`, `takes` means that it has run for `cluster.settle_seconds`, and
+        // `unheard` lists the members that it cannot reach.
         match details.part {
             None => SlotReadiness::Unknown,
             Some(part) if !part.spreads => SlotReadiness::SpreadOff,

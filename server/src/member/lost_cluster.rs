@@ -152,6 +152,8 @@ impl LostCluster {
     async fn replace(&self, old: ClusterId) -> Result<ClusterId, Failure> {
         let new = raft_store::mint(&SystemRandom);
         self.members.kill_all(old.0).await?;
+        // Replace the founding record, which names the database's cluster, if it still names `old`. The outcome of the commit
+        // can be unknown, so the record is read back.
         let replaced = self.members.refound(old.0, new.0, self.own_id.0).await;
         if !matches!(replaced, Ok(true) | Err(Error::Unknown(_)))
             || self.members.founding().await? != Some((new.0, self.own_id.0))

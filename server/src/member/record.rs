@@ -2,6 +2,10 @@
 //! health.
 //!
 //! The record lasts as long as the member's process (its *run*), and is rewritten whenever its content changes.
+//! The Raft store marks it as *orphaned* once that run is dead.
+//!
+//! In a record, `unheard` lists the members that this one cannot reach, and `part` has its settings and capabilities for serving
+//! slots. A *feature level* numbers the peer messages and stored formats that a version understands, and includes the lower ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -255,6 +259,8 @@ impl OwnRecord {
             part: Some(Part {
                 spreads: config.cluster.spread,
                 takes: self.takes_slots_from <= Instant::now(),
+                // These flags tell other versions what this one can do: serve remote domains, finish another member's SASL2
+                // login, take over the only vote, and move slots away from members with broken links.
                 domains: true,
                 // Version 0.2.0 fences a member that does not publish this.
                 sasl2: true,

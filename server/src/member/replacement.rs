@@ -40,6 +40,7 @@ pub(super) async fn follow(store: Store, mut is_new: bool, delay: Duration) {
 /// The members that are down, by the keys of their marks.
 fn failed_members(store: &Store) -> Result<HashMap<Bytes, MemberId>, Error> {
     let members = store.status()?.members.into_iter();
+    // `run` is the id of the member's latest process, and whether that is alive.
     let failed = members.filter_map(|one| match one.run {
         Some((run, false)) => Some((format!("{PREFIX}{}", run.0).into(), one.member)),
         _ => None,

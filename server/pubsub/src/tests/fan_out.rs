@@ -1,4 +1,7 @@
 //! XEP-0060: tests a standalone service, whose nodes have different owners and any number of subscribers.
+//!
+//! A request only queues its notifications. `notify_next_page` sends the oldest one to the next page of at most 1,000
+//! subscriptions, and returns false if none is pending or the page was interrupted.
 
 use bytes::Bytes;
 use eider_storage::PubsubRelation;
@@ -276,6 +279,7 @@ async fn only_owners_and_publishers_change_the_items_of_others() {
     publish("juliet@a/x").await.expect("an owner's");
 }
 
+/// One page of the node list checks access to at most 300 nodes, in the order of their names. So the first page is empty here.
 #[tokio::test]
 async fn paging_continues_past_hidden_nodes() {
     let service = Service::new(World::default()).await;

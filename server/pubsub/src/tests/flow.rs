@@ -1,9 +1,16 @@
 //! XEP-0060 §6 and §7, XEP-0163 §4: publishing, notifying, retrieving.
+//!
+//! `Service` is the PEP service of `OWNER`, juliet@capulet.lit. `publish(node, id, options)` publishes from her resource
+//! `balcony`, and creates a missing node with those options. By default, a node keeps one item, and only the owner and contacts
+//! who see her presence may read it. Payloads are limited to 2,000 bytes, generated ids are `token1`, `token2` and so on, and
+//! `service.now` is the clock in microseconds.
 
 use super::*;
 
 const TUNE: &str = "http://jabber.org/protocol/tune";
 
+/// Juliet's contacts, each with whether it sees her presence and its roster groups. Then the online resources, each with the
+/// nodes whose notifications it wants.
 fn verona() -> World {
     World::default()
         .contact("romeo@montague.lit", true, &["Friends"])

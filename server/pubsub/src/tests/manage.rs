@@ -1,4 +1,9 @@
 //! XEP-0060 §6.1 to §6.3 and §8: subscriptions, affiliations, configuration.
+//!
+//! `Service` is the PEP service of `OWNER`, juliet@capulet.lit. `publish(node, id, options)` publishes as her, and creates a
+//! missing node with those options. `owner_iq(from, is_set, xml)` sends a request in the owners' namespace, and `audience` lists
+//! the recipients of an answer's notifications. The service allows 20 nodes, and for each node 20 affiliations and 3
+//! subscriptions per account. Its clock, `now`, counts microseconds and starts at 00:16:40 on 1 January 1970.
 
 use super::*;
 
@@ -303,6 +308,7 @@ async fn node_names_are_unique_and_deletion_notifies() {
     );
     let gone = service.owner_iq(OWNER, true, delete).await;
     assert_eq!(refusal(gone).0, StanzaCondition::ItemNotFound);
+    // The node with the generated name remains, so 19 more reach the limit.
     for number in 0..30 {
         let made = service
             .set(OWNER, &format!("<create node='m{number}'/>"))

@@ -35,16 +35,19 @@ pub(super) fn disabled_by(entry: &SearchEntry, now: SystemTime) -> Option<&'stat
         // Zero and negative numbers mean "never".
         let number = value.parse::<u64>().ok().filter(|number| *number > 0);
         match attribute {
+            // The value 2 is the flag ACCOUNTDISABLE.
             "userAccountControl" => number.is_some_and(|flags| flags & 2 != 0),
             "accountExpires" => {
                 number.is_some_and(|end| end / 10_000_000 <= seconds + SECONDS_FROM_1601_TO_1970)
             }
+            // A time in the year 0 marks an administrator's permanent lock. Any other time is a lockout.
             "pwdAccountLockedTime" => value.starts_with("00000101"),
             "ak-active" => value.eq_ignore_ascii_case("false"),
             "pwdEndTime" | "krbPrincipalExpiration" => {
                 value.ends_with('Z') && value <= generalized_time(now).as_str()
             }
             "shadowExpire" => number.is_some_and(|day| day <= seconds / 86_400),
+            // `nsAccountLock`.
             _ => value.eq_ignore_ascii_case("true"),
         }
     };
@@ -78,7 +81,7 @@ pub(super) fn of_bind(
 ) -> Result<Checked, Fault> {
     let mut controls = result.ctrls.iter().map(|control| &control.1);
     let policy = controls.find(|control| control.ctype == PASSWORD_POLICY);
-    // The errors passwordExpired and changeAfterReset.
+    // The BER encoding of a response with only the error passwordExpired (0) or changeAfterReset (2).
     let must_change = matches!(
         policy.and_then(|control| control.val.as_deref()),
         Some([0x30, 3, 0x81, 1, 0 | 2])
@@ -86,6 +89,8 @@ pub(super) fn of_bind(
     // Active Directory's message contains a Windows error code, as in "AcceptSecurityContext error, data 533, v4563".
     let after_data = result.text.split_once(", data ");
     let windows_code = after_data.and_then(|(_, rest)| rest.split(',').next());
+    // The result codes of RFC 4511: 0 success, 19 constraintViolation, 48 inappropriateAuthentication, 49 invalidCredentials,
+    // 50 insufficientAccessRights and 53 unwillingToPerform.
     match (result.rc, windows_code) {
         (0, _) if is_disabled => Ok(Checked::Disabled),
         (0 | 49, _) if must_change => Ok(Checked::Expired),

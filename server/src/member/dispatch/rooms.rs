@@ -18,6 +18,7 @@ impl Handle<Dispatcher> for messages::SubscriptionChanged {
     }
 }
 
+/// The session `key` of a room's subscriber (MUC/Sub) wants no more events of the room.
 impl Handle<Dispatcher> for messages::Unfollow {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         let rooms = home.parts.router.rooms();
@@ -26,6 +27,7 @@ impl Handle<Dispatcher> for messages::Unfollow {
     }
 }
 
+/// The local session `key` of a subscriber has missed messages that their room no longer has.
 impl Handle<Dispatcher> for messages::ReplayFailed {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         if let Some(session) = home
@@ -40,6 +42,7 @@ impl Handle<Dispatcher> for messages::ReplayFailed {
     }
 }
 
+/// A session asks a room to continue after its archive's `position`, for example because one of them has a new home.
 impl Handle<Dispatcher> for messages::Back {
     async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
         let remote = home.parts.sessions.guest(source.run, self.who);
@@ -51,6 +54,7 @@ impl Handle<Dispatcher> for messages::Back {
     }
 }
 
+/// A session has become inactive, or wants all traffic of a room again.
 impl Handle<Dispatcher> for messages::Awake {
     async fn handle(self, home: Arc<Dispatcher>, source: Source, receipt: Receipt) {
         let remote = home.parts.sessions.guest(source.run, self.who);
@@ -60,6 +64,7 @@ impl Handle<Dispatcher> for messages::Awake {
     }
 }
 
+/// An administrator changes or destroys a room.
 impl Handle<Dispatcher> for messages::RoomOrder {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         let router = home.parts.router.clone();
@@ -93,6 +98,7 @@ impl Handle<Dispatcher> for messages::Seated {
     }
 }
 
+/// A room's stanza did not reach an occupant on a remote server or a component.
 impl Handle<Dispatcher> for messages::Missed {
     async fn handle(self, home: Arc<Dispatcher>, _: Source, receipt: Receipt) {
         let rooms = home.parts.router.rooms();
