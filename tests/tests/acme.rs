@@ -1,4 +1,7 @@
 //! Tests ACME against pebble, a real CA, and checks which certificates the server presents.
+//!
+//! An `Authority` is pebble together with the DNS server that it queries, whose records a test can set. The option `acme.proof`
+//! is the challenge type.
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
@@ -398,7 +401,8 @@ async fn await_problem(server: &Server, wanted: &str) -> Result<()> {
     }
 }
 
-/// Each kill point, with the expected number of orders. A second order is needed if the first was
+/// Each kill point, a step after which the server kills itself, with the expected number of orders. `kept` and `noted` mean that
+/// the server has stored something, and `made` that the CA has created it. A second order is needed if the first was
 /// not recorded yet, or if the CA validated it while the server was down.
 const KILLS: [(&str, usize); 10] = [
     ("account-kept", 1),

@@ -1,5 +1,8 @@
 //! Tests cloud deployments: rotated secrets, and members that leave when their instance is
 //! terminated.
+//!
+//! `Cloud` is a local mock of the AWS APIs and of one instance's metadata service. An autoscaling group has two lifecycle hooks:
+//! `begins` for the launch, and `ends` for the termination. "The machine counts" once its member has completed `begins`.
 
 use std::process::Command;
 use std::time::Duration;

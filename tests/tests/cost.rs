@@ -28,6 +28,7 @@ fn twice_the_bytes_cost_twice() {
     assert!(output.status.success(), "{said}");
     let mut failed = Vec::new();
     for (at, shape) in SHAPES.iter().enumerate() {
+        // Dump 1 is an empty measurement. Each shape of input then has three dumps, for 1, 2 and 4 times its base size.
         let costs = [1, 2, 3].map(|of| instructions(&directory, 1 + at * 3 + of));
         // The cost can fall once an input exceeds a limit and is rejected early.
         let first = (costs[1] - costs[0]).max(costs[0]);

@@ -93,6 +93,7 @@ async fn what_is_stored_already_and_sent_again_is_not_refused() -> Result<()> {
     database.run()?;
     anna.barrier().await?;
     ensure!(anna.queue.is_empty(), "{:?}", anna.queue);
+    // Flag 4 marks the sender's row, so this counts the recipient's.
     let stored = database.sql("eider", "SELECT count(*) FROM archive WHERE flags & 4 = 0")?;
     ensure!(stored.trim() == "1", "stored {stored} times");
     Ok(())

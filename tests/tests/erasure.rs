@@ -45,6 +45,7 @@ async fn backup_with_anna(server: &Server) -> Result<PathBuf> {
     Ok(backup)
 }
 
+/// The server's copy of the list of erased accounts. At its start, it erases those again that a restore has brought back.
 fn list(server: &Server) -> PathBuf {
     server.directory.join("data/erased-accounts")
 }

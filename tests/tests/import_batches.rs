@@ -1,4 +1,8 @@
 //! What the server makes of the batches of `eider import`: old ids, repetition, later passes, and old upload URLs.
+//!
+//! A *batch* has records of one account or room, and a *pass* is one run of the command. Each batch here is marked as the last of
+//! its pass, so values that only earlier passes had can be removed. In the outcome, `stored` has the indexes of the records that
+//! were stored now. Those that are neither stored nor `skipped` had been imported before.
 
 use anyhow::{Context, Result, bail, ensure};
 use eider_admin::operations::import::{ImportBatch, ImportFile, ImportOutcome};

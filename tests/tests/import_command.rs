@@ -51,7 +51,7 @@ fn save(server: &Server, content: &str) -> Result<PathBuf> {
 
 #[derive(Debug)]
 struct Report {
-    /// The exit code.
+    /// The exit code: 1 for a failure, 2 for wrong arguments, 3 if nothing was found, and 8 if some data was skipped.
     code: Option<i32>,
     lines: Vec<Value>,
 }

@@ -3,6 +3,11 @@
 //!
 //! `target/debug/loss` runs it in full; `--help` says how. Each test prints its seed, and `EIDER_LOSS_SEED`
 //! sets it.
+//!
+//! The loss test injects faults while clients chat, and checks that every acknowledged message arrives. A *kill point* is a step
+//! in the handling of a message at which the server kills itself. `--hits` is the number of kills at each point, `--blind` of
+//! kills at random times, `--drains` of graceful restarts, and `--cuts` of network cuts of each kind. `--only` selects faults by
+//! name, and `--together` injects them all on one data directory.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};

@@ -52,10 +52,12 @@ fn look() -> Result<()> {
     let mut serving = 0;
     for member in &cluster.members {
         let metrics = Handle::current().block_on(member.metrics())?;
+        // `deaths_borne` is the number of failures that the cluster tolerates, and `members_unheard` counts unreachable members.
         for level in ["members_up{} 3", "deaths_borne{} 1", "members_unheard{} 0"] {
             let shown = metrics.contains(&format!("eider_cluster_{level}"));
             ensure!(shown, "{level} is not in {metrics}");
         }
+        // `eider_cluster_serves` is 1 on the keeper.
         serving += usize::from(metrics.contains("eider_cluster_serves{} 1"));
         let status = member.json_rows(&["cluster", "status"])?;
         let status = status.first().context("no status")?;
@@ -83,6 +85,7 @@ fn look() -> Result<()> {
     everywhere(&["member-certificate"])?;
 
     odd.kill();
+    // The first finding means that the cluster cannot tolerate another failure.
     everywhere(&["no-member-may-end", "member-down"])?;
     // A change behind the back of the running members is refused.
     let refused = odd.json_rows(&["room", "set", "cave@conference.localhost", "roomname=Cave"])?;

@@ -6,6 +6,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 const BRIEFLY: &str = "--people=10 --talk-rate=20 --warmup=0 --seconds=3";
+/// The name of Eider in the report. Sessions are *young* in their first five minutes.
 const EIDER: &str = "eider, young";
 
 /// Runs the scenario, and returns its rows.
@@ -36,6 +37,7 @@ fn value(rows: &[Value], server: &str, ending: &str) -> Result<f64> {
     value.with_context(|| format!("{server} has no row for {ending}"))
 }
 
+/// The value of the row that is named after the message rate is the number of missing or duplicate stanzas.
 fn check_arrivals(rows: &[Value], server: &str) -> Result<()> {
     let faults = value(rows, server, "msg/s")?;
     ensure!(faults == 0.0, "{server} lost or doubled {faults} stanzas");

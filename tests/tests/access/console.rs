@@ -1,4 +1,7 @@
 //! Logins to the console, and the end of its sessions.
+//!
+//! `HOSTS` makes `root` the administrator of one.example and of two.example, but only one.example has `console_login`. `eider`
+//! sets the password `pencil`. The console answers a successful login or logout with a redirect (303).
 
 use anyhow::{Context as _, Result, ensure};
 use eider_tests::harness::{Answer, Kind, Server};

@@ -1,4 +1,7 @@
 //! Links and hooks end with their creator's right, and one host cannot take over the administrator of another.
+//!
+//! A link is an invitation or a password reset link. A *paused* link answers 404, and a paused hook is not called, but its events
+//! wait. `eider hook adopt` makes the caller the hook's creator, which is `system user` on the command line.
 
 use anyhow::{Context as _, Result, ensure};
 use eider_tests::harness::{Cluster, Kind, Server, Webhook};
@@ -83,6 +86,7 @@ async fn an_administrators_link_works_only_while_she_is_one() -> Result<()> {
     set_admins(&server, "", "").await?;
     get(&server, &path, "").await?.expect(404, &[]);
     ensure!(only(&server, "invite")?["paused"].is_string());
+    // The link would now give root the account of an administrator of another host.
     set_admins(&server, "'root@localhost'", "'anna@localhost'").await?;
     get(&server, &path, "").await?.expect(404, &[]);
     set_admins(&server, "'root@localhost'", "").await?;

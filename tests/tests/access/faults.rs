@@ -10,6 +10,8 @@ use tokio::time::timeout;
 
 use super::{HOSTS, TIMEOUT, audit_log, eider, expect, is_audited, page, until};
 
+/// `HOSTS` lets root@one.example into the console, and `eider` gives it the password `pencil`. `console_cookie` logs in with a
+/// link from `eider console` instead.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_console_and_changes_work_while_the_database_is_down() -> Result<()> {
     let mut database = Postgres::start(&["fsync=off"])?;

@@ -1,4 +1,8 @@
 //! A name passes no rights to its next owner, and tenants share neither names nor limits.
+//!
+//! `HOSTS` configures one.example, the default host, and two.example. It names `root` at each as its administrator, whether or
+//! not that account exists. The name of a removed account is *held* until `eider user release`. A *tenant* has the rights for one
+//! host only. `eider` gives new accounts the password `pencil`.
 
 use anyhow::{Context as _, Result, ensure};
 use eider_tests::harness::{Kind, Server};
@@ -19,6 +23,8 @@ fn listed(server: &Server, words: &str) -> Result<String> {
     Ok(names.join(" "))
 }
 
+/// An invitation for an administrator's name (root) or a held name needs the scope `accounts:write`. A name that is both is
+/// refused until it is released. `preauth` is part of the URI of a new invitation.
 #[tokio::test]
 async fn an_invitation_does_not_pass_on_the_rights_of_a_name() -> Result<()> {
     let server = start()?;
@@ -42,6 +48,8 @@ async fn an_invitation_does_not_pass_on_the_rights_of_a_name() -> Result<()> {
     expect(&invite(&full, "root").await?, 200, "preauth")
 }
 
+/// The invitation and the hook `own` name root, who also creates the token `own`. At the end, a new root can log in to the
+/// console, which answers with a redirect (303).
 #[tokio::test]
 async fn tokens_hooks_and_invitations_end_with_their_account() -> Result<()> {
     let server = start()?;
@@ -157,6 +165,7 @@ async fn each_host_has_its_own_names_and_its_own_limit() -> Result<()> {
         eider(&server, &format!("{remove}@one.example")).await?;
         ensure!(listed(&server, &list)?.is_empty());
     }
+    // Fill the limit of 1,000 tokens for one.example.
     Connection::open(server.directory.join("data/eider.sqlite"))?.execute_batch(
         "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1000)
          INSERT INTO api_token SELECT i, i, 'all', 'one.example', 'system user', 0, 0 FROM n",

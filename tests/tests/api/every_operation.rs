@@ -1,5 +1,8 @@
 //! Calls every operation through every front end that offers it, and sees it refused without its scope and for another host.
 //! An operation without a case in `operations.toml` fails these tests.
+//!
+//! A `Case` is one call, and the cases run in the file's order on one server. If `fails` is set, even an authorized call must
+//! fail with that text. `by_ad_hoc` sends to the host that the case names, unless it is given another.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 

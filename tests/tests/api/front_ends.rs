@@ -15,16 +15,20 @@ use super::{finish, remotely};
 
 const COMMANDS: &str = "http://jabber.org/protocol/commands";
 
-/// One call of an operation. `operations.toml` explains the fields.
+/// One call of an operation.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Case {
     pub name: String,
     #[serde(default)]
     pub arguments: Arguments,
+    /// The words after `eider`.
     pub command: Option<String>,
+    /// An ad-hoc command as `HOST NODE FIELD=VALUE ...`. A node without a colon is a command of XEP-0133.
     pub ad_hoc: Option<String>,
+    /// The console's form fields, if they differ from `arguments`.
     pub form: Option<Arguments>,
+    /// A part of the expected error, if the operation itself refuses the call.
     pub fails: Option<String>,
 }
 

@@ -1,4 +1,8 @@
 //! With `cluster.auto_recover`, a cluster that has lost its majority comes back by itself, and a running one is never replaced.
+//!
+//! Recovery is *armed* once the members renew a heartbeat in the database. If it stops for `auto_recover_seconds`, a waiting
+//! member creates a new cluster with a new id. `Cluster::replace` kills members, and starts them again with empty data
+//! directories.
 
 use std::time::{Duration, Instant};
 

@@ -1,6 +1,10 @@
 //! After a failover, a sleeping device resumes only if it has missed nothing.
 //!
 //! The *keeper* is the one member that runs the cluster's singleton services. `Cluster::await_keeper` returns its index.
+//!
+//! Four phones are disconnected when their home crashes, and only Juliet's can resume: the message that its mirror lacks is still
+//! a delivery debt. Romeo's has missed a carbon copy, and the nurse's queue has overflowed. Tybalt's is in a component's room,
+//! for which the server cannot check what was missed.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,7 @@
 //! Push notifications (XEP-0357) that are due when a single server or an account's home crashes, and `eider push test`.
+//!
+//! `kill_at("push-due:N")` makes a server kill itself at the Nth event that wakes a device, after the commit and before the
+//! notification is queued. The *app server* is the component `push.localhost`, which receives the notifications.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};

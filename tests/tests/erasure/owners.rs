@@ -1,5 +1,9 @@
 //! Checks what the tables declare in `server/storage/src/owners.rs` against a removal, an erasure and an export. Each table with
 //! personal data must first have a row of the person in `life.script`.
+//!
+//! `Life::live` plays that script for one person ("she"), who has an account on each of `HOSTS`. `TABLES` declares for each table
+//! which rows are an account's, when they are deleted, and whether they are exported. A *removal* (`user remove`) leaves some
+//! rows that an *erasure* (`user erase`) deletes. `META_KEYS` declares the keys of the key-value table `meta`.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -18,8 +22,11 @@ use crate::commands::run;
 /// The content of `tables.toml`.
 #[derive(Deserialize)]
 struct Tables {
+    /// The tables that `TABLES` need not declare: derived ones, and those of the engine or the cluster.
     not_copied: Vec<String>,
+    /// SQL statements for the rows that the script cannot leave behind. `{id}` is her account's id.
     inserted: BTreeMap<String, String>,
+    /// For each engine, the tables that need no row of hers, with the reason.
     without_row: BTreeMap<String, BTreeMap<String, String>>,
 }
 

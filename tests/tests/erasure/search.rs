@@ -25,14 +25,17 @@ pub(super) const HOSTS: [&str; 3] = ["localhost", "other.localhost", "school.loc
 /// Her user name, nickname, resource and text.
 const TRACES: [&str; 4] = ["philomela", "nightingale", "tapestry", "unmistakable"];
 
+/// The content of `remains.toml`.
 #[derive(Deserialize)]
 struct Expected {
+    /// Prefixes of `table.column` that must have a trace before the erasure.
     used: Vec<String>,
     remains: Vec<Remains>,
 }
 
 #[derive(Deserialize)]
 struct Remains {
+    /// The words with which the manual lists these rows under "What remains".
     manual: String,
     /// An SQL condition for each `table` or `table.column`.
     rows: BTreeMap<String, String>,

@@ -63,6 +63,7 @@ async fn only_a_new_host_gets_the_option_and_only_an_erasure_ends_it() -> Result
 
     // What a crash leaves behind after the first step of adding the host.
     server.terminate()?;
+    // State 2 means that the host is being erased.
     rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?
         .execute_batch("INSERT INTO stored_host VALUES ('shop.test', 2, '{}')")?;
     server.run()?;

@@ -1,4 +1,8 @@
 //! `eider import` removes, merges and invents nothing on a guess: partial files, several paths, and foreign tables.
+//!
+//! A later import removes a record only if the input evidently has all data of that kind, or with `--complete`. `import` writes
+//! its content to a file, and a second path can be among its flags. `counts` returns `[imported, unchanged, skipped]`. `document`
+//! wraps users in an XEP-0227 file, and `OLD_KEYS` are SCRAM-SHA-1 keys of the password `pencil`.
 
 use anyhow::{Result, ensure};
 use eider_tests::harness::{Kind, Server};

@@ -1,4 +1,8 @@
 //! OAUTHBEARER: which tokens are accepted, and when the provider's keys are fetched.
+//!
+//! `forge` returns a valid token for anna, with the given changes to its claims and its `header`. The provider publishes the key
+//! `first`; `next` signs with an unpublished key, and `rotate` swaps the two. `count("keys")` is the number of fetches. The
+//! subject `anna#2` is another person with the name anna, and `config` makes `bot` a local account.
 
 use anyhow::{Result, ensure};
 use eider_tests::harness::{Kind, OidcProvider, Server};

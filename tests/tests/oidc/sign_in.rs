@@ -1,4 +1,9 @@
 //! From the sign-in on the account page to the logout of somebody whom the provider has disabled.
+//!
+//! The subject `anna#2` is another person with the name anna, and `config` makes `bot` a local account. A *ticket* is the account
+//! page's proof of a login. With it, `create` adds a device password, which `scram` and `with_token` use to log in as anna.
+//! `with_token` also gets a FAST token for `by_token`. `grows` waits for more refreshed tokens, or failed requests, at the
+//! provider.
 
 use anyhow::{Context, Result};
 use eider_tests::harness::{Cluster, Kind, OidcProvider, Server};

@@ -25,6 +25,7 @@ async fn repeated_and_device_passwords_do_not_reach_the_directory() -> Result<()
         ensure!(refusal.contains("not-authorized"), "{refusal}");
     }
     online(&server, "anna").await?;
+    // These have the form of a device password: five groups of five characters.
     for group in ["aaaaa", "bbbbb", "ccccc"] {
         failure(&server, "bert", &[group; 5].join("-")).await?;
     }

@@ -1,4 +1,8 @@
 //! An outage of the source affects only logins with its passwords, and stanzas for people who have no account yet.
+//!
+//! In `scenario`, the directory has anna, carl and idle, who has no account yet. `config` makes `bot` a local account, and adds
+//! second.localhost, which has no source. `LATER` is the error `wait resource-constraint`, and `say` sends a message whose id is
+//! its recipient's name.
 
 use anyhow::{Result, ensure};
 use base64::Engine as _;

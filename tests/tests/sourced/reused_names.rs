@@ -1,4 +1,7 @@
 //! Accounts and groups belong to one entry of the source, and not to its name.
+//!
+//! An account is *bound* to its entry's permanent id. If the name gets another id, as after `recreate`, that is a *mismatch*: the
+//! account is disabled until `eider user rebind`. Given a host, that command skips disabled accounts unless told to include them.
 
 use anyhow::{Result, ensure};
 use eider_tests::harness::postgres::Postgres;

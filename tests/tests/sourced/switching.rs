@@ -1,4 +1,7 @@
 //! A host with local accounts gets a source.
+//!
+//! `config` gives localhost the directory as its source, and lists only `bot` in `local_accounts`. A source that knows none of
+//! the accounts counts as failing, and disables nobody.
 
 use anyhow::{Context, Result, ensure};
 use eider_tests::harness::{Kind, Server};

@@ -3,6 +3,10 @@
 //! `life` is the running test sequence, whose model predicts whether a request `Must`, `May` or `MustNot` succeed. A step has
 //! random arguments: `who` acts on `whom` or `room`, and the flag `on` selects `a` in `step.or(a, b)` and in a narrated
 //! `[a|b]`. `require!` ends the step without an error unless its condition holds.
+//!
+//! Verdicts are ordered `MustNot`, `May`, `Must`. `&` takes the lower and `|` the higher, and `true` and `false` count as `Must`
+//! and `MustNot`. `must_if(false)` is `May`. `life.judge` and `life.set` fail if the outcome contradicts the verdict, and return
+//! whether the request succeeded. `step.pick` is a random number, and `GROUP_ROOM` is the room of a shared group.
 
 use super::*;
 
