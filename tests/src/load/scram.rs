@@ -154,6 +154,7 @@ impl KeyCache {
 /// One SCRAM exchange. By default it has no channel binding.
 pub struct Exchange {
     hash: Hash,
+    /// The first message without its GS2 header: `client-first-message-bare` in RFC 5802.
     bare: String,
     nonce: String,
 }
@@ -180,6 +181,8 @@ impl Exchange {
     }
 
     /// Like [`Self::answer`], with a custom channel binding and nonce. The proof is valid for them.
+    ///
+    /// `bound` is the GS2 header followed by the channel binding data. `nonce` maps the server's nonce to the one that is sent.
     pub fn answer_with(
         &self,
         challenge: &str,

@@ -31,7 +31,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A client that is not in the room after this time asks again.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Longer than `federation.return_seconds`, after which the sessions of a crashed member count as gone.
+/// Longer than `federation.reconnect_grace_seconds`, after which the sessions of a crashed member count as gone.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(75);
 
 /// The number of accounts that this check needs.

@@ -1,5 +1,8 @@
 //! Members are deleted with their disks, and empty ones start in their place. The cluster must recover without a command, and
 //! present the same ACME certificate.
+//!
+//! `Cluster::await_armed` waits until all members serve, and have logged that automatic recovery (`cluster.auto_recover`) is
+//! ready. `Authority` is a local ACME server, and its `count` counts the occurrences of a text in its log.
 
 use std::time::{Duration, Instant};
 

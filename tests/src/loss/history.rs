@@ -3,6 +3,8 @@
 //! Archive databases (`a0` to `a3`) are additional PostgreSQL databases for old messages. The *mover* is the task that moves
 //! messages there. It runs on the keeper, the member with the cluster-wide tasks. The old messages must read the same
 //! throughout.
+//!
+//! `UNFINISHED` and `PROGRESS` are SQL expressions: the number of unfinished moves, and a number that each step increases.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;

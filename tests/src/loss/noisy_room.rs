@@ -1,5 +1,6 @@
 //! A component that is both the phones' app server and a busy public room. For the server it is a remote room: its messages are
-//! not stored, and wake nobody.
+//! not stored, and cause no push notification of their own. They fill the queue of a sleeping phone's session, and the server
+//! must wake the phone before that overflows.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -22,7 +23,7 @@ pub const DOMAIN: &str = "noisy.test";
 /// The room's address.
 pub const ROOM: &str = "channel@noisy.test";
 const PUBSUB: &str = "http://jabber.org/protocol/pubsub";
-/// Together they fill a queue of the default size in about six seconds.
+/// With this much padding in a message every `INTERVAL`, a session's queue of the default size is full in about six seconds.
 const PADDING_BYTES: usize = 8_000;
 const INTERVAL: Duration = Duration::from_millis(100);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
@@ -58,7 +59,7 @@ async fn serve(listener: (Ipv4Addr, u16), phones: &[Arc<Phone>], round: &mut u32
             );
             client.send(message.as_bytes()).await?;
         }
-        // Stanzas of one sender are handled in order.
+        // Stanzas of one sender are handled in order, so the answer to this ping confirms the messages above.
         let ping = format!(
             "<iq type='get' id='{body}' from='{ROOM}' to='{HOST}'><ping xmlns='urn:xmpp:ping'/></iq>"
         );
@@ -79,7 +80,7 @@ async fn serve(listener: (Ipv4Addr, u16), phones: &[Arc<Phone>], round: &mut u32
                 client.send(answer.as_bytes()).await?;
             }
         }
-        // A bounced message is expected too, because its recipient does not see the error.
+        // The phone must get each message, even one that the server has bounced: only the room would know of that error.
         for phone in &occupants {
             phone.expect(body.clone(), sent_at);
             phone.session.lock().noise_bytes += PADDING_BYTES;

@@ -133,7 +133,8 @@ impl RoomClient {
         self.held_back.clear();
         self.last_request_id += 1;
         if self.part == Part::ReadingSubscriber {
-            // The answer comes after the start of the replay has been decided.
+            // It is subscribed already, and repeats the request as a round trip. The answer comes after the server has chosen
+            // where the replay starts, and only then does the archive query follow.
             return subscribe(&self.address, self.account, self.last_request_id);
         }
         format!(
@@ -173,6 +174,9 @@ impl RoomClient {
     }
 
     /// Handles a stanza from the room, and returns the stanza to send next, if any.
+    ///
+    /// A join ends with the subject, after which the client pages through the archive. Unavailable presence with status 110, or
+    /// `not-acceptable` for a message, means that the client is no longer in the room.
     fn handle(&mut self, stanza: &[u8]) -> Option<String> {
         let kind = attribute(stanza, "type");
         let is_failure = kind == Some("error");

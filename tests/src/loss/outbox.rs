@@ -1,4 +1,4 @@
-//! A client's unacknowledged messages.
+//! A test client's unacknowledged messages. This is unrelated to the server's outbox for remote servers.
 
 use std::collections::VecDeque;
 

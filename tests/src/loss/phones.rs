@@ -148,6 +148,8 @@ impl Phone {
         for stanza in [enable, join(room, self.account)] {
             channel.connection.push_stanza(&stanza);
         }
+        // The answers to wait for, by their ids. `channel::open` has sent the request `carbons`, and the noisy room answers a
+        // join with the id `public`. `joined` stands for the subject of the local room.
         let mut missing = BTreeSet::from(["push", "carbons", "joined"]);
         if self.index != QUIET_PHONE {
             channel.connection.push_stanza(&join(ROOM, self.account));
@@ -190,7 +192,7 @@ impl Phone {
         }
         report.checked += expected.len();
         session.expected.retain(|body| !expected.contains(body));
-        // Only the noise can have woken the first phone.
+        // The contact does not write to the first phone, so only the noise, by filling its queue, can have caused a push.
         if (self.index == PROMPT_PHONE && session.is_woken) || self.index == QUIET_PHONE {
             self.has_completed_sleep.store(true, Ordering::Relaxed);
         }

@@ -24,8 +24,8 @@ pub async fn wait_for_row(server: &Server, query: &str) -> Result<()> {
     Ok(())
 }
 
-/// Removes an account's keys for all mechanisms except SCRAM-SHA-1. The row does not record that, so the host's offer stays the
-/// same for the other scripts on this server.
+/// Removes an account's keys for all mechanisms except SCRAM-SHA-1. It leaves the column `missing_keys` unchanged, so the host
+/// still offers all mechanisms to the other scripts on this server.
 pub async fn keep_only_sha1(server: &Server, user: &str) -> Result<()> {
     let config: toml::Table = std::fs::read_to_string(server.config_file())?.parse()?;
     let dsn = config.get("storage").and_then(|storage| storage.get("dsn"));

@@ -5,10 +5,14 @@
 //!
 //! A *life* is one random sequence of steps. A *value* is the unique text that a step wrote, and a *route* is a way to read it,
 //! such as an archive query or a push notification. The model's *verdict* says whether it must, may or must not appear.
+//!
+//! `Life::permitted` has the sightings that current sessions were entitled to at some time, and `Life::received` those that have
+//! arrived without a request. `streams()` are the routes on which sessions get such stanzas. `FIRST[1]` is the first person of
+//! host B, the only host with a hook. A verdict `& true` stays as it is, and `& false` becomes `MustNot`.
 
 use super::*;
 
-/// The text of the last push notification of a life.
+/// The text of a message that each enabled local account gets at the end of a life. Its push notification is the last one.
 const SENTINEL: &str = "the-end";
 /// How long the queue of a device may take. It sends one notification a second.
 const PUSH_TIMEOUT: Duration = Duration::from_secs(90);

@@ -110,6 +110,7 @@ impl<'a> Life<'a> {
         self.step = step;
         self.model.advance(self.steps.len() + 1);
         let outcome = (step.kind.take)(self, step).await;
+        // A step that does not skip itself always adds a sentence to the story.
         if self.story.len() == story_length {
             return outcome.map(|()| false);
         }

@@ -171,8 +171,10 @@ impl Site {
         Ok(())
     }
 
-    /// Applies changes to the ban list of host A, and waits until these rooms know the list. Its notifications come in order, so
-    /// the list's owner then bans and unbans itself.
+    /// Applies a change to the ban list of host A, and waits until these rooms have it.
+    ///
+    /// The list's notifications arrive in order. Its owner therefore bans and unbans itself after the change, and polls until
+    /// each room first refuses it and then answers again.
     pub async fn update_ban_list(&self, change: Option<String>, rooms: &[String]) -> Result<()> {
         let mut owner = self.connect(BAN_LIST_OWNER, "desk", 0).await?;
         let wait = Wait::new(TIMEOUT);

@@ -82,7 +82,8 @@ impl Homes {
         Ok(Homes { members, unused })
     }
 
-    /// Logs in the last unused account of each given home. Returns the JIDs and connections.
+    /// Logs in the last unused account of each given home, whose index is taken modulo the number of members. Returns the JIDs
+    /// and connections.
     async fn log_in(
         &mut self,
         homes: impl Iterator<Item = usize>,
@@ -273,7 +274,8 @@ async fn measure_throughput(run: &mut Run<'_>, count: u8) -> Result<()> {
     };
     let mut homes = Homes::start(run, &plan, count, false).await?;
     let _shares = Shares::limit(homes.members.processes(), CORE_SHARE)?;
-    // Each home sends equally often to every home, including itself.
+    // Person `2 * n` sends to the next person. With `m` members, their homes are `n % m` and `n / m % m`, so each home sends
+    // equally often to every home, including itself.
     let any_home = move |person: usize| {
         if person.is_multiple_of(2) {
             person / 2

@@ -1,5 +1,7 @@
 //! Compares clients that connect to their home with clients that connect to another member, in chat
 //! and when idle.
+//!
+//! `Members::start` makes one member, `members.home`, the home of all accounts. A connection to any other member takes a *hop*.
 
 use std::time::Duration;
 

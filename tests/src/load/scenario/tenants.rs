@@ -1,4 +1,6 @@
 //! Many small hosts on three members, whose users chat within their host and in its room: what `keep_together` saves.
+//!
+//! With that option, one member is the home of all of a host's accounts and rooms. Without it, they are spread over the members.
 
 use std::convert::Infallible;
 use std::future::poll_fn;
@@ -139,7 +141,7 @@ struct User {
     connection: Connection,
     host: &'static str,
     index: u32,
-    /// Its place in the schedule.
+    /// Its index in the pacer, which gives the users their turns to send, one after the other. It is not a cluster's slot.
     slot: usize,
     pacer: Pacer,
     in_room: Arc<AtomicBool>,
@@ -190,7 +192,7 @@ impl User {
     fn send(&mut self, turn: u64) {
         let (to, kind) = match self.in_room.load(Ordering::Relaxed) {
             false => (format!("u{}@{}", self.index ^ 1, self.host), "chat"),
-            // Adding the index lets every host have its turn.
+            // Only one turn in `ROOM_DIVISOR` sends. Adding the index spreads those turns over all hosts.
             true if (turn + self.slot as u64 + u64::from(self.index))
                 .is_multiple_of(ROOM_DIVISOR) =>
             {

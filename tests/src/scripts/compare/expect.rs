@@ -1,5 +1,8 @@
 //! The steps that expect stanzas, in a form that is fair to other servers: harmless additions are accepted, and only the order
 //! of messages matters.
+//!
+//! `gets` expects the next stanzas, `gets in any order` a set of them, and `finds` skips others before them. An *unsolicited*
+//! stanza is one that a server may send at any time; the `Rules` have the patterns for those.
 
 use super::rules::Rules;
 use crate::scripts::client::{Received, SM};

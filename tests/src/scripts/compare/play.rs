@@ -1,4 +1,8 @@
 //! Plays one case against the user's server, with its accounts and services in place of those that the script names.
+//!
+//! A *case* is a protocol script, or one row of it. In its steps, `{host}` is the domain, `{a}` the bare JID of the account `a`,
+//! and `{a.user}` its localpart. Scripts name rooms `{a.user}@conference.{host}`, and accounts that do not exist `nobody`. The
+//! random `tag` is added to both, so that they cannot be somebody else's.
 
 use super::page::{Case, Outcome};
 use super::remote::{RecordedRemote, Remote, request, tag};

@@ -36,7 +36,7 @@ pub struct Remote {
     pub(super) software: String,
     /// The domains of its services, by Eider's subdomain for them.
     pub(super) services: BTreeMap<&'static str, String>,
-    /// Features and identities. Those of a service follow Eider's subdomain for it and a space.
+    /// Features and identities. Those of a service are prefixed with its key in `services`, as in `conference muc_public`.
     pub(super) features: BTreeSet<String>,
 }
 

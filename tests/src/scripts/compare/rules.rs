@@ -1,5 +1,9 @@
 //! Which cases are played against the user's server, and which differences are no failures. The lists are in
 //! `tests/scripts/compare.toml`.
+//!
+//! A *case* is a protocol script named `file`, or one row of it named `file: label`. A step has the `words` of its line, and the
+//! XML below it as its `body`. There, `{host}` is the domain, `{a}` an account, `{a.user}` its localpart, `{repeat N text}`
+//! a long text and `{hex 00ff}` raw bytes. Names that begin with `nobody` are accounts that do not exist.
 
 use super::page::Outcome;
 use super::remote::Remote;
@@ -89,6 +93,7 @@ impl Rules {
         let mut needs = self.needs.iter();
         let (_, feature) = needs
             .find(|(hint, feature)| text.contains(*hint) && !remote.features.contains(*feature))?;
+        // A service's feature has the form `SERVICE FEATURE`. The feature `creation` is the right to create rooms or nodes.
         let reason = match feature.split_once(' ') {
             None => format!("The server does not advertise {feature}."),
             Some((service, _)) if !remote.services.contains_key(service) => {
@@ -216,6 +221,7 @@ fn risk_in(body: &str) -> Option<&'static str> {
     }
     let is_large = after("{repeat ")
         .any(|rest| !is_at_most(rest.split(' ').next().unwrap_or_default(), REPEATS_MAX));
+    // 7b and 7d are the braces, which are harmless.
     let has_bytes = after("{hex ").any(|rest| !rest.starts_with("7b}") && !rest.starts_with("7d}"));
     if is_large || has_bytes || body.contains("<stream:") || xml::parse_all(&body).is_err() {
         return Some("Sends bad input.");

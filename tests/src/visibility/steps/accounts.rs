@@ -3,6 +3,9 @@
 //! `life` is the running test sequence, whose model predicts whether a request `Must`, `May` or `MustNot` succeed. A step has
 //! random arguments: `who` acts on `whom` or `room`, and the flag `on` selects `a` in `step.or(a, b)` and in a narrated
 //! `[a|b]`. `require!` ends the step without an error unless its condition holds.
+//!
+//! Verdicts are ordered `MustNot < May < Must`. `&` takes the lower and `|` the higher one, with `true` as `Must` and `false`
+//! as `MustNot`. `life.administer` runs either the API operation or the command, whichever the step has drawn.
 
 use super::*;
 

@@ -3,6 +3,8 @@
 //! `life` is the running test sequence, whose model predicts whether a request `Must`, `May` or `MustNot` succeed. A step has
 //! random arguments: `who` acts on `whom` or `room`, and the flag `on` selects `a` in `step.or(a, b)` and in a narrated
 //! `[a|b]`. `require!` ends the step without an error unless its condition holds.
+//!
+//! `must_if(c)` is `Must` if `c` holds, and otherwise `May`. `step.via` says whether a client, the API or a command acts.
 
 use super::*;
 

@@ -4,13 +4,16 @@
 //! random arguments: `who` acts on `whom` or `room`, and the flag `on` selects `a` in `step.or(a, b)` and in a narrated
 //! `[a|b]`. `require!` ends the step without an error unless its condition holds.
 //!
+//! Verdicts are ordered `MustNot < May < Must`. `&` takes the lower and `|` the higher one, with `true` as `Must` and `false`
+//! as `MustNot`. `step.via` says whether a client, the API or a command acts.
+//!
 //! Each message has a unique text, its *value*, which is identified by the number of the step that sent it.
 
 use super::rooms::{choose_manager, requires_rank};
 use super::*;
 
-/// Directs the step at an address, and returns whether `who` can write to it. No ping can follow an administrator's message to a
-/// remote server, so there are none.
+/// Directs the step at an address, and returns whether `who` can write to it. An administrator sends nothing across servers,
+/// because the test could not confirm the arrival with a ping on the same path.
 fn set_target(life: &mut Life<'_>, to: Address) -> bool {
     let model = &life.model;
     let step = &mut life.step;
@@ -224,7 +227,8 @@ pub async fn clear(life: &mut Life<'_>, step: Step) -> Result<()> {
         .await
 }
 
-/// Undelivered messages stay, and the server records deliveries with a delay. So the archive is asked what it has lost.
+/// Clears an account's history. Undelivered messages stay, and the server records deliveries with a delay. The model therefore
+/// cannot predict which messages are gone, and reads the archive to find out.
 pub async fn forget(life: &mut Life<'_>, step: Step) -> Result<()> {
     let who = step.who;
     let jid = life.names.jid(step.who);

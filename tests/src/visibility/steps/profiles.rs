@@ -5,6 +5,7 @@
 //! `[a|b]`. `require!` ends the step without an error unless its condition holds.
 //!
 //! Each step writes a unique text, its *value*. The *diary* is a made-up PEP node.
+//! `must_if(c)` is `Must` if `c` holds, and otherwise `May`.
 
 use aws_lc_rs::digest::SHA1_FOR_LEGACY_USE_ONLY as SHA1;
 use base64::{Engine as _, engine::general_purpose::STANDARD};

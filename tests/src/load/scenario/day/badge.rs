@@ -1,4 +1,6 @@
 //! A group message to 49 sleeping phones with direct push, with and without the badge. Each member is in 30 groups.
+//!
+//! The *badge* is the total of unread messages, which a notification can carry. A group is a members-only room.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -20,7 +22,8 @@ const AUTHOR: u32 = 0;
 /// Accounts that are idle in the history.
 const MEMBERS: std::ops::Range<u32> = 51..100;
 const MESSAGES: u32 = 15;
-/// Longer than the least time between two notifications for a device, and than the delay before its marker is deleted.
+/// Longer than the least time between two notifications for a device, and than the delay before the server deletes its record
+/// of a sent notification.
 const PAUSE: Duration = Duration::from_millis(1_100);
 
 /// A service whose backend writes to groups.
@@ -98,6 +101,7 @@ impl Product {
     async fn announce(&mut self, number: u32) -> Result<()> {
         let before = self.service.exact_cpu();
         self.send(number, "Are we still meeting for lunch?").await?;
+        // Nobody reads anything: each group has its welcome message, and this is message `number + 1` since then.
         let badge = self.has_badge.then_some(u64::from(GROUPS + number + 1));
         let mut notified = HashSet::new();
         while notified.len() < MEMBERS.len() {

@@ -1,5 +1,8 @@
 //! Measures large cases on three members: a room, a roster, offline messages, mirrors and session
 //! records.
+//!
+//! A *session record* is the database row of a session that users on other servers or members can see. After a crash, it shows
+//! who must be sent unavailable presence.
 
 use std::time::{Duration, Instant};
 
@@ -144,7 +147,8 @@ async fn mirrors(run: &Run<'_>) -> Result<Row> {
         .note(note))
 }
 
-/// Records are stored in the database. A successor holds those of a dead member until their resumption time is over.
+/// Inserts session records and kills a member. Its successors load that member's records, and keep them for a while in case the
+/// clients return.
 async fn records(run: &Run<'_>) -> Result<Row> {
     let homes = Homes::start(run, &Plan::accounts(1), 3, true).await?;
     let (members, cluster) = (&homes.members, &homes.members.cluster);

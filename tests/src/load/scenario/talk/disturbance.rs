@@ -81,6 +81,7 @@ impl Disturbance {
                 cluster.run(&all)?;
             }
             Self::Overload => {
+                // `rate` is half of the capacity and keeps running, so the total is three times the capacity.
                 let _additional = crowd.start_schedule(5 * rate);
                 thread::sleep(DURATION);
             }

@@ -1,4 +1,7 @@
 //! One person's phone: it sends what the schedule says, and answers each message with a receipt and a read marker.
+//!
+//! A *written message* is one with a body. Its id encodes the time at which it was due, and its receipt and read marker repeat
+//! that id. The `Tally`, which all people share, counts these arrivals and computes their latency from the id.
 
 use std::collections::{HashMap, VecDeque};
 use std::convert::Infallible;
@@ -46,7 +49,8 @@ fn id_of<'a>(stanza: &'a [u8], tag: &str) -> Option<&'a str> {
 
 pub struct Person {
     phone: Phone,
-    /// The stanza-id of each arrival, by the tag that shows its kind and by the id of the written message.
+    /// The stanza-id of each arrival, for detecting repetitions. The key is the kind (`<message`, `<received` or `<displayed`)
+    /// and the id of the written message.
     arrived: HashMap<(&'static str, String), String>,
     /// The full JID.
     jid: String,
@@ -226,7 +230,8 @@ impl Person {
         None
     }
 
-    /// Counts a stanza whose element `tag` has a message's id. Returns the time since that was due, unless this is a repetition.
+    /// Counts a stanza whose element `tag` has a written message's id. Returns the time since that message was due, unless
+    /// this is a repetition.
     fn count_once(
         &mut self,
         stanza: &[u8],
@@ -240,6 +245,7 @@ impl Person {
         else {
             return self.tally.count(id);
         };
+        // The argument says whether a person would see it twice. Only a message with another stanza-id is shown again.
         self.tally
             .count_repetition(tag == "<message" && earlier != stanza_id);
         None

@@ -131,7 +131,8 @@ impl Target {
         self.members().map_or(Ok(Vec::new()), counters::read)
     }
 
-    /// Fails after a failover, which makes sessions young again.
+    /// Fails if a member has exited. After a failover, Eider checks the sessions' messages for duplicates again, which would
+    /// distort the measurement.
     pub fn check(&self) -> Result<()> {
         if let Some(members) = self.members() {
             ensure!(members.self_exits() == 0, "a member has lost its lease");
