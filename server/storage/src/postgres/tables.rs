@@ -1,4 +1,7 @@
 //! Reads, writes and counts the rows of whole PostgreSQL tables, for copies and backups.
+//!
+//! On PostgreSQL, `archive` and `message` are partitioned by an additional column `month` (year * 12 + month, from 0), which is
+//! computed on writing. `NO_MONTH` is the partition for rows of no calendar month. A `Lease` is a pooled connection.
 
 use sqlx::postgres::{PgArguments, PgRow};
 use sqlx::{Arguments, AssertSqlSafe};
@@ -21,6 +24,7 @@ const PLAUSIBLE_MONTHS: std::ops::Range<i32> = 2000 * 12..2100 * 12;
 /// message, which has no time.
 fn copied_month(row: &[Cell]) -> i32 {
     let month = match row {
+        // The columns are `owner`, `pos`, `at` and `message`. A row of the table `message` never matches.
         [_, _, Cell::Integer(at), Cell::Null, ..] => month_of(Timestamp(*at)),
         _ => NO_MONTH,
     };
@@ -308,6 +312,7 @@ pub(crate) async fn row_total(lease: &mut Lease) -> Result<u64, Error> {
     Ok(total)
 }
 
+/// The row count and checksum of each table. They include the rows that have `moved` to archive databases.
 pub(crate) async fn counts(
     lease: &mut Lease,
     moved: &mut MovedRows,

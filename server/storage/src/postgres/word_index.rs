@@ -3,6 +3,11 @@
 //!
 //! Blocks are written in the background, so a commit updates no search index. The index only lets a search skip rows: rows above
 //! the last block, and those of a block without hashes, are read directly. A job that is lost therefore costs only time.
+//!
+//! An *owner* is an account or a room, whose rows are numbered by *position*. A *tombstone* replaces a retracted message. A block
+//! covers the positions above `after_pos` up to `last_pos`. Its `hashes` are empty if no row has words, and NULL if they were
+//! cleared. The SQL function `archive_scan(owner, low, high, is_backward, limit)` returns the rows between two exclusive
+//! positions.
 
 use std::sync::Arc;
 
@@ -141,6 +146,7 @@ async fn extend(pool: &Arc<Pool>, owner: AccountId, up_to: Position) -> Result<(
             return Ok(());
         };
         let hashes = encode(indexed, &rows);
+        // Rows without words extend the last block if that has no words either.
         let write = if hashes.is_empty() && get::<bool>(&last_block, 2)? {
             let sql = "UPDATE archive_words SET last_pos = greatest(last_pos, $3) WHERE owner = $1 AND after_pos = $2";
             let after_pos: i64 = get(&last_block, 1)?;
@@ -187,7 +193,7 @@ async fn rebuild(pool: &Arc<Pool>, mut rows: Vec<(AccountId, Position)>) -> Resu
     Ok(())
 }
 
-/// The positions and words of the first rows in a range, as many as one block takes.
+/// The positions and words of the first rows in a range, as many as one block takes. `needs_words` skips rows without words.
 async fn read(
     lease: &mut Lease,
     owner: AccountId,

@@ -4,6 +4,10 @@
 //! If the connection breaks during a commit, the outcome is unknown. The writer's session holds an advisory lock, so a new
 //! connection that obtains the lock knows that the old backend has exited and can no longer commit. Looking up one row then
 //! shows whether the whole batch was stored. The next batch is sent only after that.
+//!
+//! An archive's *owner* is an account or a room. Its *head* is the position (row number) and time of its newest row, which the
+//! writer caches to number new rows. Each commit has a *ticket*, with which a caller that got `Unknown` looks up the outcome
+//! later in the `CommitLedger`. That is unrelated to the ledger of delivery debts.
 
 mod handle;
 
@@ -97,12 +101,14 @@ struct Task {
     primary_watch: PrimaryWatch,
     /// Whether this server has claimed the database, and so keeps the lock even while idle.
     claimed: bool,
+    /// Describes the other server that has taken the lock from this one, if any.
     taken_by: LockHolder,
     problem: ConnectProblem,
     /// Process id of our newest backend.
     backend: i32,
     lock_key: i32,
     heads: Heads,
+    /// How far each queue of the outbox has been deleted, so that later deletions skip those rows.
     outbox_cleared: ClearedCache,
     next_message_id: i64,
     message_block_end: i64,

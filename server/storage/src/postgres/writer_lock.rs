@@ -1,5 +1,8 @@
 //! Connects the archive writer and takes its lock. This runs in a separate task, because on a slow network it can take longer than
 //! the commit that started it may wait.
+//!
+//! The locks are advisory. A standalone server takes `DATABASE` exclusively. A cluster member's writer takes a lock of its own,
+//! and also shares `ARCHIVES`, which excludes older versions that take `ARCHIVES` exclusively.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,7 @@
 //! The archive writer's queries about stored state: the newest rows, backward steps of the clock, and the outcome of a commit.
+//!
+//! An *owner* is an account or a room, whose archive rows are numbered by *position*. Its *head* is the position and time of its
+//! newest row. A *compact* row contains its own stanza, instead of referring to the table `message`.
 
 use std::time::{Duration, Instant};
 
@@ -74,6 +77,8 @@ pub(super) async fn load_heads(
     owners: Vec<i64>,
     claimed: bool,
 ) -> Result<(), Error> {
+    // `pos_floor` covers the positions of deleted rows. `flags >> 3` is a row's distance to the watermark, or 0 if unknown, and
+    // `told` is that watermark if it is ahead of `archive_owner`. Imports can still add rows up to `last_imported`.
     let last_imported = Position::LAST_IMPORTED.0;
     let sql = format!(
         "WITH h AS (SELECT o.owner, greatest(o.pos_floor, o.acked_up_to, a.pos) AS pos, coalesce(a.at, 0) AS at,

@@ -1,4 +1,8 @@
-//! XEP-0313: the message archive on SQLite. `crate::archive` explains owners, positions, debts and watermarks.
+//! XEP-0313: the message archive on SQLite.
+//!
+//! An *owner* is an account or a room, whose rows are numbered by *position*. `pos_floor` keeps the positions of deleted rows
+//! from being reused. The bits of `flags` are 1 (visible to archive queries), 2 (a delivery debt) and 4 (sent by the owner). A
+//! debt is *paid* once it is acknowledged. A row without bit 1 exists only for delivery, and is deleted when it is paid.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -279,6 +283,7 @@ fn retain(
         cutoff = cutoff.max(newest_too_many.map_or(0, |pos| pos + 1));
     }
     let watermark = archive_query::watermark(connection, owner)?;
+    // Unpaid debts are kept. Paid ones are at or below the watermark, or in an acknowledged range above it.
     let acked = watermark.acked_above.iter();
     let acked: Vec<_> = acked.map(|range| (range.first.0, range.last.0)).collect();
     let acked = serde_json::to_string(&acked).expect("integers have a JSON form");

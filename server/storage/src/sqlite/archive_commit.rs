@@ -1,4 +1,8 @@
 //! Writes one archive batch in one transaction, with cached statements. Each owner's newest position is cached in memory.
+//!
+//! An *owner* is an account or a room, whose rows in `archive` are numbered by *position*. A row refers to a shared row of
+//! `message`, or has the stanza in `own_bytes`. A *tombstone* replaces a retracted message. The words of a message go to
+//! `message_text`, and later to the full-text index `message_words`; `words_head` has the id of the last indexed message.
 
 use rusqlite::{CachedStatement, Connection, Transaction, TransactionBehavior, params};
 
@@ -126,6 +130,7 @@ fn assign_positions(
 /// This also copies the watermark from the newest row (see `encode_flags`) to `archive_owner`, because later rows may lack it, for
 /// example if the owner has been offline since a crash.
 fn load_head(connection: &Connection, owner: AccountId) -> Result<Option<Head>, Error> {
+    // `flags >> 3` is the row's distance to the watermark, or 0 if unknown. The third column is NULL unless that one is ahead.
     let found = optional(
         connection,
         "SELECT max(o.pos_floor, o.acked_up_to, coalesce(a.pos, 0)), coalesce(a.at, 0),

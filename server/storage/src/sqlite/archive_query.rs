@@ -1,4 +1,8 @@
 //! Archive queries on SQLite: pages of messages, time ranges and debts (messages that no client has acknowledged yet).
+//!
+//! An *owner* is an account or a room, whose rows are numbered by *position*. Pages contain only rows with `flags & 1`; the
+//! others exist only for delivery. A *compact* row has its own stanza and `words`. Other rows refer to a shared message, whose
+//! words are in `message_text`, and in the full-text index `message_words` up to the id in `words_head`.
 
 use rusqlite::types::Value;
 use rusqlite::{Connection, Row, params, params_from_iter};
@@ -143,6 +147,8 @@ fn conditions(
         );
     }
     if let Some(text) = &filter.text {
+        // The first alternative splits the text as this version indexes it. A second one, if any, splits it as older versions
+        // did.
         let alternatives = SearchTerms::new(text);
         let mut any = Vec::new();
         if has_compact_rows && !alternatives[0].is_empty() {
@@ -164,6 +170,10 @@ fn conditions(
 }
 
 /// The SQL condition that a row's message contains all search terms. Its parameters are appended to `values`.
+///
+/// `parts` are terms in scripts without spaces, which match as substrings. If they were split the older way (`is_unmarked`), they
+/// skip the texts with the pseudo-word `MARKED`. All owners share the index, so `words` are searched with the owner's
+/// pseudo-word.
 fn has_words(owner: AccountId, terms: SearchTerms, values: &mut Vec<Value>) -> String {
     let json = |texts: &[String]| serde_json::to_string(texts).expect("strings have a JSON form");
     let mut all = Vec::new();

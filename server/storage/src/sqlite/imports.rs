@@ -1,4 +1,10 @@
-//! Import records on SQLite. `crate::imports` explains marks and passes.
+//! The records of an import from another server, on SQLite.
+//!
+//! Imported messages keep their original ids, and get archive positions in a reserved range, below those of later messages. The
+//! *place* of an *owner* (an account or a room) is its next position in that range, with the times that a message there may have.
+//!
+//! For any other imported value, a *mark* stores a digest; the owner 0 has those that outlast their account or room. An import
+//! can be repeated in numbered *passes*, and a mark is *stale* if the given pass has not written it.
 
 use async_trait::async_trait;
 use rusqlite::{Connection, Row, params};
@@ -140,6 +146,7 @@ impl Imports for Sqlite {
     }
 
     async fn import_withdraw(&self, owner: AccountId, id: &str) -> Result<(), Error> {
+        // The flag 2 is the delivery debt.
         let sql = "UPDATE archive SET flags = flags & ~2
                    WHERE owner = ?1 AND pos = (SELECT pos FROM imported_id WHERE owner = ?1 AND id = ?2)";
         let id = id.to_owned();

@@ -1,4 +1,8 @@
 //! Invitations on SQLite.
+//!
+//! The `kind` 2 is a password reset link. `state` is 0 while an invitation can be used, 1 if the new account (`contact`) still
+//! has to become a contact of the inviter, and 3 if nothing is left to do. `usable!` requires the state 0, and that the
+//! invitation's account is not disabled.
 
 use async_trait::async_trait;
 use rusqlite::params;
@@ -104,6 +108,7 @@ impl Invitations for Sqlite {
                 params![id, localpart, account.0],
             )? > 0
             {
+                // Records that the new groups still have to be applied to the account.
                 execute(connection, &numbered(MARK_ACCOUNT), [account.0])?;
             }
             hooks::insert(connection, &events).map(|()| true)

@@ -1,4 +1,8 @@
 //! Pending pubsub notifications on SQLite.
+//!
+//! A node's counter `item_seq` numbers its items and events. A subscription stores the counter in `since`, and gets only later
+//! events. `told` records how far sending an event has got. A deleted node is kept, with the service `SERVICE/ID`, until its
+//! events are sent; a new node with the same name waits for that.
 
 use async_trait::async_trait;
 use rusqlite::{Connection, params};

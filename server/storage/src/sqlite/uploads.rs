@@ -1,4 +1,8 @@
 //! Records of uploaded files on SQLite.
+//!
+//! A row starts as an upload slot, and gets `stored_at` when its file arrives. The purposes 1 and 3 are profile and permanent
+//! files. Other files are *evicted*, oldest first, if the account exceeds its quota: they get `expires_at = 0`, and are deleted
+//! later. The row of a deleted file stays, without `stored_at`, because it still counts towards the daily limit.
 
 use async_trait::async_trait;
 use rusqlite::{Connection, Row, params};

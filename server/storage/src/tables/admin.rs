@@ -1,4 +1,7 @@
 //! The tables that administrators use.
+//!
+//! When an account is removed, `Removed` rows are deleted. `Kept` rows outlast even its erasure, for the given reason. When a
+//! host is erased, its rows are found by a `Column`, deleted `ByCode` in the named file, or stay.
 
 use super::ColumnType::{Bytes, Integer, Text};
 use super::Table;

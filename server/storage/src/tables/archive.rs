@@ -1,4 +1,8 @@
 //! The tables of archives and queued messages.
+//!
+//! When an account is removed, its rows are deleted by the feature itself (`Removed`), by a generated statement (`Deleted`), or
+//! by one that runs in steps afterwards (`Swept`). `Kept` rows outlast even an erasure, for the given reason. `WithOwner` means
+//! that a host's rows are deleted with its accounts and rooms.
 
 use super::ColumnType::{Bytes, Integer, Text};
 use super::Table;

@@ -1,4 +1,11 @@
 //! Lists every table with its owners and columns, in the order in which backups and copies write them.
+//!
+//! `key` is the number of columns in the primary key. `account` selects the rows that concern an account. When it is removed, a
+//! foreign key, a trigger or the feature's code deletes the `Removed` rows, and a generated statement the `Deleted` ones.
+//! `Erased` rows stay until the account is also erased, and `Kept` rows even then, for the given reason.
+//!
+//! `host` says how the rows of an erased host are deleted: with its accounts or other data (`WithOwner`), by the host's name in a
+//! `Column`, or `ByCode` in the named file. `export` says whether `eider export` writes the rows, or why not.
 
 use super::ColumnType::{Bytes, Integer, Text};
 use super::{Table, admin, archive, pubsub, rooms};

@@ -1,4 +1,7 @@
 //! The pubsub tables.
+//!
+//! When an account is removed, `Removed` rows are deleted. `Kept` rows outlast even its erasure, for the given reason. In SQL,
+//! `{jid}` stands for the account, `{host}` for an erased host, and `{find}` for the function that locates a substring.
 
 use super::ColumnType::{Bytes, Integer, Text};
 use super::Table;

@@ -1,4 +1,8 @@
 //! The tables of group chats.
+//!
+//! `Removed` rows are deleted when an account is removed, and `Erased` rows only when it is erased; `Kept` rows stay even then,
+//! and `InCode` names the file that edits them. In SQL, `{jid}` stands for the account, `{host}` for an erased host, and `{find}`
+//! for the function that locates a substring.
 
 use super::ColumnType::{Bytes, Integer, Text};
 use super::Table;

@@ -4,6 +4,11 @@
 //! originals after a *grace time*. *Draining* empties an archive database. `Twins` applies each change to PostgreSQL, and to
 //! SQLite as the reference. It starts with three accounts (*owners* 0 to 2) that have 700, 35 and 35 rows, spread evenly over
 //! seven months. `run_mover` takes the minimum age of rows in days, the grace time, and a limit of steps.
+//!
+//! The months are 31 days apart, the last is at `NOW`, and owner 2 has an undelivered message (`flags & 2`) at position 10.
+//! `configure` takes pairs of a configured name and the database behind it. `retract` takes an owner and a position, and `expire`
+//! an owner, the oldest time to keep and the number of rows to keep. `move_old_rows` moves all but the last month, without a
+//! grace time. A *discard* is the deletion of an owner's copy from an archive database.
 
 mod health;
 mod restores;
@@ -219,6 +224,8 @@ async fn a_restore_within_the_grace_time_loses_nothing_and_revives_nothing() {
     }
 }
 
+/// Of the first owner's 700 rows, the main database keeps the newest 400. The backup "outdated" has only 200 of the other 300, so
+/// 600 are left once the loss is accepted.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_wrong_empty_or_old_database_is_recognised() {
     let twins = Twins::start().await;

@@ -276,6 +276,8 @@ async fn upkeep_is_done_by_one() {
     second.close().await;
 }
 
+/// `addresses` lists the announcements of the last two minutes, newest first. `announced` lists those that name a cluster, with
+/// their times.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn addresses_are_those_seen_lately() {
     let mut server = server();
@@ -384,6 +386,8 @@ async fn members_serve_while_tables_change() {
     newer.await.expect("no panic").expect("the tables are new");
 }
 
+/// The cluster that owns the database keeps renewing a heartbeat there, and another cluster can replace it as the owner. Both
+/// writes compare and swap against what the caller has `seen`. `refound` replaces only the founding record.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_one_of_concurrent_renewals_and_replacements_succeeds() {
     let server = server();
@@ -418,6 +422,8 @@ async fn only_one_of_concurrent_renewals_and_replacements_succeeds() {
     assert_eq!(old.replace_owner(&seen, &seen, 5).await, Ok(false));
 }
 
+/// `foreign_runs` lists the runs that may still write, of all clusters but the given one. Marking a run dead does not yet fence
+/// it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_interrupted_fence_of_another_cluster_is_found() {
     let server = server();

@@ -1,4 +1,7 @@
 //! Starts the writer's task, and sends requests to it.
+//!
+//! Each commit gets a *ticket*, a number. If the commit returns `Unknown`, the task later records its outcome under that ticket
+//! in the `CommitLedger`, where `resolve` finds it. An *owner* is the account or room that an archive belongs to.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
@@ -44,6 +47,7 @@ impl Writer {
         let (connected, waiting) = (Arc::<AtomicU32>::default(), Arc::<AtomicU32>::default());
         let (taken_by, problem) = (LockHolder::default(), ConnectProblem::default());
         let task = Task {
+            // Each run of a cluster member has its own writer's lock. A standalone server locks the whole database.
             lock_key: if setup.is_member() {
                 setup.run().map_or(lock::ARCHIVES, lock::writer)
             } else {
@@ -111,6 +115,7 @@ impl Writer {
             .map_err(|_| Error::Unavailable("database is closed".into()))?
     }
 
+    /// The commit's positions if it was stored, or `None` if not. Returns `Unavailable` while that is still unknown.
     pub(crate) fn resolve(&self, unknown: &Unknown) -> Result<Option<Vec<Position>>, Error> {
         let outcome = self.ledger.lock().take_outcome(unknown.ticket);
         // A fenced member never learns the outcome; only its successor does.

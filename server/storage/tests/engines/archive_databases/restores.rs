@@ -7,6 +7,10 @@
 //! `World` has the main database, the archive databases 1 ("a") and 2 ("b"), and an initial dump of each under the same index.
 //! Its archives belong to `ROOM` and the accounts 1 and 2. The *mover* moves old rows to the archive databases, and waits for a
 //! *grace time* before it deletes anything. A server may change an archive database only while it holds the *claim* on it.
+//!
+//! `send` takes the number of messages per archive, and whether their rows are compact (contain their stanza). `clear` takes an
+//! archive and the number of messages to keep, `restore` the index of a dump, and `run_mover` the grace time and a limit of
+//! steps. `drain` starts or stops emptying an archive database. `check_reads` returns the archives that report missing messages.
 
 mod checks;
 mod world;
@@ -183,7 +187,7 @@ async fn a_copy_of_the_main_database_changes_nothing_while_the_original_is_in_us
     store_tombstone(&copy, other, found.rows[0].pos.0).await;
     assert!(copy.archive_query(other, &all, &oldest).await.is_err());
 
-    // The original renews its claims, and then restarts.
+    // The original renews its claims, which is due after five seconds, and then restarts.
     world
         .run_on_archives("UPDATE archive_claim SET renewed_at = renewed_at - 6000000")
         .await;

@@ -33,6 +33,8 @@ pub fn entry(n: i64, host: Option<&str>) -> AuditEntry {
     }
 }
 
+/// Given a host, `token_list` and `token_remove` see only the tokens for that host alone. Removing a token also removes those
+/// that were created with it.
 pub async fn tokens_are_unique_limited_and_removed(bench: &mut Bench) {
     let s = &bench.storage;
     let (a, b, c) = (
@@ -71,6 +73,7 @@ pub async fn tokens_are_unique_limited_and_removed(bench: &mut Bench) {
     assert_eq!(s.token_get("hash of c").await.unwrap(), None);
 }
 
+/// `logout_add` takes the session, its expiry and the current time, and deletes the logouts that have expired.
 pub async fn logouts_stay_until_their_session_expires(bench: &mut Bench) {
     let s = &bench.storage;
     s.logout_add("a", at_second(5), at_second(0)).await.unwrap();
@@ -80,6 +83,8 @@ pub async fn logouts_stay_until_their_session_expires(bench: &mut Bench) {
     assert!(!s.logout_exists("a").await.unwrap() && s.logout_exists("b").await.unwrap());
 }
 
+/// `audit_list` and `audit_sweep` apply to the ids below the given one. `audit_drop` deletes the oldest entries of a host, or
+/// with `None` the oldest that have no host.
 pub async fn audit_entries_keep_their_first_outcome(bench: &mut Bench) {
     let s = &bench.storage;
     let begun = entry(1, Some("one"));

@@ -41,6 +41,8 @@ async fn selected(s: &Arc<dyn Storage>, set: impl FnOnce(&mut AccountFilter)) ->
     Vec::from_iter(found.into_iter().map(|one| one.localpart)).join(" ")
 }
 
+/// `update` returns whether the change applied. `Subject`, the account's id in its source, cannot replace a different id until
+/// `Rebind` clears that. A source can neither disable nor enable an account that awaits approval.
 pub async fn status_is_stored_and_selects_accounts(bench: &mut Bench) {
     let s = &bench.storage;
     let alice = account(s, "alice").await;
@@ -155,6 +157,7 @@ pub async fn strangers_count_for_a_day(bench: &mut Bench) {
     assert_eq!(writes("d@x", DAY).await, TooManyStrangers);
     assert_eq!(writes("a@x", DAY + 1).await, First);
     assert_eq!(writes("d@x", 7 * DAY + 1).await, First);
+    // A sweep deletes the strangers from more than six days before its argument.
     while s.sweep(at_second(6 * DAY + 1)).await.unwrap() > 0 {}
     assert_eq!(s.stranger_list(eve, "", 9).await.unwrap(), ["a@x", "d@x"]);
     s.host_erase_step(HOST, 9).await.unwrap();

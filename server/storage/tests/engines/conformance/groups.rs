@@ -35,6 +35,8 @@ pub fn entry(words: &str) -> SearchEntry {
     }
 }
 
+/// `group_progress_put` records the number of the last applied change, with JSON that the storage does not interpret.
+/// `group_list` starts at the given name.
 pub async fn members_stay_due_until_the_last_change_is_applied(bench: &mut Bench) {
     let s = &bench.storage;
     let (alice, bob) = (account(s, "alice").await, account(s, "bob").await);
@@ -109,6 +111,8 @@ pub async fn a_batch_gives_each_roster_change_its_version(bench: &mut Bench) {
     assert_eq!(s.roster_items(alice).await.unwrap().version, next + 1);
 }
 
+/// alice finds bob, who shares a group with her, and carol, who has agreed to be listed. A search matches substrings, so the
+/// spaces and digits in the words have no special meaning here.
 pub async fn a_search_finds_the_listed_and_fellow_members(bench: &mut Bench) {
     let s = &bench.storage;
     let alice = account(s, "alice").await;
@@ -173,6 +177,7 @@ pub async fn an_edit_keeps_invited_members_and_a_rename_keeps_references(bench: 
     assert_eq!(all[0].members, ["bob", "carol"]);
     assert_eq!((&all[0].room, all[0].pending), (&before.room, 2));
     assert!(all[1].everybody && all[1].shown_to == ["6a"]);
+    // `group_people` returns the members of groups, and the host's first accounts up to the given number.
     assert_eq!(s.group_people(HOST, 0).await.unwrap().len(), 2);
     assert_eq!(s.group_people(HOST, 9).await.unwrap().len(), 3);
     s.group_put(HOST, "6a", None).await.unwrap();
@@ -183,6 +188,7 @@ pub async fn an_edit_keeps_invited_members_and_a_rename_keeps_references(bench: 
     );
 }
 
+/// The contact policy in effect, and whether it is inherited from a group or the host. `Exempt` lifts the host's default.
 async fn policy(s: &Arc<dyn Storage>, id: AccountId) -> (ContactPolicy, bool) {
     let status = s.account_by_id(id).await.unwrap().unwrap().status;
     (status.contact_policy, status.inherits_policy)

@@ -109,6 +109,7 @@ pub async fn records_are_listed_and_swept(bench: &mut Bench) {
     assert_eq!(s.transfer_sweep(at_second(9), 202603, 9).await.unwrap(), 1);
     // A record, and the counters of an account and of its host.
     assert_eq!(s.host_erase_step("b", 9).await.unwrap(), 3);
+    // The counters of the earlier month: those of anna, bert, their host and the server.
     assert_eq!(s.transfer_sweep(at_second(9), 202604, 9).await.unwrap(), 4);
     assert_eq!(list(None, None, None).await, all[1..2]);
 }
