@@ -124,7 +124,7 @@ fn targets(request: &Request, config: &Config) -> Vec<String> {
     let arguments = request.0.arguments().unwrap_or_default();
     let mut targets = Vec::from_iter(arguments["from"].as_str().map(str::to_owned));
     // Anybody may send a message to a protected account, or add it to a room or a group, so those addresses do not count.
-    if !matches!(declaration.area, "messages" | "rooms" | "groups") {
+    if declaration.name != "message-send" && !matches!(declaration.area, "rooms" | "groups") {
         targets.extend(request.0.addresses().into_iter().map(str::to_owned));
     }
     match declaration.name {

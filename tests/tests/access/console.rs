@@ -169,6 +169,10 @@ async fn the_rights_of_a_host_do_not_reach_a_server_administrator() -> Result<()
         ("invitation-reset", json!({ "account": op })),
         ("message-send", json!({ "from": op, "to": op, "body": "x" })),
         (
+            "conversation-set",
+            json!({ "account": op, "with": future, "delete": true }),
+        ),
+        (
             "user-add",
             json!({ "account": future, "password": password }),
         ),
