@@ -352,7 +352,7 @@ impl Attempt {
         let attempts = self.attempts.clone();
         let mut state = attempts.state.lock();
         let history = state.accounts.histories.get_mut(&self.account)?;
-        let repetitions = history.count_repetition(password, now)?;
+        let repetitions = history.count_repetition(password, self.limits.window, now)?;
         state.count_for_report(self, now);
         let (mark, again) = (password, repetitions);
         state.share_result(self, now, Outcome::Wrong { mark, again });

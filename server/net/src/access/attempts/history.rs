@@ -71,9 +71,8 @@ pub struct FailureHistory {
 pub struct Ticket(u64);
 
 impl FailureHistory {
-    /// The time until the limit allows another failure; `None` if it does now.
-    pub fn wait(&mut self, rate: Rate, now: Instant) -> Option<Duration> {
-        let is_expired = |at: Instant| now.saturating_duration_since(at) >= rate.window;
+    fn forget_expired(&mut self, window: Duration, now: Instant) {
+        let is_expired = |at: Instant| now.saturating_duration_since(at) >= window;
         while self
             .failures
             .front()
@@ -81,6 +80,11 @@ impl FailureHistory {
         {
             self.failures.pop_front();
         }
+    }
+
+    /// The time until the limit allows another failure; `None` if it does now.
+    pub fn wait(&mut self, rate: Rate, now: Instant) -> Option<Duration> {
+        self.forget_expired(rate.window, now);
         let excess = self.failures.len().checked_sub(rate.limit as usize)?;
         let next = self.failures.get(excess).filter(|_| rate.limit != 0)?;
         Some(
@@ -176,7 +180,13 @@ impl FailureHistory {
 
     /// If this password has already failed within the window, refreshes its entry and returns the number of repetitions,
     /// including this one.
-    pub fn count_repetition(&mut self, password: Mark, now: Instant) -> Option<u32> {
+    pub fn count_repetition(
+        &mut self,
+        password: Mark,
+        window: Duration,
+        now: Instant,
+    ) -> Option<u32> {
+        self.forget_expired(window, now);
         let same = |failure: &FailedAttempt| failure.mark == password;
         let mut failure = self.failures.remove(self.failures.iter().position(same)?)?;
         (failure.at, failure.repetitions) = (now, failure.repetitions.saturating_add(1));

@@ -184,6 +184,17 @@ fn a_known_account_without_failures_is_exempt_from_the_address_limit() {
 }
 
 #[test]
+fn a_password_that_failed_before_the_window_is_no_repetition() {
+    let attempts = Arc::new(Attempts::default());
+    let begin = |at| attempts.begin("a@x", IP_A, &LIMITS, at).expect("allowed");
+    let mark = attempts.mark(b"salt", &"old");
+    let now = Instant::now();
+    begin(now).failed(Some(mark), now).expect("counted");
+    let later = now + LIMITS.window;
+    assert_eq!(begin(later).repeat_delay(mark, later), None);
+}
+
+#[test]
 fn a_repeated_wrong_password_counts_once() {
     let attempts = Arc::new(Attempts::default());
     let now = Instant::now();
