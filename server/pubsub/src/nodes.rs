@@ -10,6 +10,7 @@ use eider_xmpp::ns;
 use crate::collections::{CHILDREN, COLLECTION, Hierarchy};
 use crate::config::{AccessModel, NODE_TYPE, NodeConfig, SendLast};
 use crate::dispatch::{Node, checked_name, stored};
+use crate::items::has_expired;
 use crate::notify::{event_message, last_item_message, message, push_notice, queued};
 use crate::publish::retention;
 use crate::{Answer, Call, Engine, Problem, fan_out, form};
@@ -202,7 +203,10 @@ impl Engine {
             .storage
             .pubsub_items(call.service.as_str(), &node.name, 1)
             .await?;
-        let Some(item) = newest.first() else {
+        let Some(item) = newest
+            .first()
+            .filter(|item| !has_expired(node, item.at, call.now))
+        else {
             return Ok(());
         };
         let mut to = self.recipients(call, node).await?.all();

@@ -436,6 +436,23 @@ async fn items_expire() {
 }
 
 #[tokio::test]
+async fn opening_a_node_sends_its_last_item_unless_it_has_expired() {
+    let open = submit("configure", "access_model=presence");
+    let open = open.replace("<configure>", &format!("<configure node='{TUNE}'>"));
+    for (age, expected) in [(59, vec!["romeo@montague.lit/orchard"]), (61, vec![])] {
+        let service = Service::new(verona()).await;
+        let options = "access_model=whitelist item_expire=60";
+        service
+            .publish(TUNE, "1", options)
+            .await
+            .expect("published");
+        service.now.fetch_add(age * 1_000_000, Ordering::Relaxed);
+        let answer = service.owner_iq(OWNER, true, &open).await.expect("opened");
+        assert_eq!(audience(&answer), expected, "after {age} s");
+    }
+}
+
+#[tokio::test]
 async fn a_blocked_contact_gets_no_notifications_or_items() {
     let service = Service::new(verona().block("romeo@montague.lit")).await;
     let answer = service
