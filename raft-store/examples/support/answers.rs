@@ -105,6 +105,7 @@ impl<'a> Answer<'a> {
                 && !content.is_empty()
                 && content.bytes().all(|byte| byte.is_ascii_digit());
             let content = match (is_number, content.as_str()) {
+                _ if ["key", "value"].contains(&name) => quoted(&content),
                 (true, _) | (_, "true" | "false") => content,
                 (_, "-") => "null".into(),
                 _ => quoted(&content),

@@ -197,6 +197,12 @@ impl Script {
     /// A drained member gives up leadership and refuses writes, while the others accept them.
     fn check_drain(&mut self, world: &mut World, number: usize) {
         let address = world.net.client_address(number).to_string();
+        self.put(world, number, "true");
+        self.kvctl(
+            &["--json", &address, "get", "true"],
+            0,
+            "\"value\":\"true\"",
+        );
         self.kvctl(&[&address, "drain"], 0, "drained");
         self.kvctl(&[&address, "put", "drained", "x"], 1, "error refused");
         self.kvctl(&["--json", &address, "status"], 0, "\"leading\":false");
