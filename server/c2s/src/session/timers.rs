@@ -122,7 +122,7 @@ impl Session {
             self.ack_deadline,
             self.next_ack_request_at,
             self.paused_until,
-            self.catch_up_retry_at,
+            self.catch_up_retry_at.filter(|at| *at > now),
         ]
         .into_iter()
         .flatten()
