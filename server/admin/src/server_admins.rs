@@ -12,7 +12,8 @@ use crate::grant::own_account;
 use crate::operations::{ALL_SCOPES, ARCHIVE_SCOPE, Caller, Limit, Request};
 use crate::protocol::{Failure, FailureKind};
 
-/// The changes of accounts that let nobody log in. A host keeps these rights over an account that administers another host.
+/// The operations on accounts that give nobody a way to log in. A host's administrators may run them even on an account that
+/// administers another host.
 const WITHOUT_ACCESS: &[&str] = &[
     "client-revoke",
     "contact-policy-set",
@@ -56,7 +57,8 @@ fn protect_host_admins(caller: &Caller, request: &Request, config: &Config) -> R
         return Ok(());
     }
     let rules = LazyCell::new(|| Rules::new(config));
-    // An ad-hoc command or a console session can be limited to fewer hosts than its account administers.
+    // An ad-hoc command or a console session can be limited to fewer hosts than its account administers, so the account's hosts
+    // count too. `false` leaves out rights that only an account source grants.
     let own = own_account(caller);
     let is_own = |host: &str| {
         caller.hosts.allows(host)

@@ -138,6 +138,7 @@ impl Operation for WelcomeSet {
     }
 }
 
+/// Checks the host and the text, and that the server is running.
 fn check(context: &Context, host: &str, text: Option<&str>) -> Result<(), Failure> {
     context.require_host(host)?;
     if text.is_some_and(|text| text.trim().is_empty() || text.len() > TEXT_BYTES) {
@@ -148,6 +149,7 @@ fn check(context: &Context, host: &str, text: Option<&str>) -> Result<(), Failur
     Ok(())
 }
 
+/// Sends the text to the host's available sessions on this member and on all others, and adds up their numbers.
 async fn announce(context: &Context, host: String, text: String) -> Result<Count, Failure> {
     let live = context.live()?;
     let mut count = live.notices.announce(&host, &text);
@@ -158,7 +160,8 @@ async fn announce(context: &Context, host: String, text: String) -> Result<Count
     Ok(Count { count })
 }
 
-/// Changes a host's texts. Other members are notified even after a failure, because the write may have been committed.
+/// Changes a host's texts. It must run on the keeper, because the texts of all hosts are read and written as one database entry.
+/// Other members are notified even after a failure, because the write may have been committed.
 async fn store(
     context: &Context,
     host: &str,
@@ -168,6 +171,7 @@ async fn store(
     let stored = live.notices.change(host, change).await;
     let peers = &live.accounts.sessions.peers;
     let outcomes = peers.ask_all_by_run(&messages::NoticesChanged {}).await;
+    // This reports the members that did not answer to the caller.
     context.answers(outcomes).await;
     Ok(stored?)
 }

@@ -140,6 +140,7 @@ impl Operation for PubsubDelete {
         let node = self.node;
         let info = delete(context.storage(), &service, &node).await?;
         if let Ok(live) = context.live() {
+            // Wake the background tasks that send the stored notification, so that subscribers get it at once.
             live.pubsub.changed(service.as_str());
         }
         tracing::info!(%service, node, "pubsub node deleted by command");
@@ -155,6 +156,7 @@ impl Operation for PubsubPublish {
         .success("The item was published.");
     audit!(from, service, node, id);
 
+    /// The publisher comes first, because the operation runs at the home of the first address.
     fn concerns(&self) -> Vec<&str> {
         vec![
             self.from.as_deref().unwrap_or(&self.service),

@@ -116,7 +116,8 @@ impl Rebinding<'_> {
                 self.account(stored).await?;
             }
         }
-        // Unbind the groups that have rooms. The next read of the directory binds them to their current entries.
+        // A group with a room is not taken over by a directory entry with another id, whose members would get the room's history.
+        // Clear the id of such groups, so that the next read of the directory binds each to the entry that has its name now.
         let _editing = groups::lock_editing(host).await;
         for mut group in groups::list(storage, host, "", usize::MAX).await? {
             if group.room.is_some() && group.entry_id.take().is_some() {

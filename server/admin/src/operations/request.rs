@@ -146,6 +146,7 @@ impl fmt::Debug for Request {
 
 impl Serialize for Request {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        // The tag names the operation, beside its arguments. `wanted` distinguishes operations that share a `request`.
         let tag = self.declaration().tag;
         let mut object = self
             .0
@@ -162,6 +163,7 @@ impl Serialize for Request {
 impl<'de> Deserialize<'de> for Request {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let object = Value::deserialize(deserializer)?;
+        // If two tags match, the one that also requires a field wins: `log` with a `level` is `log-set`, not `log-show`.
         let entry = table()
             .filter(|entry| entry.declaration.tag.matches(&object))
             .max_by_key(|entry| entry.declaration.tag.field.is_some());

@@ -15,7 +15,7 @@ use crate::protocol::{Count, Failure, FailureKind};
 
 pub(super) const OPERATIONS: &[Entry] = &[Entry::of::<RoomRetract>(), Entry::of::<RoomModerate>()];
 
-/// The longest reason. Each retraction repeats it four times.
+/// The longest reason. It is stored four times per message: in the announcement and the tombstone, each in two protocol versions.
 const REASON_BYTES: usize = 200;
 /// Rooms looked up in one step.
 const ROOMS_PER_STEP: u32 = 100;

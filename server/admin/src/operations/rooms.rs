@@ -176,6 +176,7 @@ impl Operation for RoomOccupants {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let room = named(&self.room, &context.config)?;
         let Some(occupants) = context.live()?.rooms.occupants_of(&room).await else {
+            // If the room does not exist at all, report that instead.
             find(context.storage(), &room).await?;
             let what = format!("{room} is not running on this server now");
             return Err(Failure::new(FailureKind::Failed, what).hint("try again"));
@@ -222,6 +223,7 @@ impl Operation for RoomCreate {
         change
             .affiliations
             .push((owner.clone(), "owner".to_owned()));
+        // This adds the subscriptions to `change`, and returns the host's accounts that become members.
         let added = members::prepare(context, &room, &[], &mut change, self.subscribe).await?;
         let info = create(context, &room, &owner, &change).await?;
         members::invite(context, &room, &info, &added, Some(&owner)).await;
@@ -494,7 +496,8 @@ pub(super) async fn find(
     }
 }
 
-/// Computes a room's settings, and the affiliations to store, after a change that can have tens of thousands of them.
+/// Computes a room's settings, and the affiliations to store, after a change. It uses another thread, because a change can have
+/// tens of thousands of affiliations. `known` are the stored ones, and `archives` is whether the host allows archives.
 async fn changed(
     settings: RoomSettings,
     known: Vec<RoomAffiliation>,
@@ -527,6 +530,7 @@ pub async fn set(
             .change_room(config, room, found.id, change, stored)
             .await?;
     }
+    // This also reports a room that does not exist.
     show(storage, room).await
 }
 
@@ -569,6 +573,7 @@ async fn create(
     let (settings, affiliations) =
         changed(initial, Vec::new(), change.clone(), host.archives()).await?;
     let (storage, now) = (context.storage(), clock::timestamp());
+    // The webhook events about the first members are stored together with the room.
     let events =
         room_members::created(storage, &context.config, room, owner, &affiliations).await?;
     storage
@@ -582,6 +587,7 @@ async fn create(
             &events,
         )
         .await?;
+    // Apply the new subscriptions (MUC/Sub) to the subscribers' running sessions.
     context.accounts().subscriptions_changed(room, change).await;
     show(storage, room).await
 }

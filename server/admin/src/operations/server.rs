@@ -102,6 +102,7 @@ impl Operation for ServerStatus {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let live = context.member(self.member.as_deref())?;
+        // Only this member's id is needed, so `true` asks for its own view, without a query to the Raft leader.
         let seen = match &live.cluster {
             Some(cluster) => cluster.status(true).await.ok(),
             None => None,
@@ -110,6 +111,7 @@ impl Operation for ServerStatus {
         let readiness = live.lifecycle.readiness().borrow().clone();
         let directory = std::path::absolute(&config.data_directory);
         let repeated_failures = live.attempts.repeated_failures(Instant::now()).into_iter();
+        // The pool `reader` exists only if a read replica is configured.
         let replica = context
             .storage()
             .pools()
@@ -294,6 +296,7 @@ impl From<RepeatedFailures> for WrongPasswords {
             address,
             tries,
         } = repeated_failures;
+        // Failed logins over IPv6 are counted per /64 network.
         let address = match address {
             IpAddr::V4(address) => address.to_string(),
             IpAddr::V6(network) => format!("{network}/64"),

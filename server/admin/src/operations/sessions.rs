@@ -132,6 +132,7 @@ impl Operation for Trace {
             return Err(failure);
         }
         let (peers, slot) = (&all.peers, all.peers.slot(&jid));
+        // Only the account's home sees its stanzas. The trace fails if the slot moves, or will move because this member stops.
         let mut has_moved = false;
         tracing::info!(account = account.jid(), "trace started");
         let started = Reply::Progress {
@@ -182,6 +183,7 @@ impl Operation for OnlineUsers {
             limit: u32::MAX,
         };
         let all = listing::page(context, &context.live()?.accounts.sessions, &page).await;
+        // Whether each user has an active session. `waiting_seconds` is set while a disconnected session waits to be resumed.
         let mut users = BTreeMap::<&str, bool>::new();
         for session in &all {
             let bare = session.jid.split('/').next().unwrap_or_default();

@@ -127,6 +127,7 @@ fn refusal_reason(
     if let Some(fault) = source.unusable() {
         return Err(fault);
     }
+    // A directory entry can have several user names, and only one gets an account: the first, or one that is already bound.
     let is_bound = person.id.is_some()
         && status.is_some_and(|status| status.subject == subject(source.kind, person));
     if let Some(first) = person
@@ -297,6 +298,8 @@ impl Operation for SourceTest {
     audit!(host);
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        // The test opens a new instance of the source. Only the running one knows the faults that real use has revealed:
+        // implausible answers, or users who all cannot log in.
         let running = context.live()?.groups.sourced.sources.of(&self.host);
         let suspected_fault =
             running.and_then(|source| source.suspected_fault().or_else(|| source.unusable()));

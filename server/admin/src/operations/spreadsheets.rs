@@ -120,6 +120,7 @@ fn request<O: Operation>(context: &Context, input: O) -> Result<Request, Failure
     Ok(request)
 }
 
+/// Runs a request with the caller's rights, and discards its progress replies.
 async fn send(context: &Context, request: Request) -> Result<Value, Failure> {
     context
         .commands
@@ -234,6 +235,7 @@ impl UserImport {
         !self.confirm_groups.is_empty() || !self.confirm_leavers.is_empty()
     }
 
+    /// Whether all proposed changes count as confirmed. A dry run that confirms nothing by name previews them.
     fn accepts_proposal(&self) -> bool {
         self.confirm_proposed || (self.dry_run && !self.names_changes())
     }

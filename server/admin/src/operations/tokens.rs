@@ -21,7 +21,7 @@ use crate::namespace::Name;
 use crate::paging::slice;
 use crate::protocol::{Count, Failure, FailureKind};
 
-/// The most tokens of one host, and of the whole server.
+/// The most tokens of one host, and the most for the whole server. A token with several hosts counts for its first.
 const TOKENS_MAX: usize = 1_000;
 /// Beyond this total, only tokens for the whole server can be added.
 const TOTAL_MAX: u32 = 100_000;
@@ -222,6 +222,7 @@ impl Operation for TokenAdd {
             Grant::new(caller, self.scopes, &self.hosts, &context.config)?;
         let own = own_token(context).await?;
         let own_expiry = own.as_ref().map(|own| own.expires_at);
+        // Revoking a token also revokes those that name it here, so a console session that came from a token names that token.
         let created_by = own.map_or_else(|| caller.name(), |own| Creator::token(&own).name);
         let token = format!(
             "{TOKEN_PREFIX}{}",
@@ -290,7 +291,8 @@ impl Operation for TokenRemove {
     concerns!(host);
 
     fn audit(&self) -> Value {
-        // Users may pass the secret token instead of its name by mistake, and that must not be recorded.
+        // Users may pass the secret token instead of its name by mistake, and that must not be recorded. A secret has 49
+        // characters, so a text under 40 is taken for a name even with the prefix.
         let name =
             Some(&self.name).filter(|name| !name.starts_with(TOKEN_PREFIX) || name.len() < 40);
         json!({ "name": name, "host": self.host })
@@ -362,6 +364,7 @@ impl Operation for ConsoleLink {
         } else {
             bound
         };
+        // The listener accepts plain HTTP only from its own machine.
         let scheme = if listener.ip().is_loopback() {
             "http"
         } else {

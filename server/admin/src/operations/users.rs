@@ -195,6 +195,7 @@ impl Operation for UserRemove {
         let account = context.account(&self.account)?;
         let mut count = 0;
         if self.withdraw_messages == Some(true) {
+            // Disable it first, so that it sends no more messages while the waiting ones are emptied.
             count = apply(context, &account, Change::Enable(false)).await?.count;
             let (id, jid) = (context.account_id(&account).await?, account.jid());
             let messages = withdraw(context.storage(), id, &jid).await?;

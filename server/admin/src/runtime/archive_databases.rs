@@ -44,7 +44,9 @@ pub fn run(
 /// The results of the last check and of the last count.
 #[derive(Default)]
 struct CheckResults {
+    /// Whether each database is usable, which every member checks.
     checked: Vec<ArchiveDatabaseStatus>,
+    /// Each database's size and pending work. Only the keeper counts, so this is empty on other members.
     counted: Vec<ArchiveDatabaseStatus>,
 }
 
@@ -165,9 +167,11 @@ async fn move_messages(
             );
         }
         mover.withheld = unshared;
+        // Older messages are moved. It is rounded down to a day, because each new value makes the mover examine all archives.
         let before = Timestamp(
             (clock::timestamp().0 / DAY_US - i64::from(storage.move_after_days)) * DAY_US,
         );
+        // How long the originals are kept after they have been copied.
         let grace = Duration::from_secs(u64::from(storage.move_grace_hours) * 3_600);
         let began = Instant::now();
         let (more, failure) = match mover.step(before, grace).await {

@@ -139,7 +139,7 @@ pub fn publish_pool_metrics(metrics: &Metrics, storage: Arc<dyn Storage>) {
     });
 }
 
-/// Publishes how much data is queued for sessions and held by them.
+/// Publishes the bytes that are queued in mailboxes, and those that sessions hold: taken out, but unwritten or unacknowledged.
 pub fn publish_queue_metrics(metrics: &Metrics, sessions: &Arc<Sessions>) {
     // The metrics can outlive the sessions, and must not keep them alive.
     let sessions = Arc::downgrade(sessions);

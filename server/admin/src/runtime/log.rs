@@ -28,6 +28,7 @@ struct State {
     configured: Logging,
     /// Overrides set by command: the module (empty for all), the level, and a sequence number.
     changed: BTreeMap<String, (Level, u64)>,
+    /// The last sequence number. A timed override is reverted only if its entry still has its number.
     changes: u64,
 }
 
@@ -131,7 +132,8 @@ fn effective(
 
 fn filter(logging: &Logging, changed: &BTreeMap<String, (Level, u64)>) -> Targets {
     let (all, modules) = effective(logging, changed);
-    // In alphabetical order a module follows its parent, so the more specific level wins. Current paths win over old ones.
+    // A level for a module's former path also applies to its current paths. In alphabetical order a module follows its parent, so
+    // the more specific level wins. Levels that name a current path are added last, and win over those.
     let mut targets = BTreeMap::new();
     for (module, level) in &modules {
         targets.extend(renamed::current_paths(module).map(|path| (path, *level)));

@@ -78,6 +78,7 @@ pub fn run(
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let mut next_full_run = Instant::now();
+        // The account at which `delete_delivered` continues; 0 is the beginning.
         let mut cursor = AccountId(0);
         let mut monitor = ClockMonitor::new(clock::timestamp(), Instant::now());
         let mut was_steady = false;
@@ -92,11 +93,13 @@ pub fn run(
                         "the system clock jumped; deleting expired data is paused for an hour"
                     );
                 }
+                // Earlier runs could delete nothing by age, so do not wait for the next interval.
                 if is_steady && !was_steady {
                     next_full_run = Instant::now();
                 }
                 was_steady = is_steady;
                 let trusted_time = is_steady.then_some(time);
+                // Skip this round if another member is maintaining the database.
                 let _turn = match storage.try_maintenance_lock().await {
                     Ok(Some(turn)) => turn,
                     Ok(None) => return 0,
@@ -220,6 +223,7 @@ async fn delete_delivered(
     cursor: &mut AccountId,
     idle_steps_max: u32,
 ) -> Result<u64, Error> {
+    // A round that starts in the middle wraps around once, so that it also reaches the accounts before the cursor.
     let (mut rows, mut idle_steps, mut passed_end) = (0, 0, cursor.0 == 0);
     loop {
         let step = storage.archive_forget_paid(*cursor, ROWS_PER_STEP);
@@ -235,6 +239,8 @@ async fn delete_delivered(
     }
 }
 
+/// Deletes leftover rows, such as the data of removed accounts, rooms and nodes, and old resend keys. Without `now`, the limit is
+/// at the epoch, so no key is old enough.
 async fn sweep(storage: &dyn Storage, now: Option<Timestamp>) -> Result<u64, Error> {
     let before = now.unwrap_or_default().minus_seconds(RESEND_KEYS_SECONDS);
     let mut rows = 0;

@@ -129,6 +129,7 @@ impl Reloader {
         if new.federation.enabled && !self.opened_s2s {
             changes.restart.push("listeners.s2s".to_owned());
         }
+        // Options that need a restart keep their running values.
         let new = new.with_startup_options(&running);
         self.log.configure(&new.logging);
         let findings = self.install(new);
@@ -151,6 +152,7 @@ impl Reloader {
         let config = with_components(config, &self.stored_components.lock());
         let (config, mut problems) = config.with_stored_hosts(&self.stored_hosts.lock().hosts);
         let running = self.current();
+        // Only a stored host that is served now can fail the reload. One that was already invalid stays left out.
         problems.retain(|name, _| running.host(name).is_some_and(|host| host.is_stored));
         for row in &self.stored_hosts.lock().hosts {
             let name = &row.name;

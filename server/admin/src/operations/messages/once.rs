@@ -76,7 +76,9 @@ fn is_same(stored: &Stanza, message: &Stanza) -> bool {
 
 /// One direction of a conversation in an archive.
 struct Side<'a> {
+    /// The account or room whose archive it is.
     owner: AccountId,
+    /// The bare JID of the other party. In a room's archive, that is the sender.
     peer: &'a str,
     outgoing: bool,
 }
@@ -137,9 +139,11 @@ impl Route {
         if self.is_stored(context, &stanza, since).await? {
             return Ok(());
         }
+        // An earlier attempt would have left no trace of such a message, so the failed search proves nothing.
         if attempt.is_repeat && !would_be_stored {
             return Err(cannot_tell());
         }
+        // With `since`, it counts as a resend, and is dropped if the same message has arrived since then.
         self.send(context, message, Some(since)).await
     }
 

@@ -154,7 +154,7 @@ impl HostAccounts {
             .filter_map(|info| BareJid::parse(&info.account).ok())
         {
             tokio::task::coop::consume_budget().await;
-            // The administrators that an account source names were added above.
+            // `false` ignores the rights that an account source grants, because those administrators were added above.
             if rules.administers(&jid, Some(host), false)
                 || !rules.administered_elsewhere(&jid).is_empty()
             {

@@ -21,6 +21,7 @@ use crate::spreadsheet::{Person, Sheet};
 struct Matching<'a> {
     input: &'a UserImport,
     accounts: &'a HostAccounts,
+    /// The accounts that the list puts in each group, by the group's name.
     listed: Listed,
     // The accounts that have a row in the list, except those that it marks as disabled.
     with_row: HashSet<String>,
@@ -32,7 +33,8 @@ struct Matching<'a> {
     is_confirmed: Vec<bool>,
 }
 
-/// Renames `groups` and removes their members as far as that is confirmed, and takes out of `sheet` what must not be added.
+/// Renames `groups` and removes their members as far as that is confirmed. It takes administrators' rows out of `sheet`, and
+/// the groups that nobody may join. The result has only the group changes, the leavers and the possible namesakes.
 pub(super) fn apply(
     input: &UserImport,
     accounts: &HostAccounts,
@@ -85,6 +87,7 @@ pub(super) fn apply(
             change.group
         ));
     }
+    // Settings move with a renamed group. Warn if its old name goes to a new group, which starts without them.
     let continued: HashSet<&String> = matching.successors.iter().flatten().collect();
     for old in groups
         .iter()
@@ -129,7 +132,8 @@ impl<'a> Matching<'a> {
             };
             let is_named = to_confirm.remove(&group.name);
             matching.is_confirmed.push(match kind {
-                // An unlisted group is absent after its change, and repeating that confirmation must disable nobody.
+                // This needs `confirm_leavers`, not `confirm_groups`. An `Unlisted` group is `Absent` after its change, and
+                // repeating that import must not disable its remaining members.
                 GroupChangeKind::Absent => confirmed_leavers.contains(&group.name),
                 _ => is_named || (kind.is_proposed() && input.accepts_proposal()),
             });
@@ -163,6 +167,7 @@ impl<'a> Matching<'a> {
         let successors = own
             .iter()
             .filter_map(|index| self.successors[*index].as_ref());
+        // The number of the account's groups whose successors also list it.
         let staying_in = successors
             .filter(|name| self.listed[*name].contains(&person.account))
             .count();
@@ -192,7 +197,8 @@ impl<'a> Matching<'a> {
                 continue;
             }
             let own = self.groups_of(account);
-            // A list of pupils says nothing about the teachers, even if one of them is in a class.
+            // An account is proposed as a leaver if the list covers one of its groups, and none of its groups is `Absent`. A list
+            // of pupils says nothing about the teachers' group, even if one teacher is also in a class.
             let absent = Vec::from_iter(
                 own.iter()
                     .filter(|index| self.kinds[**index] == GroupChangeKind::Absent),
@@ -281,6 +287,7 @@ impl<'a> Matching<'a> {
                 .filter(|member| self.leaves(member, listed, &leavers));
             let mut leaving = Vec::from_iter(leaving.cloned());
             leaving.sort();
+            // An `Absent` group does not change, but is reported so that its members can be confirmed as leavers.
             let has_leavers = kind == GroupChangeKind::Absent
                 && group.members.iter().any(|one| leavers.contains_key(one));
             if becomes.is_none() && joining == 0 && leaving.is_empty() && !has_leavers {
@@ -305,7 +312,8 @@ impl<'a> Matching<'a> {
         changes
     }
 
-    /// Whether a member leaves a group that continues with the accounts in `listed`. One that does not continue keeps its leavers.
+    /// Whether a member leaves a group. `listed` are the accounts of the group's successor. Without a successor, only the members
+    /// that have a row leave. `leavers` says for each leaver whether it is confirmed.
     fn leaves(
         &self,
         member: &String,

@@ -70,7 +70,8 @@ pub enum GroupChangeKind {
 }
 
 impl GroupChangeKind {
-    /// A list need not cover the whole host, so the other changes are only offered.
+    /// Whether `confirm_proposed` covers this kind. The others must be confirmed by name, because a list need not cover the
+    /// whole host.
     pub(super) fn is_proposed(self) -> bool {
         matches!(self, Self::Update | Self::Rename | Self::Retire)
     }

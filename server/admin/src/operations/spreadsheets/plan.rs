@@ -228,6 +228,7 @@ impl Plan {
             .groups
             .values()
             .filter_map(|group| Some((group.former_name()?.clone(), group)));
+        // The groups that are still to be renamed, by their current names. One is ready if no other still has its new name.
         let mut waiting = BTreeMap::from_iter(renamed);
         while let Some(first) = waiting.first_key_value() {
             let ready = waiting
@@ -310,6 +311,7 @@ fn check_group_count(count: usize) -> Result<(), Failure> {
 fn unify_spellings(people: &mut [Person], groups: &[Group]) -> Result<(), Failure> {
     let key = |name: &str| String::from_iter(name.to_lowercase().nfc());
     let exact: HashSet<&String> = groups.iter().map(|group| &group.name).collect();
+    // Reversed, so that the first of several groups with the same key is inserted last, and wins.
     let spellings = groups
         .iter()
         .rev()

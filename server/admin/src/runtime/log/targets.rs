@@ -68,6 +68,7 @@ raft_store::raft::snapshot_sender raft_store::raft::sending
 raft_store::transport::tcp::maintenance raft_store::transport::tcp::upkeep";
 
 fn target_of(module: &str) -> String {
+    // The lines are sorted, so the last match is the longest path.
     let moved = TARGETS.lines().rev().find_map(|line| {
         let (path, target) = line.split_once(' ')?;
         let rest = module.strip_prefix(path)?;

@@ -60,6 +60,7 @@ pub fn run(
     Box::pin(async move {
         let mut monitor = ClockMonitor::new(clock::timestamp(), Instant::now());
         let (mut batch, mut compared_at) = (0, Instant::now());
+        // Whether the last `settle_old_slots` succeeded.
         let mut is_settled = false;
         loop {
             let work = async {
@@ -158,7 +159,7 @@ async fn settle_old_slots(
                 return result;
             }
         }
-        // After a full step, later slots have not been looked up yet.
+        // After a full step, later slots have not been looked up yet, so only the rows before the last slot may be deleted.
         if let Some((_, made_at)) = slots.get(SLOTS_PER_STEP as usize - 1) {
             before = *made_at;
         }
