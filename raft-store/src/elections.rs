@@ -47,7 +47,7 @@ const VOTE_PROMISE_TIME: Duration = Duration::from_millis(400);
 const VOTE_TIMEOUT: Duration = Duration::from_millis(880);
 /// An upper limit on the size of the entries that a new leader appends itself: its first entry and a membership.
 const FIRST_ENTRY_BYTES: usize = 4 << 10;
-/// How often a learner checks whether it has been promoted.
+/// How often a learner (a member that is not a voter) checks whether it has been promoted.
 const LEARNER_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Sends heartbeats and holds elections until the Raft core stops.
@@ -89,6 +89,7 @@ async fn step(core: &Core) -> Option<()> {
     tracing::info!(%member, term = core.term(), "no contact with a Raft leader");
     while core.silence() >= LEASE && !core.is_leading() {
         let before = core.vote_state().await?;
+        // Do not run if this member has just voted for another candidate, or if a majority would not elect it.
         if before.has_promised(member, VOTE_PROMISE_TIME) || !pre_vote(core).await {
             core.vote_state().await?;
             sleep(core, with_jitter(core.random(), PRE_VOTE_RETRY)).await;
@@ -102,8 +103,9 @@ async fn step(core: &Core) -> Option<()> {
     Some(())
 }
 
-/// Sends an extra heartbeat if the quorum's responses are late. openraft sends each peer one append at a time, so on a slow network
-/// heartbeats are a round trip apart. Leadership checks for reads can overlap, so one is used as the heartbeat.
+/// Sends an extra heartbeat if a quorum has acknowledged no message sent in the last two intervals. openraft sends each peer one
+/// append at a time, so on a slow network heartbeats are a round trip apart. Its leadership checks for reads have no such limit,
+/// so one is used as the heartbeat.
 fn overlap_heartbeat(core: &Core) {
     let is_late = |sent| core.clock().now().saturating_sub(sent) > 2 * HEARTBEAT_INTERVAL;
     if core.has_quorum() && core.quorum_clock().is_some_and(is_late) {
@@ -158,8 +160,9 @@ pub(crate) async fn would_vote(core: &Core, from: MemberId, last: Option<LogId>)
     let Some(vote_state) = core.vote_state().await else {
         return false;
     };
+    // openraft rejects vote requests during its leader lease, so agreeing now would only start a futile election.
     let leased = vote_state.vote.committed && !vote_state.leading && vote_state.vote_age <= LEASE;
-    // This includes a vote for itself, because this member may be about to win its own election.
+    // This member has just voted for a candidate other than `from`, possibly for itself, and that candidate may be about to win.
     let promised = vote_state.has_promised(from, VOTE_PROMISE_TIME);
     !leased && !promised && !has_leader() && last >= core.last()
 }

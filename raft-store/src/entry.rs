@@ -159,6 +159,7 @@ impl EntryBody {
 impl Proposal {
     /// The proposal's encoded size in an entry.
     pub fn encoded_bytes(&self) -> usize {
+        // A writer with a limit of zero stores nothing, but still counts the bytes.
         let mut count = Writer::new(0);
         self.encode(&mut count);
         count.len()
@@ -232,6 +233,7 @@ impl Write {
             Action::Put { owner: None, .. } => 1,
             Action::Put { owner: Some(_), .. } => 2,
         };
+        // One byte holds both tags: the action in the low two bits, and the condition above them.
         to.u8(expect << 2 | action);
         to.bytes(&self.key);
         if let Expect::Revision(revision) = self.expect {
@@ -322,6 +324,7 @@ fn unknown(what: &'static str, value: u8) -> codec::Error {
     }
 }
 
+/// Reads an optional incarnation, for which zero encodes `None`.
 fn maybe_incarnation(
     from: &mut Reader<'_>,
     what: &'static str,

@@ -49,6 +49,7 @@ fn io(source: io::Error) -> OpenError {
 pub fn mint(random: &dyn Random) -> ClusterId {
     let mut bytes = [0; 16];
     random.fill(&mut bytes);
+    // Set the version (4) and the variant bits.
     bytes[6] = (bytes[6] & 0x0f) | 0x40;
     bytes[8] = (bytes[8] & 0x3f) | 0x80;
     ClusterId(bytes)
@@ -63,6 +64,7 @@ impl Identity {
     ) -> Result<Self, OpenError> {
         disk.create_dir(dir).map_err(io)?;
         if let Some((mut identity, format)) = Self::find(disk, dir)? {
+            // Format 1 stored no cluster, but a member with a log needs one.
             if format == 1 && identity.begun {
                 let (cluster, founder) = (mint(random), true);
                 identity.save_cluster(disk, dir, ClusterChoice { cluster, founder })?;
@@ -103,6 +105,7 @@ impl Identity {
         read.ok_or(OpenError::Identity("this version cannot read its format"))
     }
 
+    /// Returns `None` if the magic bytes or the format are unknown.
     fn read(mut from: Reader<'_>) -> Result<Option<(Self, u16)>, codec::Error> {
         let magic = from.array("magic")?;
         let format = from.u16("format")?;

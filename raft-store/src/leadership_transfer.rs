@@ -17,6 +17,7 @@
 //!
 //! A *proposal* is a caller's write, and `Waiters` tracks the callers that await a result. A *barred* member has lost
 //! acknowledged data. `Membership::voters` holds one set of voters, or two while they are being changed (joint consensus).
+//! *Successor* and *heir* mean the next leader here, and are unrelated to slots.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -160,6 +161,7 @@ impl HandOver {
         waiters: &Waiters,
         deadline: Instant,
     ) -> Result<(), HandOverError> {
+        // Refuse new proposals, so that the pending ones can run out.
         waiters.drain();
         while Instant::now() < deadline && !waiters.is_closed() {
             let successor = if self.0.core.is_leading() {
@@ -206,7 +208,8 @@ impl HandOver {
     async fn successor_with_space(&self) -> Option<MemberId> {
         let core = &self.0.core;
         let with_space = self.voters_with_space().await;
-        // If the successor needs this member for a quorum, this member must have room for the successor's first entries.
+        // If the successor needs this member for a quorum, this member must have room for the successor's first entries. Asking
+        // for 0 bytes checks only the reserve that the log keeps for a new leader's entries.
         let is_quorum = core
             .membership()
             .is_quorum(|voter| with_space.contains(&voter));
@@ -220,6 +223,7 @@ impl HandOver {
     async fn voters_with_space(&self) -> BTreeSet<MemberId> {
         let core = &self.0.core;
         let others = &core.membership().all_voters() - &BTreeSet::from([core.member()]);
+        // The reply to a ping reports whether the disk is full.
         let request = Request::Ping { vote: core.vote() };
         let mut replies = poll::ask(core, others, &request, SPACE_QUERY_TIMEOUT);
         let mut with_space = BTreeSet::new();
@@ -281,8 +285,9 @@ impl HandOver {
         }
     }
 
-    /// Stores the vote on this member and the other voters. Succeeds once a majority, counting the target, has stored
-    /// it, or after the timeout: starting the target's election too early is harmless.
+    /// Stores `vote` on this member, and on the other voters that still follow `leader` (this member's vote as the leader).
+    /// Succeeds once a majority, counting the target, has stored it, or after the timeout: starting the target's election too
+    /// early is harmless.
     async fn store_vote(
         &self,
         leader: Vote,

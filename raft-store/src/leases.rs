@@ -41,11 +41,15 @@ pub(crate) struct Leases(Arc<Shared>);
 
 struct Shared {
     core: Core,
+    /// Knows this run's incarnation, whether it was declared dead, and whether the store has closed.
     waiters: Waiters,
+    /// The queue for log entries, through which a leader declares runs dead and removes their keys.
     queue: Queue,
     /// This run's failure timeout, if it is shorter than a lease.
     failure_timeout: Option<Duration>,
+    /// This run's own lease.
     holder: Mutex<Holder>,
+    /// When each run last renewed its lease. Used only while this member is the leader.
     ledger: Mutex<Ledger>,
     /// Notified when this run's lease is first granted, and when it is lost.
     changed: Notifier,
@@ -69,7 +73,7 @@ impl Leases {
         LeaseWatch(self.clone())
     }
 
-    /// The state of this run's lease.
+    /// The state of this run's lease. A leader's own lease is first extended by the latest response of its quorum.
     fn state(&self) -> Lease {
         let dead = self.0.waiters.is_dead();
         let confirmed_at = self.own_confirmation();
@@ -80,6 +84,7 @@ impl Leases {
         })
     }
 
+    /// Extends the lease after a renewal was granted. The lease counts from `sent`, when that renewal was sent.
     fn granted(&self, sent: Duration) {
         self.change(|holder, now| holder.granted(sent, now));
     }
@@ -96,6 +101,7 @@ impl Leases {
         let before = holder.clone();
         change(&mut holder, now);
         let after = holder.at(now);
+        // The phase (awaited, held or lost) leaves out the expiry time, so a renewal or a suspension wakes nobody.
         let has_changed = before.phase() != holder.phase();
         drop(holder);
         if has_changed {

@@ -3,7 +3,8 @@
 //!
 //! A *proposal* is one caller's write or batch, and a *record* is a stored key with its value. An *incarnation* identifies one
 //! process of a member, and its *window* holds the results of its recent proposals. A *hello* is the first message on a
-//! connection.
+//! connection. A connection's *outbox* is its write buffer, and a *channel* is a named stream of frames on it. A *watch* reports
+//! changes of keys; `Resync` tells its reader that events were dropped.
 
 use std::time::Duration;
 
@@ -63,11 +64,12 @@ pub const HANDSHAKES_PER_SECOND: u64 = 64;
 pub const UNKNOWN_HANDSHAKES_PER_SECOND: u64 = 256;
 /// Maximum concurrent certificate requests from joining members.
 pub const JOINERS: usize = 16;
-/// Maximum ids that have a certificate but never became members. Above this, no new id gets a certificate.
+/// Maximum unclaimed ids, which have a certificate but never became members. At the limit, no new id gets a certificate.
 pub const UNCLAIMED_IDS: usize = 1_024;
 /// How many of the newest unclaimed ids the leader keeps in its hourly cleanup.
 pub const UNCLAIMED_IDS_KEPT: usize = 512;
-/// The connect timeout. A lost first packet is retransmitted after a second; a new attempt has the same effect.
+/// The timeout for establishing a TCP connection. It allows for one retransmission of a lost first packet, after a second.
+/// Waiting longer is no better than a new attempt.
 pub const ACCEPT_MS: u64 = 2_000;
 /// The timeout for opening a connection to another member, including any request for a certificate.
 pub const DIAL_MS: u64 = 10_000;

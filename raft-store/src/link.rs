@@ -8,6 +8,9 @@
 //! the connection for calls does.
 //!
 //! Two live runs (processes) with one member id mean a copied disk. Both are refused until one has been silent for five seconds.
+//!
+//! In this crate, the *link* is a member's connections to all its peers, and a *channel* is a named stream of the application's
+//! frames on one connection. The server's links and channels, which the glossary defines, are built on top of them.
 
 mod address_book;
 mod channel;
@@ -43,6 +46,7 @@ pub(crate) struct Hello {
     /// `None` for a member with an empty disk, which can send requests but not serve them.
     pub(crate) cluster: Option<ClusterId>,
     pub(crate) member: MemberId,
+    /// A random number chosen at process start, which distinguishes the runs of one member.
     pub(crate) nonce: BootNonce,
     /// First and last format of entries, snapshots and frames that this build reads.
     pub(crate) formats: (u16, u16),
@@ -68,7 +72,7 @@ pub(crate) enum Refused {
     Reverted,
     /// No common format.
     Format,
-    /// Too many connections.
+    /// A temporary refusal: no certificate can be issued at the moment, or the hello may be outdated and must be repeated.
     Busy,
 }
 
@@ -121,7 +125,7 @@ pub(crate) trait Link: Send + Sync {
         Box::pin(std::future::ready(Err(ChannelError::Unreachable)))
     }
 
-    /// See [`crate::Store::traffic_channel`].
+    /// Like `channel`, but on the traffic connection, whose tasks run on `runtime`. See [`crate::Store::traffic_channel`].
     fn traffic_channel<'a>(
         &'a self,
         (name, _runtime): (&'a str, &Handle),

@@ -59,6 +59,7 @@ impl Search {
         (found, sources.iter().all(|source| source.answered))
     }
 
+    /// Queries the source `way` forever, and stores its results at index `at`. A failure keeps the previous result.
     async fn poll_source(
         &self,
         at: usize,
@@ -68,6 +69,7 @@ impl Search {
         random: &dyn Random,
     ) {
         let mut pause = FIRST_PAUSE;
+        // The last error, so that a repeated one is logged only once.
         let mut error = None;
         loop {
             let found = timeout(clock.wait(QUERY_TIMEOUT), way.find()).await;
@@ -75,6 +77,7 @@ impl Search {
                 Ok(found) => {
                     (pause, error) = (FIRST_PAUSE, None);
                     self.record_result(at, way.name(), &found, book);
+                    // Query again when the result may no longer be cached.
                     way.holds()
                 }
                 Err(new) => {
@@ -91,6 +94,7 @@ impl Search {
         }
     }
 
+    /// Stores the usable addresses, and adds them to the address book as hints: addresses at which any member may be dialled.
     fn record_result(&self, at: usize, way: &str, found: &[String], book: &AddressBook) {
         let addresses = usable(found);
         let left_out = found.len() - addresses.len();

@@ -125,7 +125,7 @@ impl File for RealFile {
 
     fn allocate(&mut self, len: u64) -> io::Result<()> {
         match rustix::fs::fallocate(&self.0, FallocateFlags::empty(), 0, len) {
-            // Without fallocate, only set the length. Filling the file with zeros then reserves the space.
+            // Without fallocate, only set the length. The space is reserved when the caller writes to it.
             Err(Errno::OPNOTSUPP | Errno::NOSYS) => self.0.set_len(len.max(self.len()?)),
             other => Ok(other?),
         }
@@ -133,6 +133,7 @@ impl File for RealFile {
 
     fn sync_data(&mut self) -> io::Result<Duration> {
         rustix::fs::fdatasync(&self.0)?;
+        // The result is the simulated latency that the caller must still wait for. A real sync has already finished.
         Ok(Duration::ZERO)
     }
 

@@ -225,6 +225,7 @@ impl Disk for SimDisk {
     }
 }
 
+/// An open file. `node` is its index in `World::nodes`. It is valid while `generation` equals that of the world.
 struct SimFile {
     world: Arc<Mutex<World>>,
     generation: u64,
@@ -305,6 +306,7 @@ impl File for SimFile {
         Ok(time)
     }
 
+    /// Completes the syncs in progress at once, for callers that do not wait for their simulated duration.
     fn wait_for_sync(&mut self) {
         let mut world = self.world.lock();
         let alive = self.generation == world.generation && !world.power_is_off;

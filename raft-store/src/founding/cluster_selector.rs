@@ -63,9 +63,12 @@ pub(crate) struct ClusterSelector {
     pub(crate) identity: Identity,
     /// The directory holds no vote, no entry and no snapshot.
     pub(crate) log_empty: bool,
+    /// Whether the settings allow this member to found a cluster if the record has no row.
     pub(crate) may_found: bool,
     pub(crate) link: Arc<dyn Link>,
+    /// The addresses of possible members, from the discovery sources.
     pub(crate) search: Search,
+    /// Reports to the operator what this member is waiting for.
     pub(crate) tracker: FoundingTracker,
 }
 
@@ -85,6 +88,7 @@ impl ClusterSelector {
             let row = match claimed.take() {
                 Some(row) => row,
                 None if self.log_empty => self.read().await,
+                // An existing log determines the cluster, so the record is not needed.
                 None => Row::Unknown,
             };
             let (peer_clusters, tried_all) = self.query_peers(started_at).await;
@@ -200,7 +204,8 @@ impl ClusterSelector {
         for greeting in greetings {
             match greeting.await {
                 Ok((_, Ok(hello))) => peer_clusters.extend(cluster_with_log(&hello)),
-                // A peer exists and may have a cluster. The secret may be wrong, or its cluster may have no leader.
+                // A peer exists and may have a cluster, so this member must not found one. The join secret may be wrong
+                // (`Refused::Certificate`), or the peer's cluster may have no leader to admit this member.
                 Ok((address, Err(LinkError::Refused(why)))) => {
                     any_refused = true;
                     auth_failed_at =
@@ -249,6 +254,7 @@ impl ClusterSelector {
         let deadline =
             clock.now() + *pause + pause.mul_f64(self.parts.random.below(500) as f64 / 1e3);
         *pause = (*pause * 2).min(MAX_PAUSE);
+        // The second value of `found` is whether every discovery source has answered.
         let was_searching = !self.search.found().1;
         while clock.now() < deadline {
             sleep(clock.wait(PEER_POLL_INTERVAL)).await;

@@ -32,6 +32,7 @@ pub(super) struct View {
     pub(super) peer_clusters: BTreeSet<ClusterId>,
     /// Every known address was tried, and no peer refused to report its state.
     pub(super) tried_all: bool,
+    /// Whether the settings allow this member to found a cluster if the record has no row.
     pub(super) may_found: bool,
 }
 
@@ -54,7 +55,9 @@ pub(super) enum Decision {
 /// Why the member waits, or refuses to start.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Reason {
+    /// The founding record could not be read or written.
     Record,
+    /// Discovery has not finished, or a peer refused to report its state, so a cluster may exist.
     Looking,
     /// The record names a cluster, but no member of that cluster responds.
     Members(Founding),
@@ -163,11 +166,12 @@ fn own_row(view: &View, row: Founding) -> Decision {
     match view.row {
         _ if !view.tried_all => Decision::Wait(Reason::Looking),
         Row::Confirmed(_) => Decision::Found(row.uuid),
+        // A read may be stale. Claiming the row again confirms it.
         _ => Decision::Claim(Some(row.uuid)),
     }
 }
 
-/// The decision if the row names another founder, or none.
+/// The decision if the row names another founder, or `NOBODY` because founding is complete.
 fn others_row(view: &View, row: Founding) -> Decision {
     if view.peer_clusters.contains(&row.uuid) {
         return Decision::Join(row.uuid);
@@ -187,6 +191,7 @@ fn no_row(view: &View) -> Decision {
             (true, false) => return Decision::Join(cluster),
             // A cluster exists, so a lost row is no reason to found another.
             (false, false) => return Decision::Wait(Reason::MembersOf(cluster)),
+            // An earlier claim left no row, and no peer has that cluster. Decide again, and reuse its UUID for another claim.
             (false, true) => {}
         }
     }

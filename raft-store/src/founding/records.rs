@@ -69,6 +69,7 @@ fn unavailable(error: io::Error) -> RecordError {
     RecordError::Unavailable(error.to_string())
 }
 
+/// For errors of a write, after which the record may or may not have changed.
 fn unknown(error: io::Error) -> RecordError {
     RecordError::Unknown(error.to_string())
 }
@@ -211,6 +212,7 @@ impl Alone {
         let mut file = disk.open(&unfinished, Open::Create)?;
         file.write_at(&encode(founding), 0)?;
         file.sync_data()?;
+        // Only a simulated disk needs this: it completes the sync before the rename.
         file.wait_for_sync();
         disk.rename(&unfinished, &self.dir.join(NAME))?;
         disk.sync_dir(&self.dir)

@@ -62,7 +62,9 @@ struct Shared {
 #[derive(Default)]
 struct State {
     cluster: Option<ClusterId>,
+    /// What the member is waiting for, and since when.
     waiting: Option<(String, Duration)>,
+    /// The cluster that the founding record names, if it is not this member's.
     other: Option<ClusterId>,
     /// The last peer that refused this member, and its reason.
     refused: Option<(MemberId, Refused)>,

@@ -122,6 +122,7 @@ impl Leases {
 
     async fn expiry_loop(&self) {
         let clock = self.0.core.clock();
+        // The last leader that this member followed. If this member is elected, it waits less for that one to renew.
         let mut previous_leader = None;
         loop {
             let observed = self.0.core.leadership();
@@ -139,9 +140,11 @@ impl Leases {
     fn check_expiry(&self, term: u64, previous_leader: Option<MemberId>) -> Duration {
         let core = &self.0.core;
         let has_quorum = core.has_quorum();
+        // There is no state while this member catches up after a restart, or once it has stopped.
         let Some(state) = core.machine().read() else {
             return EXPIRY_POLL_INTERVAL;
         };
+        // All live runs, and those of them that have announced a failure timeout, which is shorter than a lease.
         let (mut live, mut timed) = (BTreeSet::new(), Vec::new());
         for (member, row) in state.members().iter().filter(|(_, row)| row.live) {
             let (run, was_previous_leader) = (row.incarnation, previous_leader == Some(member));

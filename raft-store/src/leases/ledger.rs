@@ -23,7 +23,8 @@ use crate::limits::{LEASE, LEASE_MARGIN, SUSPEND_EARLY};
 const PAUSE_THRESHOLD: Duration = Duration::from_secs(2);
 /// Like `PAUSE_THRESHOLD`, but for failure timeouts, which have a smaller margin.
 const LATE_THRESHOLD: Duration = Duration::from_millis(750);
-/// Subtracted from the previous leader's failure timeout, because it was already silent for this long before the election.
+/// A new leader waits this much less than the previous leader's failure timeout, unless that member has renewed its lease in the
+/// new term. The previous leader was already silent for this long before the election.
 const HEAD_START: Duration = SUSPEND_EARLY.saturating_sub(Duration::from_millis(250));
 
 /// A live run that has announced a failure timeout.
@@ -51,9 +52,11 @@ pub(super) struct Ledger {
     term: u64,
     /// When this member was elected, or last resumed after a pause.
     leading_since: Duration,
+    /// When the ledger was last used in this term. A long interval reveals a pause.
     last_active: Duration,
     /// Since when this leader has had a quorum and run its checks on time. Earlier missed renewals may be its own fault.
     responsive_since: Duration,
+    /// When `timed_out` last ran.
     last_timeout_check: Duration,
     /// When each run's last renewal was received, or else when the run was first seen.
     last_renewal: BTreeMap<Incarnation, Duration>,

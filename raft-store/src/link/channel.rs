@@ -105,9 +105,10 @@ pub struct ChannelReceiver {
     unreturned_credit: usize,
 }
 
-/// The sending end.
+/// The sending end. `number` identifies the channel in this side's frames; the peer numbers its own direction independently.
 struct Outgoing {
     number: u16,
+    /// How many bytes this side may still send: none before the peer has opened the channel.
     credit: Mutex<usize>,
     changed: Notifier,
 }
@@ -142,6 +143,7 @@ pub(super) struct Channels(Mutex<ChannelTable>);
 #[derive(Default)]
 struct ChannelTable {
     by_name: BTreeMap<String, Endpoint>,
+    /// The number of channels opened on this side, which determines the next channel number.
     outgoing_count: u16,
     /// Inboxes in the order of the peer's channel numbers.
     inboxes: Vec<Arc<Inbox>>,
@@ -152,6 +154,7 @@ struct ChannelTable {
 
 #[derive(Default)]
 struct Endpoint {
+    /// `None` while only the peer has opened the channel.
     outgoing: Option<Arc<Outgoing>>,
     inbox: Arc<Inbox>,
     has_receiver: bool,
@@ -187,6 +190,7 @@ impl Channels {
             let number = frame::FIRST_CHANNEL + table.outgoing_count;
             table.outgoing_count += 1;
             let mut inbox_state = endpoint.inbox.state.lock();
+            // Each side grants the full credit by opening the channel. The peer has done so if its number is known.
             inbox_state.credit = CHANNEL_BYTES;
             let credit = inbox_state.number.map_or(0, |_| CHANNEL_BYTES);
             drop(inbox_state);
@@ -328,6 +332,7 @@ impl Channels {
         self.0.lock().ended
     }
 
+    /// Allows the channel of `inbox` to be opened again, after its receiver was dropped.
     fn release(&self, inbox: &Arc<Inbox>) {
         let mut table = self.0.lock();
         let mut endpoints = table.by_name.values_mut();
@@ -343,6 +348,7 @@ impl InboxState {
         if copy {
             self.copied.extend_from_slice(frames);
         }
+        // Queue the copied frames if their buffer is full, or if uncopied frames follow, which must not overtake them.
         if !self.copied.is_empty() && (!copy || self.copied.len() >= COPY_BUFFER_BYTES) {
             self.buffers.push_back(self.copied.split().freeze());
         }
@@ -486,8 +492,9 @@ impl ChannelReceiver {
         self.connection.peer
     }
 
-    /// Returns the next frame. Frames received before the connection closed are still returned, unless the peer's run is known
-    /// to be over. A frame keeps a buffer of up to 64 KiB allocated, so copy it to keep it for long. Cancel safe.
+    /// Returns the next frame. Frames received before the connection closed are still returned. Once the peer's run is known to
+    /// be over, only the rest of the current buffer is. A frame keeps a buffer of up to 64 KiB allocated, so copy it to keep it
+    /// for long. Cancel safe.
     pub async fn receive(&mut self) -> Result<Bytes, Gone> {
         loop {
             if let Some(frame) = self.try_receive() {

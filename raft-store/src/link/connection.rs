@@ -70,8 +70,10 @@ pub(super) trait ConnectionEvents: Send + Sync {
 /// One connection to a peer, with the requests in progress in both directions.
 pub(super) struct Connection {
     pub(super) peer: MemberId,
+    /// The random number in the peer's hello, which identifies its run.
     pub(super) nonce: BootNonce,
     pub(super) class: ConnectionClass,
+    /// The frames that wait to be written.
     pub(super) out: Outbox,
     pub(super) channels: Channels,
     calls: Mutex<Calls>,
@@ -79,6 +81,7 @@ pub(super) struct Connection {
     call_freed: Notifier,
     /// The reader is the only waiter.
     stop_reader: Notify,
+    /// Pings are numbered from 1, and each pong repeats the number of its ping.
     pings_sent: AtomicU64,
     highest_pong: AtomicU64,
     pong_or_close: Notifier,
@@ -87,6 +90,7 @@ pub(super) struct Connection {
 #[derive(Default)]
 struct Calls {
     last_number: u64,
+    /// The unanswered requests of this side, by their numbers.
     waiting: BTreeMap<u64, oneshot::Sender<Reply>>,
     ended: bool,
     /// The reason byte with which the peer refused the connection.
@@ -120,6 +124,7 @@ impl Connection {
 
     /// Sends a request, waiting for capacity if necessary. Dropping the receiver discards the reply.
     pub(super) async fn ask(&self, request: &Request) -> Result<oneshot::Receiver<Reply>, NotSent> {
+        // The request's number is 0 for now. It is overwritten below, once a call has been reserved.
         let mut body = encoding::encode_request(request, frame::begin(REQUEST, Some(0)))
             .map_err(NotSent::TooLarge)?;
         frame::close(&mut body);
@@ -322,6 +327,7 @@ impl Reader<'_> {
                     self.handle_frame(channel, &body)?;
                 }
             }
+            // Replies are queued without waiting, so a peer that does not read them would grow the write buffer without limit.
             if !self.connection.out.is_read() {
                 return Err(CloseReason::Unread);
             }
@@ -439,6 +445,7 @@ impl Reader<'_> {
                 if token > Incarnation::CEILING {
                     return Err(CloseReason::ProtocolViolation);
                 }
+                // The token is the peer's incarnation. Announcing it also proves that the peer's earlier runs are over.
                 let token = Incarnation(token);
                 let floor = self.context.events.floor(connection.peer, token);
                 connection

@@ -21,7 +21,7 @@ pub(super) const FIRST_CHANNEL: u16 = 16;
 /// Maximum length of a channel name.
 pub(super) const NAME_BYTES: usize = 64;
 
-/// Starts a frame. Append the body, then call [`close`].
+/// Starts a frame. `number` pairs a request with its reply, and is `None` for other frames. Append the body, then call [`close`].
 pub(super) fn begin(channel: u16, number: Option<u64>) -> Vec<u8> {
     let mut frame = Vec::with_capacity(256);
     frame.extend([0; 4]);
@@ -135,7 +135,7 @@ pub(super) enum Control {
         token: u64,
         name: String,
     },
-    /// Allows the peer to send `bytes` more bytes.
+    /// Allows the peer to send `bytes` more bytes on the channel to which the peer has assigned `number`.
     Credit {
         number: u16,
         bytes: u64,

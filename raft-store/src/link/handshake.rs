@@ -145,6 +145,7 @@ impl Shared {
         // Queued now, so that it is the first frame sent.
         connection.send_control(&Control::Hello(class, self.serve.hello()));
         let verdict = self.check_hello(&peer, &hello).await;
+        // With these, `install` can refuse this connection in favour of this member's own dial, if both sides dialled at once.
         let accepted = Some((self.me, self.clock().now()));
         let installed = verdict.and_then(|()| peer.install(&connection, hello.clone(), accepted));
         if let Err(reason) = installed {
@@ -166,7 +167,8 @@ impl Shared {
         }
         if hello.member == self.me {
             let own = self.serve.hello().nonce;
-            // This member has dialled itself, or another process runs from a copy of its disk.
+            // The same nonce means that this member has dialled itself. `CROSSED` closes that connection without reporting a
+            // refusal. A different nonce means that another process runs from a copy of this member's disk.
             return if hello.nonce == own {
                 Err(CROSSED)
             } else {
@@ -174,6 +176,8 @@ impl Shared {
             };
         }
         loop {
+            // If another run of the peer is still connected, ping it. If it answers, both runs are alive and both are refused.
+            // Otherwise the peer has restarted: close the old connections, and check again.
             let others = match peer.check_runs(hello.nonce, self.clock().now()) {
                 Runs::One => return Ok(()),
                 Runs::Two => return refuse(Refused::TwoRuns),
@@ -237,6 +241,7 @@ impl Shared {
             clock: self.parts.clock.clone(),
             events: self.clone(),
         };
+        // The traffic connection's tasks run on the application's runtime. Entering it makes `spawn` use it.
         let runtime = self.traffic_runtime.get();
         let runtime = runtime.filter(|_| connection.class == ConnectionClass::Traffic);
         let _entered = runtime.map(Handle::enter);

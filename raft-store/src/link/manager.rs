@@ -63,6 +63,7 @@ impl Drop for Manager {
 pub(super) struct Shared {
     pub(super) me: MemberId,
     pub(super) parts: Parts,
+    /// Provides this member's hello, admits peers and handles their requests.
     pub(super) serve: Arc<dyn Serve>,
     pub(super) book: AddressBook,
     peers: Mutex<BTreeMap<MemberId, Arc<Peer>>>,
@@ -70,8 +71,9 @@ pub(super) struct Shared {
     pending_hellos: Mutex<BTreeMap<MemberId, usize>>,
     closed: AtomicBool,
     closing: Notifier,
+    /// Counts the channel frames that were dropped because the run that sent them was over.
     dropped: Dropped,
-    /// Runs the connections of [`ConnectionClass::Traffic`].
+    /// The application's runtime, which runs the connections of [`ConnectionClass::Traffic`]. The first traffic channel sets it.
     pub(super) traffic_runtime: OnceLock<Handle>,
 }
 
@@ -136,7 +138,7 @@ impl Shared {
         self.peers.lock().values().cloned().collect()
     }
 
-    /// Connects to every member that has a row in the address book.
+    /// Connects to every registered member: those whose row of the replicated state is in the address book.
     async fn follow_book(self: Arc<Self>) {
         let mut seen = 0;
         loop {
@@ -208,6 +210,7 @@ impl Shared {
             return Ok(connection);
         }
         let (peer, _guard) = self.hold(to);
+        // A caller is waiting, so the dial is urgent (`true`) and skips the backoff. Give up if it or a later one fails.
         let (_wanted, dial) = peer.want(class, true);
         let outcome = || match (self.is_closed(), peer.live(class)) {
             (true, _) => Some(Err(LinkError::Unreachable)),
@@ -268,6 +271,7 @@ impl Shared {
                 Err(failed) => return Err(failed.into()),
             }
         }
+        // The peer was already connected, or its own dial is kept instead of this one. Use the hello of that connection.
         Ok(peer.changed.wait(|| peer.hello()).await)
     }
 }
@@ -277,6 +281,7 @@ fn refusal_of(error: &io::Error) -> Option<Refused> {
     match error.kind() {
         // An OS error is not a refusal by the peer.
         _ if error.raw_os_error().is_some() => None,
+        // The transport uses these two kinds for failed authentication and for a temporary refusal.
         io::ErrorKind::PermissionDenied => Some(Refused::Certificate),
         io::ErrorKind::WouldBlock => Some(Refused::Busy),
         _ => None,
@@ -384,6 +389,7 @@ impl Link for Manager {
     fn connected(&self, to: MemberId) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let (peer, _guard) = self.0.hold(to);
+            // Not urgent (`false`): the dials keep their backoff.
             let (_wanted, _) = peer.want(ConnectionClass::Raft, false);
             peer.changed
                 .wait(|| peer.live(ConnectionClass::Raft).map(drop))
@@ -405,6 +411,7 @@ impl Link for Manager {
     fn renew(&self) {
         let hello = self.0.serve.hello();
         for peer in self.0.all_peers() {
+            // Whether the peer is admitted may have changed too, so check its last hello again.
             let verdict = peer.hello().map(|theirs| self.0.serve.check_hello(&theirs));
             for connection in peer.connections() {
                 match verdict {
@@ -442,6 +449,7 @@ impl Link for Manager {
 
     fn runs_over(&self, floors: &BTreeMap<MemberId, Incarnation>) {
         for (member, floor) in floors.iter().filter(|(id, _)| **id != self.0.me) {
+            // `floor` ignores unknown peers, so create the peer's state first.
             let (_peer, _guard) = self.0.hold(*member);
             self.0.floor(*member, *floor);
         }

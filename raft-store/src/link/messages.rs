@@ -25,18 +25,19 @@ pub(crate) enum ConnectionClass {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Request {
-    /// Raft's `AppendEntries`, with up to 512 KiB of entries. Without entries it is a heartbeat.
+    /// Raft's `AppendEntries`, with up to 512 KiB of entries. Without entries it is a heartbeat. `previous` is the entry before
+    /// them, and `committed` the leader's last committed entry.
     Append {
         vote: Vote,
         previous: Option<LogId>,
         entries: Vec<Entry>,
         committed: Option<LogId>,
     },
-    /// Raft's `RequestVote`.
+    /// Raft's `RequestVote`. Here and in the other vote messages, `last` is the last entry of the sender's log.
     Vote { vote: Vote, last: Option<LogId> },
     /// Asks whether the receiver would vote for the sender. Changes no state.
     PreVote { term: u64, last: Option<LogId> },
-    /// Sent in place of an append by a leader that has lost its quorum.
+    /// Sent in place of an append by a leader that has lost its quorum. A leader also uses it to ask whether a disk is full.
     Ping { vote: Vote },
     /// Leadership transfer: the receiver stores `vote` if it still follows `leader`.
     TakeVote { leader: Vote, vote: Vote },
@@ -51,7 +52,7 @@ pub(crate) enum Request {
     ReadIndex,
     /// Renews the lease of a run of the sender.
     Renew { incarnation: Incarnation },
-    /// Announces a snapshot. `id` is the BLAKE3 in its last block, and `meta` is its Raft metadata.
+    /// Announces a snapshot of `bytes` bytes. `id` is the BLAKE3 hash stored in its last block, and `meta` is its Raft metadata.
     SnapshotOffer {
         vote: Vote,
         id: [u8; 32],
@@ -136,7 +137,7 @@ pub(crate) enum NotServed {
     Busy,
 }
 
-/// The reply to a forward. It reports only early refusals: the sender gets results when it applies the entry.
+/// The reply to `Forward` or `Register`. It reports only early refusals: the sender gets results when it applies the entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Forwarded {
     Queued,

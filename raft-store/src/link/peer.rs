@@ -67,6 +67,7 @@ struct State {
 struct Dials {
     started_count: u64,
     in_progress: bool,
+    /// The number of the last dial that failed, or 0 if none has. Dials are numbered from 1.
     last_failed: u64,
     last_error: Option<LinkError>,
 }
@@ -110,9 +111,11 @@ pub(super) enum ToDial {
 
 /// Whether the run that sent a hello is the only one with its member id.
 pub(super) enum Runs {
+    /// No other run is known.
     One,
-    /// Connections of another run, which may be gone.
+    /// Connections of another run, which may be gone. The caller pings them to find out.
     Other(Vec<Arc<Connection>>),
+    /// Two live runs were detected, and another one has sent a hello recently.
     Two,
 }
 
@@ -176,6 +179,8 @@ impl Peer {
         })
     }
 
+    /// Decides what the dialling task does next. With `keep_connected`, the `Raft` and `Calls` connections are dialled even if
+    /// no caller wants them.
     pub(super) fn to_dial(&self, keep_connected: bool) -> ToDial {
         let state = self.state.lock();
         let needs_dial = |class: &&ConnectionClass| {
@@ -228,9 +233,11 @@ impl Peer {
         self.state.lock().hello_sent = None;
     }
 
-    /// Installs a connection. If this member has the lower id, an accepted connection yields to our own pending
-    /// dial. Otherwise each side would keep a different connection. For an accepted connection, `accepted_by` is this
-    /// member's id and the current time.
+    /// Installs a connection, and closes the previous one of its class and those of other runs. For an accepted connection,
+    /// `accepted_by` is this member's id and the current time.
+    ///
+    /// Refuses an accepted connection with the reason code `CROSSED` if this member has the lower id and its own dial is pending.
+    /// Otherwise each side would keep a different connection.
     pub(super) fn install(
         &self,
         connection: &Arc<Connection>,

@@ -34,6 +34,7 @@ pub enum Keep {
 
 #[derive(Debug, Clone)]
 pub struct Change {
+    /// The offset in the file at which `bytes` are written. An allocation has no bytes, and only sets `length`.
     pub at: usize,
     pub bytes: Vec<u8>,
     /// The minimum length of the file after this change.
@@ -82,6 +83,7 @@ impl Node {
     }
 }
 
+/// Maps each path to its file's index in `World::nodes`.
 pub type Names = BTreeMap<PathBuf, usize>;
 
 #[derive(Debug, Clone)]
@@ -107,16 +109,21 @@ impl NameChange {
 
 pub struct World {
     pub random: Arc<dyn Random>,
+    /// Every file ever created. Removed files stay, because they may still be open or reappear after a power cut.
     pub nodes: Vec<Node>,
     pub names: Names,
     pub durable_names: Names,
     pub unsynced_names: Vec<NameChange>,
     /// Incremented by each kill or power cut, which invalidates the files opened earlier.
     pub generation: u64,
+    /// The number of modifying operations attempted so far.
     pub operations: u64,
+    /// Scheduled faults, by the number of the operation that they affect.
     pub faults: BTreeMap<u64, Fault>,
     pub power_is_off: bool,
+    /// Syncs report success, but make nothing durable.
     pub sync_off: bool,
+    /// The shortest and the longest duration of a sync.
     pub sync_time: (Duration, Duration),
     pub clock: Option<Arc<dyn Clock>>,
     pub capacity_bytes: u64,
@@ -191,7 +198,7 @@ impl World {
 
     pub fn random_keep(&self, length: usize) -> Keep {
         let cut = self.random.below(length as u64 + 1) as usize;
-        // Half of the cuts fall on sectors.
+        // Half of the cuts fall on the boundary of a 512-byte sector.
         let cut = if self.random.below(2) == 0 {
             cut & !511
         } else {
@@ -225,7 +232,8 @@ impl World {
         node.syncing.push((due_at, count));
     }
 
-    /// Syncs the file immediately, including the changes of syncs in progress.
+    /// Syncs the file immediately, including the changes of syncs in progress. If the sync `fails`, each change has an even
+    /// chance of never becoming durable.
     pub fn sync(&mut self, node: usize, fails: bool) {
         self.apply_due_syncs();
         self.nodes[node].syncing.clear();
@@ -237,7 +245,8 @@ impl World {
         }
     }
 
-    /// Performs a power cut. The first `names_kept` name changes survive, and `keep` decides what survives of each file change.
+    /// Performs a power cut. The first `names_kept` name changes survive. `keep` decides what survives of each file change,
+    /// given the change's number (from 0, across all files) and its length in bytes.
     pub fn power_cut(
         &mut self,
         names_kept: usize,

@@ -11,7 +11,8 @@ use crate::link::messages::Request;
 use crate::log::Entry;
 use crate::snapshot::file::META_BYTES;
 
-/// Minimum encoded sizes.
+/// Minimum encoded sizes, which limit the count that a request can claim. An entry has a term (1 byte), a leader (8), an index
+/// (1) and a length (1).
 const MIN_ENTRY_BYTES: usize = 11;
 const MIN_PROPOSAL_BYTES: usize = 4;
 
