@@ -34,8 +34,10 @@ use window_forecast::WindowForecast;
 pub(crate) struct Waiters(Arc<Shared>);
 
 struct Shared {
+    /// A random number from this process's start, by which it recognises its own registration in the log.
     nonce: BootNonce,
     inner: Mutex<Inner>,
+    /// Notified when a registration of this run is applied, the run is declared dead, or the store closes.
     changed: Notifier,
 }
 
@@ -152,8 +154,8 @@ impl Waiters {
         self.0.inner.lock().registered = None;
     }
 
-    /// Issues a ticket for a new proposal. Fails with `Busy` if there are too many waiters, or if the window would drop
-    /// a result that is still awaited.
+    /// Issues a ticket for a new proposal with `writes` writes, which also count against the window. Fails with `Busy` if there
+    /// are too many waiters, or if the window would drop a result that is still awaited.
     pub(crate) fn begin(&self, writes: usize) -> Result<Ticket, Error> {
         let mut inner = self.0.inner.lock();
         if inner.closed {
@@ -264,6 +266,7 @@ impl Waiters {
         let Some(own) = inner.incarnation() else {
             return;
         };
+        // Only live runs have a window.
         let Some(window) = state.window(own) else {
             inner.mark_dead();
             drop(inner);
@@ -332,7 +335,7 @@ impl Inner {
         let Some(waiting) = self.waiting.remove(&sequence) else {
             return;
         };
-        // A refused retry says nothing about the outcome of the original proposal.
+        // Only a fate resolves the proposal. `NoQuorum` for a retry says nothing about the outcome of the original.
         if let Notice::Fate(_) = notice {
             self.unresolved.remove(&sequence);
         }

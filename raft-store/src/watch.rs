@@ -2,6 +2,9 @@
 //!
 //! Events are published after readers can see them in the state, so a watcher that receives `Resync{at}` finds at least
 //! revision `at` when it scans.
+//!
+//! A key can have an *owner*: a run, identified by its `Incarnation`. When that run is declared dead, its keys read as *orphaned*
+//! until they are removed.
 
 use crate::ids::{Incarnation, Revision};
 use crate::limits::{RECENT_EVENTS_BYTES, WATCH_BACKLOG_BYTES, WATCHES};
@@ -73,6 +76,7 @@ pub struct Hub(Arc<Mutex<Inner>>);
 
 struct Inner {
     limits: HubLimits,
+    /// The recent events, which are replayed to watches that start at an older revision.
     ring: Ring,
     /// Watchers by prefix.
     watchers: BTreeMap<Bytes, Vec<Arc<Mutex<Queue>>>>,
@@ -104,7 +108,8 @@ pub fn installed(old: &State, new: &State, limit: usize) -> Option<Vec<state::Ev
     }
     events.sort_by_key(state::Event::revision);
     events.append(&mut removals);
-    // Newly dead runs: those alive in `old`, and those that started and died in between and left keys.
+    // Newly dead runs: those alive in `old`, and those that started and died in between and left keys. A run is alive as long as
+    // the state has its window (its recent proposal results).
     let previously_live = old.windows().map(|(owner, _)| owner);
     let ended = previously_live.filter(|owner| new.window(*owner).is_none());
     let old_orphan_owners: BTreeSet<_> = old.orphaned_owners().collect();
@@ -133,7 +138,7 @@ impl Hub {
         })))
     }
 
-    /// Publishes the events of an entry. A gap in the revisions makes all watchers resync.
+    /// Publishes the events of a log entry. Each event has the next revision; if one is skipped, all watchers must resync.
     pub fn publish(&self, events: &[state::Event]) {
         let mut wakers = Vec::new();
         let mut inner = self.0.lock();
@@ -221,7 +226,7 @@ impl Inner {
         }
     }
 
-    /// Restarts the ring at `at`, after a change that it does not contain.
+    /// Empties the ring after the state has jumped to revision `at`. Watchers get the `events` that lead there, or else `Resync`.
     fn restart(&mut self, events: Option<&[state::Event]>, at: Revision, wakers: &mut Vec<Waker>) {
         self.ring.restart(at);
         let limit = self.limits.backlog_bytes;

@@ -132,11 +132,12 @@ struct Shared {
     /// Stored here so that the port can be closed at once, without waiting for the accept task.
     listener: parking_lot::Mutex<Option<TcpListener>>,
     unauthenticated: Unauthenticated,
+    /// Limits the certificates that are being issued at once, for joins and renewals together.
     joiners: Semaphore,
     accepted: mpsc::Sender<Connected>,
     /// Wakes the maintenance task.
     wake_maintenance: tokio::sync::Notify,
-    /// Set when the secrets change, because the CA may need re-encrypting.
+    /// Set at startup and when the secrets change, because the CA may need re-encrypting.
     new_secrets: std::sync::atomic::AtomicBool,
 }
 
@@ -290,6 +291,7 @@ impl Shared {
         self.parts.wall.unix_seconds()
     }
 
+    /// The time to sleep for a timeout or pause. It differs from `milliseconds` only with a simulated clock that drifts.
     fn limit(&self, milliseconds: u64) -> Duration {
         self.parts.clock.wait(Duration::from_millis(milliseconds))
     }
@@ -313,10 +315,12 @@ impl Shared {
             .inspect_err(|_| credentials.granted = before)
     }
 
-    /// Creates the CA and this member's certificate. The CA is added to the store once that is open.
+    /// Creates the CA and this member's certificate. The CA is added to the store once that is open. `resuming` means that
+    /// consensus started in an earlier run, so that an existing certificate belongs to this cluster.
     async fn found(&self, resuming: bool) -> Result<(), Error> {
         let mut credentials = self.credentials.lock().await;
-        // An existing certificate may come from an unfinished join of another cluster, whose CA key this member lacks.
+        // Unless resuming, only the sealed CA shows that this has been done: a certificate may come from an unfinished join of
+        // another cluster, whose CA key this member lacks.
         let already_created = if resuming {
             credentials.granted.is_some()
         } else {

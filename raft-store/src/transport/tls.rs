@@ -104,6 +104,7 @@ impl CertificateChecker {
             let now = self.wall.unix_seconds();
             info.check_dates(now).map(|()| (info, info.wrong_by(now)))
         });
+        // The number is how many seconds the current time is outside the validity period.
         match checked {
             Ok((info, 0)) => Ok(info),
             Ok((info, seconds)) => {
@@ -268,7 +269,7 @@ impl ClientCertVerifier for Verifier {
 
 /// The current TLS configuration. It is replaced with the certificate, which does not affect open connections.
 pub(crate) struct Setup {
-    /// `None` until this member has a certificate.
+    /// For `Purpose::Peer` and `Purpose::Renew`. `None` until this member has a certificate.
     members: Option<Pair>,
     joining: Pair,
     /// Describes this member's CA-issued certificate, if it has one.
@@ -304,6 +305,7 @@ impl Setup {
                 })
             }
         };
+        // A joiner always presents its self-signed certificate (`own`), even if it still has an expired one from the CA.
         let purposes = [Purpose::Join];
         let joining = Pair {
             server: server(

@@ -71,7 +71,7 @@ impl Ring {
         (self.start, self.last) = (at, at);
     }
 
-    /// The events after `revision`, unless some of them are gone.
+    /// The events after `revision`, unless some of them are gone. The ring has exactly one event per revision.
     pub(super) fn after(&self, revision: Revision) -> Option<impl Iterator<Item = &state::Event>> {
         let passed = revision.0.checked_sub(self.start.0)?;
         let passed = usize::try_from(passed).unwrap_or(usize::MAX);
@@ -100,6 +100,8 @@ impl Queue {
         self.dormant = false;
     }
 
+    /// Queues an event if it matches the prefix; `Orphaned` has no key and always matches. Beyond `limit_bytes`, `Resync`
+    /// replaces all queued events. The waker is moved to `wake`, for the caller to wake once it has released its locks.
     pub(super) fn push(&mut self, event: &state::Event, limit_bytes: usize, wake: &mut Vec<Waker>) {
         let silent = self.dormant || self.resync.is_some();
         let other = event

@@ -1,4 +1,4 @@
-//! The transport and streams of one host in the simulated network.
+//! The transport and streams of one *host*, a machine in the simulated network.
 //!
 //! `World` is the network's shared state. A connection has two `ends`, indexed by `side`: side 0 has dialled, and side 1 has
 //! accepted. Each end queues the data that it has sent as *chunks*. A chunk's `at` is its arrival time, or `None` while it is
@@ -73,6 +73,7 @@ impl SimTransport {
         }
     }
 
+    /// Counts a dial and reports it to the observer. Returns `None` if no host has the address.
     fn count(&self, address: &str) -> Option<()> {
         let mut world = self.world.lock();
         let remote = world.addresses.get(address)?.clone();
@@ -113,6 +114,7 @@ impl SimTransport {
         (answer, Some(at))
     }
 
+    /// Opens a stream to `remote`. Returns `None` if either host has stopped, this one was replaced, or the backlog is full.
     fn open(&self, remote: &Arc<str>) -> Option<Connected> {
         let mut world = self.world.lock();
         let here = &world.hosts[&self.host];
@@ -218,6 +220,7 @@ impl SimStream {
     ) -> io::Result<Result<(), Option<Instant>>> {
         let mut world = self.world.lock();
         let reset_at = self.check(&mut world)?;
+        // Some reads are cut to a random length, to exercise the handling of partial data.
         let cut = world.random.below(CUT_SHORT) == 0;
         let cut = cut.then(|| world.random.below(4096) as usize + 1);
         let connection = world.connections.get_mut(&self.id).expect("checked");

@@ -23,13 +23,15 @@ const RETRANSMIT_MS: u64 = 1000;
 pub(super) struct World {
     pub(super) random: Arc<dyn Random>,
     pub(super) observer: Option<Observer>,
+    /// The minimum and maximum latency of routes that have none of their own.
     pub(super) latency: (Duration, Duration),
-    /// Which host answers at an address.
+    /// The key in `hosts` that answers at each address. A key is the address at which its host was started.
     pub(super) addresses: BTreeMap<String, Arc<str>>,
     pub(super) hosts: BTreeMap<Arc<str>, Host>,
     routes: BTreeMap<(MemberId, MemberId), Route>,
     pub(super) connections: BTreeMap<u64, Connection>,
     next_connection: u64,
+    /// How often the first member has dialled the second.
     pub(super) dials: BTreeMap<(MemberId, MemberId), u64>,
 }
 
@@ -56,8 +58,11 @@ pub(super) enum Condition {
 #[derive(Default)]
 pub(super) struct Route {
     pub(super) latency: Option<(Duration, Duration)>,
+    /// How many writes per million reset their stream.
     pub(super) loss_per_million: u32,
+    /// Whether all traffic is dropped silently.
     pub(super) is_black_hole: bool,
+    /// No data arrives before this time.
     held_until: Option<Instant>,
     /// Number of injected faults.
     pub(super) faults: u64,
@@ -165,6 +170,7 @@ impl World {
         held_until.map_or(at, |held| held.max(at))
     }
 
+    /// Starts a host at `address`, powering off any previous one. Returns the host's key and its boot counter.
     pub(super) fn start_host(&mut self, member: MemberId, address: &str) -> (Arc<str>, u64) {
         let key: Arc<str> = address.into();
         let boot = self.hosts.get(&key).map_or(0, |host| host.boot + 1);

@@ -1,4 +1,4 @@
-//! Outgoing connections, including joins and certificate renewals.
+//! Outgoing connections, including joins and certificate renewals. In the code, the cluster's CA is the *authority*.
 
 use std::io;
 use std::sync::Arc;
@@ -78,6 +78,7 @@ impl Shared {
         let presented = presented.first().ok_or(certificate::Error::Foreign)?;
         let info = authority.check(presented)?;
         let address = stream.get_mut().0.stream()?.peer_addr()?;
+        // Incoming connections from this address now take precedence over those from unknown addresses.
         self.unauthenticated.add_member_address(address.ip());
         Ok(Connected {
             stream: Box::new(stream),
@@ -109,6 +110,7 @@ impl Shared {
     fn log_refused(&self, address: &str, error: &Error) {
         let wrong = match error {
             Error::Io(error) => {
+                // These kinds mean a refusal or a protocol violation, unless the operating system reported them.
                 let kinds = [io::ErrorKind::PermissionDenied, io::ErrorKind::InvalidData];
                 error.raw_os_error().is_none() && kinds.contains(&error.kind())
             }
@@ -159,6 +161,8 @@ impl Shared {
             return Err(crate::transport::authority::Error::NoSecret.into());
         }
         let mut stream = self.open(address, Purpose::Join).await?;
+        // Both ends prove that they know a join secret, with an HMAC over the TLS exporter value. That value is unique to this
+        // connection, so a proof cannot be relayed.
         let connection = stream.get_ref().1;
         let exporter = connection.export_keying_material([0; 32], join::EXPORTER, None)?;
         join::prove(&mut stream, &exporter, &secrets).await?;
@@ -166,6 +170,7 @@ impl Shared {
         let granted = join::ask(&mut stream, &request, owner).await?;
         let _ = stream.shutdown().await;
         let mut credentials = self.credentials.lock().await;
+        // A concurrent join has finished first.
         if self.is_certified() {
             return Ok(());
         }

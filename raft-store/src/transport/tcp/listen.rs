@@ -67,6 +67,7 @@ fn is_connection_error(error: &io::Error) -> bool {
     )
 }
 
+/// Spawns the task of a new connection. At the limit of unauthenticated connections, this closes (*displaces*) an older one.
 fn begin(shared: &Arc<Shared>, stream: TcpStream, address: SocketAddr) {
     let displaced = shared.unauthenticated.begin(address, |number| {
         let tasks = &shared.parts.tasks;
@@ -85,6 +86,7 @@ fn begin(shared: &Arc<Shared>, stream: TcpStream, address: SocketAddr) {
 /// An incoming connection that has not authenticated yet.
 struct Incoming {
     shared: Arc<Shared>,
+    /// Identifies the connection in `Shared::unauthenticated`.
     number: u64,
     address: SocketAddr,
 }
@@ -151,6 +153,7 @@ impl Incoming {
             left: UNAUTHENTICATED_BYTES,
         };
         let start = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
+        // Connections that have sent nothing are now displaced before this one.
         self.shared.unauthenticated.sent_hello(self.number);
         // Apply the rate limit here, because the rest of the handshake costs a signature and a key exchange.
         let now = self.shared.parts.clock.now();
@@ -178,6 +181,7 @@ impl Incoming {
         Ok((agreed.ok_or(Failure::Protocol)?, stream))
     }
 
+    /// Passes a member's stream to `Transport::accept`. Its address gets precedence over unknown ones, and its byte limit ends.
     fn queue_accepted(&self, mut stream: Stream) -> Result<(), Failure> {
         let setup = self.shared.setup();
         let authority = setup.authority.as_ref().ok_or(Failure::Protocol)?;
@@ -279,6 +283,7 @@ fn exporter(connection: &rustls::ServerConnection) -> Result<[u8; 32], io::Error
 /// A stream with a limit on the bytes read.
 pub(super) struct Metered {
     stream: Socket,
+    /// The bytes that may still be read. `usize::MAX` means no limit.
     left: usize,
 }
 

@@ -108,6 +108,8 @@ impl Shared {
         sealed
     }
 
+    /// Re-encrypts the stored CA with the first secret if another one decrypts it, but only if `secrets_changed`. Otherwise
+    /// members whose secrets are in different orders would keep re-encrypting it in turn.
     async fn seal_under_first(
         &self,
         registry: &dyn Registry,
