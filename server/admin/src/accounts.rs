@@ -86,7 +86,7 @@ pub async fn describe(
     Ok(info(summary, &profiles, config))
 }
 
-/// Lists accounts of one host or of all, one page of each, without their sessions.
+/// Lists the accounts of one host or of all hosts, without their sessions. `page` applies to each host separately.
 ///
 /// # Errors
 /// If a query fails.
@@ -121,6 +121,7 @@ pub async fn list(
                 found.len(),
                 found.last().map(|last| last.localpart.as_str()),
             );
+            // A page can be restricted to a prefix, and its last batch can run past the names that have it.
             let found = found
                 .into_iter()
                 .filter(|one| page.includes(&one.localpart));
@@ -156,6 +157,7 @@ fn info(summary: AccountSummary, profiles: &[ProfileSummary], config: &Config) -
     let profile = profiles.iter().find(|one| one.account == summary.id);
     let account = format!("{}@{}", summary.localpart, summary.host);
     let mut status = summary.status;
+    // Show the contact policy that is in effect: the defaults of groups and hosts do not apply to `admin.accounts`.
     exempt_server_admin(config, &account, &mut status);
     AccountInfo {
         account,

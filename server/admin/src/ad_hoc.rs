@@ -40,7 +40,9 @@ enum Group {
     Registered,
     Disabled,
     Online,
+    /// Online, and not idle.
     Active,
+    /// Online, but all sessions are inactive (XEP-0352) or disconnected.
     Idle,
 }
 
@@ -124,7 +126,8 @@ commands! {
     "shutdown", "Shut Down Service" => Kind::Shutdown;
 }
 
-/// Builds every command. `answers` provides the operations once the server has started.
+/// Builds every command. `answers` provides the operations once the server has started, and `policy` holds the access rules
+/// that decide who administers a host.
 pub fn commands(answers: &Starting, policy: &Arc<Policy>) -> Vec<Box<dyn Command>> {
     let mut all: Vec<Box<dyn Command>> = Vec::new();
     for &(node, name, kind) in COMMANDS {
@@ -194,6 +197,7 @@ impl AdminCommand {
         Client::connect(self.answers.clone(), caller).await
     }
 
+    /// Runs the command. Both `Ok` and `Err` are sent as the answer; `Err` exists so that a refusal can return early with `?`.
     async fn submit(&self, submission: &Submission<'_>) -> Result<Outcome, Outcome> {
         match self.kind {
             Kind::AddUser => submission.add_user().await,

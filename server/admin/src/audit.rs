@@ -272,6 +272,7 @@ pub(crate) async fn run(
         let _ = replies.send(Reply::Failed { failure }).await;
         return;
     }
+    // The entry of a read was stored above. A change runs even if storing its entry fails.
     let is_stored = !changes || put(&**storage, &entry).await;
     let declaration = request.declaration();
     let may_read = caller.has_scope(&format!("{}:read", declaration.area));
@@ -295,7 +296,7 @@ pub(crate) async fn run(
         return;
     };
     // The member that ran a forwarded request does not know its caller, so the result is filtered here.
-    // `withheld` gives empty values for the fields of the result that need the scope for reading.
+    // A caller without the read scope gets empty values (`withheld`) in the fields that it must not see.
     if let Reply::Done { result } = &mut last
         && let Some(withheld) = declaration.withheld.filter(|_| !may_read)
     {
@@ -343,6 +344,7 @@ pub(crate) async fn trim(
     let mut counts = storage.audit_counts().await?;
     counts.sort_by_key(|(_, count)| *count);
     let (mut capacity_left, mut dropped) = (i64::from(config.admin.audit_entries), 0);
+    // Starting with the host that has the fewest entries, each keeps at most an equal share of the remaining capacity.
     for (at, (host, count)) in counts.iter().enumerate() {
         let kept = (capacity_left / (counts.len() - at) as i64).min(*count);
         capacity_left -= kept;

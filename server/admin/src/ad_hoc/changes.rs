@@ -49,7 +49,7 @@ impl Submission<'_> {
         Ok(Password(password.to_owned()))
     }
 
-    /// The addresses in the form, without repetitions.
+    /// The addresses in the form, without repetitions. Unless `keeps_resources` is set, they are reduced to bare JIDs.
     fn users(&self, keeps_resources: bool) -> Result<Vec<Jid>, Outcome> {
         let texts = self.values(ACCOUNTS);
         if texts.is_empty() || texts.len() > MAX_USERS {

@@ -61,8 +61,10 @@ impl From<Failure> for Outcome {
 }
 
 impl Client {
+    /// Creates a client for `caller`. Refuses with a temporary error while the server is starting or stopping.
     pub(super) async fn connect(mut answers: Starting, caller: Caller) -> Result<Self, Outcome> {
-        // The value first changes when startup completes. Waiting for later changes could only delay a shutdown.
+        // This receiver has seen no change yet, so `changed` returns at once if startup has completed. Waiting for later changes
+        // could only delay a shutdown.
         let _ = tokio::time::timeout(STARTUP_WAIT, answers.changed()).await;
         let current = answers.borrow().clone();
         let Answers::Everything(commands) = current else {

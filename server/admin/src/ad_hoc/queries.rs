@@ -144,6 +144,7 @@ impl Submission<'_> {
         Ok(Outcome::Found(form.with(field.values(names))))
     }
 
+    /// The number of users in a group, and the bare JIDs of at most `limit` of them.
     async fn names(&self, group: Group, limit: u32) -> Result<Names, Outcome> {
         let (client, host) = (&self.client, self.host());
         let active = match group {

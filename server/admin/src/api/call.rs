@@ -32,15 +32,16 @@ const FULL_TENANTS: usize = 4;
 /// Replies that wait for the client.
 const REPLIES_WAITING: usize = 64;
 
-/// Limits the operations and streams that run at once. The listener's limits cannot do that, because an operation continues if its
-/// client disconnects.
+/// Limits the operations and streams that run at once; these slots are unrelated to a cluster's. The listener's limits cannot do
+/// that, because an operation continues if its client disconnects. A *stream* is a response that keeps sending events.
 #[derive(Default)]
 pub(super) struct Slots {
     operations: Running,
     streams: Running,
 }
 
-/// The requests of each tenant, by its first host. Each running request holds one reference to the value.
+/// The requests of each tenant. The key is the alphabetically first of the caller's hosts, or `None` if it may use all. Each
+/// running request holds one reference to the value, and the map holds one more.
 type Running = Mutex<HashMap<Option<String>, Slot>>;
 
 /// A request counts as running until this is dropped.
@@ -169,6 +170,7 @@ impl Call {
             match reply {
                 Reply::Done { result } => return Ok(Success { result, ..success }),
                 Reply::Failed { failure } => return Err(failure),
+                // `silent` names the cluster members that did not answer, so the result may be incomplete.
                 Reply::Progress { what, silent, .. } if what == SILENT_MEMBERS => {
                     success.add_silent(silent);
                 }

@@ -33,7 +33,8 @@ const KEYS_PER_TOKEN: u32 = 10_000;
 const RESPONSE_BYTES: usize = 64 * 1024;
 /// After this time, an attempt without a response is no longer assumed to be running.
 const RUNNING_SECONDS: u64 = 120;
-/// The same for a repeatable request. It exceeds `ON_TIME_SECONDS` in `operations/messages/once.rs` by a margin for clocks.
+/// The same for a repeatable request. `message-send` skips the search for its earlier message if a first attempt arrives within
+/// `ON_TIME_SECONDS` (`operations/messages/once.rs`), so this must be longer, with a margin for clock differences.
 const REPEATABLE_RUNNING_SECONDS: u64 = 5;
 /// The byte after the hash of a repeatable request. A request from before an upgrade lacks it, and never runs again.
 const REPEATABLE: u8 = 1;
@@ -44,7 +45,9 @@ type Outcome = Result<Success, Failure>;
 
 /// The key of one request.
 pub(super) struct Key {
+    /// The key's row in the database: the token's id, hashes of the key and of the request, and the start time.
     attempt: Attempt,
+    /// Encrypts and decrypts the stored response.
     seal: Seal,
     is_repeatable: bool,
 }
@@ -84,7 +87,7 @@ impl Key {
             request: hash(b"request ", request.to_string().as_bytes()),
             started_at: clock::timestamp(),
         };
-        // An older member would not look for the earlier message.
+        // A member older than 0.3 would not look for the earlier message, and would send it twice.
         let is_upgraded =
             |live: &RunningServer| live.accounts.sessions.peers.all_support(FeatureLevel::V0_3);
         let is_repeatable = call.endpoint.name() == MessageSend::NAME
@@ -116,6 +119,7 @@ impl Key {
             }
         };
         if self.is_repeatable {
+            // All attempts get the same id and start time, by which the operation finds its earlier message in the archive.
             let first_at = self.attempt.started_at;
             let attempt = KeyedAttempt {
                 id: format!("{}{:x}", hex(&self.attempt.id[..8]), first_at.0),
@@ -126,7 +130,7 @@ impl Key {
         }
         let outcome = call.run(arguments).await;
         let recorded = match &outcome {
-            // The outcome of the earlier attempts is still open.
+            // This repeat has settled nothing. Keep the stored temporary failure, so that the request can run again.
             Err(failure) if is_repeat && (failure.has_not_run || is_temporary(failure)) => Ok(()),
             Err(failure) if failure.has_not_run => storage.idempotency_release(&self.attempt).await,
             _ => self.finish(storage, &self.attempt, &outcome).await,
@@ -137,8 +141,9 @@ impl Key {
         outcome.map_err(Problem::from).into_response()
     }
 
-    /// Reserves the key, or returns the attempt that has it. A repeatable attempt that has stayed without a response gets an
-    /// unknown outcome first. It can then no longer free the key, whose row the next attempts rely on.
+    /// Reserves the key, or returns the earlier attempt that has it. If that attempt is repeatable and its response is overdue,
+    /// "outcome unknown" is first stored as its response. That lets the request run again, and keeps the slow attempt from
+    /// releasing the key: only keys without a response can be released.
     async fn reserve(&self, storage: &dyn Storage) -> Result<Option<EarlierAttempt>, Error> {
         let now = self.attempt.started_at;
         let expired = now.minus_seconds(LIFETIME_SECONDS);

@@ -1,4 +1,4 @@
-//! Builds the OpenAPI 3.1 document.
+//! Builds the OpenAPI 3.1 document. `named` collects the schemas for its `components`; adding one returns a `$ref` to it.
 
 use axum::http::Method;
 use serde_json::{Map, Value, json};
@@ -142,6 +142,7 @@ fn parameter((name, field, is_required): (&str, &Value, bool)) -> Value {
 fn success(endpoint: &Endpoint, named: &mut Components) -> Value {
     let mut schema = json!(Success::schema());
     schema["properties"]["result"] = named.result_of(endpoint.entry);
+    // `next` leads to the following page, so only paged operations have it.
     if let Some(fields) = schema["properties"].as_object_mut()
         && endpoint.entry.declaration.paging.is_none()
     {

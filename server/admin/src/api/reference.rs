@@ -68,6 +68,7 @@ fn reference() -> Reference {
             (endpoint.entry.output)(&mut Schemas::new())
         };
         let mut arguments = rows(&endpoint.input, &named, "");
+        // Move the optional top-level arguments to the end. The names of nested fields contain a dot.
         arguments.sort_by_key(|row| !row.is_required && !row.name.contains('.'));
         areas.entry(declaration.area).or_default().push(Section {
             name: declaration.name,
@@ -88,7 +89,8 @@ fn reference() -> Reference {
     }
 }
 
-/// The fields of an object or of an array's items, each followed by its own fields.
+/// The fields of an object or of an array's items, each followed by its own fields. `named` holds the targets of references, and
+/// `prefix` is the dotted path of the enclosing field.
 fn rows(schema: &Value, named: &Map<String, Value>, prefix: &str) -> Vec<Row> {
     let inner = referenced(schema, named).or(schema.get("items"));
     let parts = ["allOf", "oneOf"]
@@ -134,6 +136,7 @@ fn describe_type(schema: &Value, named: &Map<String, Value>) -> String {
             .collect();
         return format!("[{}]", items.join(", "));
     }
+    // The type is empty if the schema does not name one.
     match type_of(schema) {
         "array" => format!("array of {}", describe_type(&schema["items"], named)),
         "" if schema.get("allOf").or(schema.get("oneOf")).is_some() => "object".to_owned(),

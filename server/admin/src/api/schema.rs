@@ -70,6 +70,7 @@ pub(super) fn fields(schema: &Value) -> impl Iterator<Item = (&str, &Value, bool
 /// Checks a value against a [`strict`] schema. `path` names it in the error.
 pub(super) fn check(value: &Value, schema: &Value, path: &str) -> Result<(), String> {
     let kind = type_of(schema);
+    // A nullable type is written as a pair, with "null" second.
     let fits = match value {
         Value::Null => schema["type"][1] == "null",
         Value::Bool(_) => kind == "boolean",
@@ -127,6 +128,7 @@ pub(super) fn check_fields(
     for (name, value) in object {
         let field = schema["properties"].get(name);
         let field = field.unwrap_or(&schema["additionalProperties"]);
+        // The schema `false` allows nothing. `strict` sets it as `additionalProperties`.
         if *field == false {
             let known: Vec<_> = fields(schema).map(|(name, ..)| name).collect();
             let known = known.join(", ");

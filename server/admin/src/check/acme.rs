@@ -111,6 +111,7 @@ pub async fn check(dns: &Dns, config: &Config, presented: &[CertificateInfo]) ->
     if names.is_empty() || !config.acme.agree_terms {
         return Vec::new();
     }
+    // The domains that identify the CA in CAA records. Fetching them also shows whether the CA is reachable.
     let authority = acme::identities(&config.acme).await;
     let mut findings = Vec::new();
     if let Err(reason) = &authority {
@@ -242,6 +243,7 @@ async fn get(mut socket: impl AsyncRead + AsyncWrite + Unpin, url: &Uri) -> Opti
 /// Where a response to a request for `url` redirects to, if it does.
 fn redirect(answer: &str, url: &Uri) -> Option<Uri> {
     let mut head = answer.lines().take_while(|line| !line.is_empty());
+    // Only a 3xx status redirects.
     head.next()?.split(' ').nth(1)?.strip_prefix('3')?;
     let mut fields = head.filter_map(|line| line.split_once(':'));
     let (_, location) = fields.find(|(name, _)| name.eq_ignore_ascii_case("location"))?;
@@ -253,7 +255,8 @@ fn redirect(answer: &str, url: &Uri) -> Option<Uri> {
     }
 }
 
-/// The issuers that the closest CAA records of a name allow (RFC 8659 §3), keyed by the records' domain.
+/// The issuers that the closest CAA records of a name allow (RFC 8659 §3). The only key is the domain of those records, and the
+/// map is empty if there are none. An empty list means that no record has the `issue` tag, which allows every CA.
 async fn caa(dns: &Dns, name: &str) -> BTreeMap<String, Vec<String>> {
     let mut domain = name;
     loop {

@@ -177,6 +177,7 @@ pub fn check(config: &Config, now: i64, ordered: &[String]) -> Vec<Finding> {
     };
     let user = permissions::server_user(config);
     let ignored_files = found.ignored_files.iter().map(|file| {
+        // A file is a fault if it is unreadable or invalid, or may contain something that a host lacks.
         let kind = if file.is_fault {
             &UNREADABLE
         } else {
@@ -197,7 +198,7 @@ pub fn check(config: &Config, now: i64, ordered: &[String]) -> Vec<Finding> {
     findings
 }
 
-/// Like [`check`], but without the findings about files that no host uses.
+/// Like [`check`], but without the findings about ignored files and the permissions of keys.
 pub(super) fn check_hosts(config: &Config, now: i64, ordered: &[String]) -> Vec<Finding> {
     let time = SystemTime::UNIX_EPOCH + Duration::from_secs(now.unsigned_abs());
     match Directory::read(config, time) {
@@ -295,6 +296,7 @@ fn inspect(presented: &UsableCertificate) -> Option<CertificateProperties> {
     })
 }
 
+/// The key's description, its size in bits, and whether it is an RSA key.
 fn key_kind(leaf: &X509Certificate<'_>) -> (String, usize, bool) {
     match leaf.public_key().parsed() {
         Ok(PublicKey::RSA(key)) => (format!("RSA {}", key.key_size()), key.key_size(), true),

@@ -181,7 +181,8 @@ pub fn unreachable(failure: &Failure) -> Finding {
     UNREACHABLE.finding(&[("reason", failure)])
 }
 
-/// Checks the database's reported state and its configuration.
+/// Checks the database's reported state and its configuration. `standby` says whether PostgreSQL should list the synchronous
+/// standby, or a managed service hides it.
 pub fn check(info: &DatabaseInfo, standby: Standby) -> Vec<Finding> {
     let settings: Vec<_> = info
         .durability
@@ -248,12 +249,14 @@ pub fn check_archive(
     standby: Standby,
 ) -> Vec<Finding> {
     let subject = format!("the archive database {name} ");
+    // The main database's findings already name each archive database that is unusable.
     let is_reported = main
         .findings
         .iter()
         .any(|(problem, ..)| problem.starts_with(&subject));
     let mut findings = match reply {
-        // An archive database reports the schema version 0. A server of version 0.2.0 describes the main database instead.
+        // An archive database reports the schema version 0. Any other version comes from an Eider 0.2.0 server, which describes
+        // the main database instead.
         Ok(info) if info.schema_version != 0 => Vec::new(),
         Ok(info) => check(&info, standby),
         Err(_) if is_reported => Vec::new(),
@@ -268,7 +271,7 @@ pub fn check_archive(
             ),
         ])],
     };
-    // These two make the database unusable, which is reported with the fix for an archive database.
+    // These two make an archive database unusable, which the main database's findings report with a more suitable remedy.
     findings.retain(|one| one.id != READ_ONLY.id && one.id != ENCODING.id);
     for one in &mut findings {
         one.what = format!("on the archive database {name}, {}", one.what);
