@@ -42,10 +42,12 @@ struct Evaluator {
     member_alerts: Saved,
     /// Only the keeper has these.
     cluster_alerts: Saved,
+    /// The XMPP messages about alerts that are not delivered yet. They wait in memory, not in the federation outbox.
     outbox: Outbox,
 }
 
-/// Evaluates the conditions from the moment the server is ready until its shutdown begins.
+/// Evaluates the conditions from the moment the server is ready until its shutdown begins. `answers` watches the handler for
+/// administrative requests, which gives access to the running server.
 pub fn run(
     answers: Starting,
     metrics: Arc<Metrics>,
@@ -110,6 +112,7 @@ impl Evaluator {
         let Some(live) = &commands.live else { return };
         let (metrics, options) = (self.metrics.values(), &config.alerts);
         let values = self.meter.measure(options, &metrics, Instant::now());
+        // While the database is down, the cluster's alerts are neither loaded nor saved, and no message is stored.
         let can_store = metrics.get(DATABASE_UP, &[]) != Some(0.0);
         let storage = can_store.then_some(&*commands.storage);
         let now = || Moment {
@@ -141,6 +144,7 @@ impl Evaluator {
         // Changes are announced before they are saved. A crash in between repeats an announcement instead of losing it.
         for change in &changes {
             log(change);
+            // No host is named, so only the hooks for the whole server get the event.
             live.hooks.alert(None, json!(change));
         }
         self.outbox.add(&options.recipients, &changes);

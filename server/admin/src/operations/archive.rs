@@ -134,6 +134,7 @@ impl Operation for ArchiveMessages {
             .storage()
             .archive_query(owner, &filter, &page)
             .await?;
+        // A page's rows are in ascending order, whatever its direction.
         if is_backward {
             found.rows.reverse();
         }
@@ -250,7 +251,7 @@ pub struct ArchivedMessage {
 }
 
 impl ArchivedMessage {
-    /// A row in the archive of `owner`, whose address is `by`.
+    /// Converts a row in the archive of `owner`, whose address is `by`. An imported message keeps its old stanza-id.
     pub(super) fn new(row: &ArchivedRow, ids: &StanzaIds, owner: AccountId, by: &str) -> Self {
         let stanza = Stanza::parse_stored(row.bytes.clone()).ok();
         let text = |name: &str| Some(stanza.as_ref()?.find(name, ns::CLIENT)?.text());

@@ -121,6 +121,8 @@ pub async fn list(config: &Config, tls: &TlsContext) -> Result<Vec<CertificateIn
     let mut all = Vec::new();
     for host in &config.hosts {
         let record = acme::record(vault, &host.name).await.map_err(failure)?;
+        // Set if the host has reached its daily limit of orders. Without `agree_terms`, nothing is ordered, so neither this nor
+        // a past failure is reported.
         let limited_until = record
             .limited_until(now)
             .filter(|_| config.acme.agree_terms);
@@ -179,6 +181,7 @@ async fn renew(config: &Config, tls: &TlsContext, host: Option<&str>) -> Result<
     Ok(hosts.len() as u64)
 }
 
+/// The encrypted store of each host's ACME record: its certificates, orders and failures. It is opened during startup.
 fn vault(tls: &TlsContext) -> Result<&Vault, Failure> {
     let published = tls.published.get();
     published.map(|published| published.vault()).ok_or_else(|| {

@@ -138,6 +138,7 @@ impl Operation for ClusterBusiest {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (cluster, peers) = (cluster(context)?, &context.live()?.accounts.sessions.peers);
+        // Each other member reports its busiest addresses with their messages per second. `busiest` adds this member's own.
         let outcomes = peers.ask_all_by_run(&messages::Talkers {}).await;
         cluster.busiest(context.answers(outcomes).await.concat())
     }
@@ -220,6 +221,7 @@ impl Operation for ClusterRecover {
     }
 }
 
+/// Fails unless this server is a running cluster member. Some operations call it only for that check.
 fn cluster(context: &Context) -> Result<&dyn ClusterCommands, Failure> {
     let cluster = context.live()?.cluster.as_ref().ok_or_else(not_a_member)?;
     Ok(&**cluster)

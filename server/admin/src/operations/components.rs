@@ -286,6 +286,7 @@ fn check_new_name(config: &Config, name: &str) -> Result<String, Failure> {
         let what = format!("the component {name} already exists");
         return Err(Failure::new(FailureKind::Exists, what).hint("eider component list"));
     }
+    // The new component would be last in the list, so with this index its name is compared with those of all others.
     match component_name_fault(config, config.components.len(), &name) {
         Some(what) => Err(Failure::new(FailureKind::Usage, format!("{name} {what}"))),
         None => Ok(name),

@@ -71,6 +71,7 @@ impl Operation for ConversationList {
             storage: context.commands.storage.clone(),
             accounts: context.live()?.accounts.cache.clone(),
             ids: context.live()?.stanza_ids.clone(),
+            // Decides which rooms the account may read, and from which position in their archives.
             readable_after: eider_muc::readable_after,
         };
         let known = service
@@ -101,7 +102,8 @@ impl Operation for ConversationList {
         list.retain(|one| one.unread > 0 || self.unread_only != Some(true));
         let page = &list[..list.len().min(self.limit.max(1) as usize)];
         let latest = service.latest_messages(page).await?;
-        // There are fewer rows than conversations in `page` if the messages are too large for one response.
+        // There are fewer rows than conversations in `page` if the messages are too large for one response, but at least one
+        // unless `page` is empty. A row is `None` if its message is deleted or unavailable; that conversation is left out.
         let rows = latest.items;
         let peers = &context.live()?.accounts.sessions.peers;
         let next = (rows.len() < list.len()).then(|| cursor(&list[rows.len() - 1], peers));
@@ -134,8 +136,8 @@ impl Operation for ConversationList {
     }
 }
 
-/// The value of `after` for the page that follows this conversation. It has the conversation's place, because that can change.
-/// Version 0.2 accepts only the address.
+/// The value of `after` for the page that follows this conversation. It includes the sort key (`Place`), because a new message or
+/// a pin can move the conversation between two requests. Members that run version 0.2 accept only the address.
 fn cursor(last: &Conversation, peers: &Peers) -> String {
     if !peers.all_support(FeatureLevel::V0_3) {
         return last.with.clone();
@@ -195,6 +197,7 @@ impl Operation for ConversationSet {
             let failure = Failure::new(FailureKind::Usage, "there is nothing to change".to_owned());
             return Err(failure.hint("set muted, mute_seconds, pinned, archived, read or delete"));
         }
+        // The change is sent as the IQ that a client of the account would send to its own bare JID.
         let request = change.to_element().with_attr("jid", with.bare_str());
         acting::set(context, &account, &account, request).await
     }

@@ -228,6 +228,7 @@ async fn execute(mut program: Command) -> Result<CommandOutput, String> {
             .take(OUTPUT_BYTES)
             .read_to_end(&mut output)
             .await;
+        // Read on to the end, so that the program does not block on a full pipe. `tail` keeps only the last bytes.
         programs::tail(Some(stdout), &mut rest).await;
     };
     let waiting = async {

@@ -162,6 +162,7 @@ async fn list_or_revoke(
     revoke: Option<String>,
 ) -> Result<Vec<ClientInfo>, Failure> {
     let account = accounts::named(account, &commands.config.get())?;
+    // Fails if the account does not exist.
     accounts::show(&*commands.storage, &account).await?;
     let jid = BareJid::parse(&account.jid())
         .map_err(|error| Failure::new(FailureKind::Usage, error.to_string()))?;
@@ -215,6 +216,7 @@ async fn test_push(
 ) -> Result<Vec<PushTest>, Failure> {
     let config = commands.config.get();
     let account = accounts::named(account, &config)?;
+    // Fails if the account does not exist.
     accounts::show(&*commands.storage, &account).await?;
     if !(config.host(&account.host)).is_some_and(|host| host.has(Feature::Push)) {
         let what = format!("push notifications are disabled for {}", account.host);

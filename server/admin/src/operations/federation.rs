@@ -166,8 +166,9 @@ async fn on_all_members(
         all.pairs.extend(done.pairs);
         all.count += done.count;
     }
-    // A domain's inbound stream may be on another member than its outbound one, so a pair can be listed twice. The outbound entry
-    // has more details, so it sorts first and the other is merged into it.
+    // A pair is a local domain (`from`) and a remote one (`to`). Its inbound stream, which sets `their_proof` (the method of
+    // authentication), may be on another member than its outbound one, which sets `proof`. So a pair can be listed twice. The
+    // outbound entry has more details, so it sorts first and the other is merged into it.
     let is_inbound_only = |one: &PairInfo| one.proof.is_none() && one.waiting == 0;
     let order = |one: &PairInfo| (one.to.clone(), one.from.clone(), is_inbound_only(one));
     all.pairs.sort_by_cached_key(order);

@@ -378,6 +378,7 @@ impl Operation for GroupList {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let page = Page::new(self.host.as_deref(), self.after, self.limit)?;
+        // PostgreSQL rejects a NUL character in a text parameter.
         let after = page.after.unwrap_or_default().replace('\0', "");
         if let Some(host) = &self.host {
             context.require_host(host)?;
@@ -415,7 +416,7 @@ impl Operation for GroupShow {
     }
 }
 
-/// The empty values that replace these fields in a change's result, if the caller lacks the scope for reading them.
+/// The empty values that replace these fields of `GroupInfo` in a change's result, if the caller lacks the scope `groups:read`.
 fn group_details() -> Value {
     json!({ "room": null, "members": [], "names": {}, "shown_to": [], "talks_to": null })
 }
@@ -437,6 +438,7 @@ impl Operation for GroupAdd {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let (host, name) = parse_group(context, &self.group)?;
+        // Held from reading the host's groups until the change is stored, so that concurrent edits cannot overwrite each other.
         let editing = lock_editing(host).await;
         let others = groups::list(context.storage(), host, "", GROUPS_MAX).await?;
         if others.iter().any(|other| other.name == name) {

@@ -252,6 +252,7 @@ impl Operation for InvitationList {
         let found = storage
             .invitation_list(host.as_deref(), after, now, self.limit)
             .await?;
+        // A link is listed as paused if its creator has lost the right to create it. Each creator's rights are read once.
         let grants = Grants::new(&context.config);
         let mut by_creator = HashMap::new();
         let mut infos = Vec::new();
@@ -309,6 +310,7 @@ impl Operation for UserRelease {
             let what = format!("the name {} is in use by an account", account.jid());
             return Err(Failure::new(FailureKind::Exists, what).hint("remove the account first"));
         }
+        // This mark reserves the name of a removed account, because remote servers still trust the address.
         if !Mark::Held(&account).clear(storage).await? {
             let what = format!("the name {} is not held back", account.jid());
             return Err(Failure::new(FailureKind::NotFound, what)
@@ -385,6 +387,7 @@ impl Commands {
         new: NewInvitation<'_>,
         terms: InvitationTerms,
     ) -> Result<Created, Failure> {
+        // `Invitations` has no state, and is built here because the server may be stopped. Its configuration never changes.
         let policy = Arc::new(Policy::new(&config));
         let (_, config) = watch::channel(config);
         let invitations = Invitations::new(config, self.storage.clone(), self.accounts(), policy);

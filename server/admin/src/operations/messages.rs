@@ -73,6 +73,7 @@ impl Operation for MessageSend {
 
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let attempt = self.attempt.as_ref();
+        // While this guard exists, another request with the same `Idempotency-Key` is refused.
         let _running = attempt.map(KeyedAttempt::start).transpose()?;
         let to = acting::address(&self.to)?;
         let content = self.content()?;
@@ -92,6 +93,7 @@ impl Operation for MessageSend {
             .with_attr("id", id.as_str())
             .with_attr("to", route.to.as_str())
             .with_children(content);
+        // Whether the message has content that archives keep. If not, there is no stanza-id to look up.
         let is_kept = hints::is_kept(&Stanza::from_element(&message));
         match attempt {
             Some(attempt) => route.send_once(context, message, attempt).await?,
@@ -118,6 +120,7 @@ struct Route {
     sender: BareJid,
     /// The recipient, or the sender's address in the room.
     to: Jid,
+    /// The id of the room's archive. `None` for a message to a user, or if the room was not found on this member.
     room: Option<AccountId>,
 }
 
@@ -130,7 +133,8 @@ impl Route {
         repeated: Option<Timestamp>,
     ) -> Result<(), Failure> {
         let sent = acting::send_again(context, &self.sender, message, repeated).await;
-        // The stanza error does not show that the recipient is unknown. The caller may learn that only of the sender's host.
+        // A stanza error does not reveal that the recipient is unknown, so the account is looked up to fail with a clearer error.
+        // This is done only within the sender's host, because the caller must not learn which accounts other hosts have.
         let is_refused = matches!(&sent, Err(failure) if failure.kind == FailureKind::Failed);
         if is_refused && self.to.localpart().is_some() && self.to.domain() == self.sender.domain() {
             context.account_id(&Account::of(&self.to.bare())).await?;

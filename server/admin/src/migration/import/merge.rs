@@ -20,12 +20,14 @@ use crate::operations::import::ImportOutcome;
 const KEY_BYTES_MAX: usize = 2_500;
 const DIGEST_BYTES: usize = 16;
 
-/// Identifies a value of an account or a room. Its JSON form is stored. Items sort before their nodes, so they are removed first.
+/// Identifies a value of an account or a room. Its JSON form is the key of the value's mark. Marks are read in the order of
+/// those texts, in which `Item` precedes `Node`, so items are removed before their node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Key {
     Disabled,
     Credentials,
     Contact(String),
+    /// The JID whose request for a presence subscription is still unanswered.
     Request(String),
     VCard,
     /// The namespace and the name.
@@ -46,7 +48,7 @@ pub(super) enum Key {
     Affiliation(String),
     /// An offline message from the old server, identified by its deduplication key.
     Offline(String),
-    /// See `migration/export/settings.rs`.
+    /// The name of a setting that only Eider's own exports contain (see `migration/export/settings.rs`).
     Setting(String),
 }
 
@@ -108,6 +110,7 @@ fn is_as_imported(key: &Key, current: Option<&str>, imported: &[u8]) -> Result<b
         return Ok(digest_of(current) == imported);
     };
     let all: Vec<Keys> = decode(text)?;
+    // The imported keys may be any non-empty subset of the current ones. Bit `index` of `subset` selects `all[index]`.
     Ok((1..(1_u32 << all.len())).any(|subset| {
         let chosen = (0..all.len()).filter(|index| (subset >> index) & 1 == 1);
         let keys: Vec<&Keys> = chosen.map(|index| &all[index]).collect();
@@ -178,6 +181,7 @@ pub(super) async fn values(
         }
         let imported = previous.get(&key).cloned().unwrap_or_default();
         let fingerprint = digest_of(value.fingerprint.as_deref());
+        // The same fingerprint means the same password, although the new salt has changed `text`. Only the mark is renewed.
         if imported.get(DIGEST_BYTES..) == Some(&fingerprint[..]) && !fingerprint.is_empty() {
             marks.insert(key, imported);
             continue;

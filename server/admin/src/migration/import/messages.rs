@@ -39,10 +39,12 @@ const PAUSE_MAX: Duration = Duration::from_millis(15);
 
 /// A message from the old server.
 pub(super) struct OldMessage<'a> {
+    /// The index of its record in the batch.
     index: u32,
     message: &'a Message,
     is_offline: bool,
-    /// The deduplication key. Keys that are not stanza-ids start with a character that XML forbids, so they cannot collide.
+    /// The deduplication key: the old stanza-id, or else U+0001 and a digest. U+0002 before that tells an offline message from
+    /// its archived copy. XML forbids both characters, so no stanza-id can collide with such a key.
     pub key: String,
 }
 
@@ -128,8 +130,10 @@ fn add(
     let id = id.map(|id| stanza_id::fragment(by, &id));
     // An offline message without a time is delivered with that of the import.
     let sent = convert::time((message.is_dated() || !old.is_offline).then_some(message.at));
+    // If the row's time is not the original one, a `<delay/>` records the latter, unless a room's message already has one.
     let is_delayed = occupant_ids.is_some() && stanza.has("delay", ns::DELAY);
     let delay = (sent != at && !is_delayed).then(|| delay::fragment(by, sent.0));
+    // The old server's stanza-ids for this archive are removed, and so are its own delays in an account's messages.
     let is_replaced = |child: &Child<'_>| {
         stanza_id::is_by(child, by)
             || (occupant_ids.is_none() && delay::is_by_host(child, owner.jid.domain()))
@@ -153,6 +157,7 @@ fn add(
             outgoing,
         },
         kind: kind(&stored),
+        // 0 means unknown. `append` sets the watermark for late rows, and `import_history` takes it as an argument.
         acked_up_to: Position(0),
     });
     let is_searchable = owner.config.archive.full_text && !old.is_offline;
@@ -228,12 +233,15 @@ async fn store_new(
         }
         Values::Account(_) => None,
     };
+    // History continues at the position `next`. Times must not decrease with positions, so they must stay between those of the
+    // last imported row (`not_before`) and the first live row (`not_after`).
     let ImportPlace {
         next,
         mut not_before,
         not_after,
     } = storage.import_place(owner.id).await?;
     let acked_up_to = storage.archive_watermark(owner.id).await?.acked_up_to;
+    // Once the owner has live rows, a watermark that covers `next`, or a session, delivery could miss a debt in the history.
     let is_in_use = not_after.is_some()
         || acked_up_to >= next
         || !owner.accounts.sessions.of(owner.jid.as_str()).is_empty();
@@ -263,7 +271,8 @@ async fn store_new(
             .filter(|(row, _)| row.flags.debt)
             .map(|(_, pos)| pos)
             .collect();
-        // Raise the acknowledged position past the history, or the first login would search all of it for undelivered rows.
+        // Raise the watermark past the history, or the first login would search all of it for undelivered rows. It must stay
+        // below the first debt, so it is raised only if a query for one earlier debt proves that there is none.
         let mut raised = acked_up_to;
         if !is_in_use && !owner.is_room() {
             let undelivered = storage.archive_debts(owner.id, acked_up_to, 1, 0).await?;
@@ -297,6 +306,7 @@ async fn append(owner: &Owner<'_>, mut late: Commit, acked_up_to: Position) -> R
             stored.ok_or_else(|| Error::Unavailable("the commit was lost".into()))?
         }
     };
+    // Position 0 means that the row was not stored, because the owner has been removed meanwhile.
     let debts = positions
         .iter()
         .zip(is_debt)
@@ -312,6 +322,7 @@ fn notify_sessions(owner: &Owner<'_>, positions: &[i64]) {
     }
     owner.accounts.sessions.with(owner.jid.as_str(), |entry| {
         let Some(entry) = entry else { return };
+        // No session holds these debts yet, so one of them is told to read the messages from the database.
         for position in positions {
             entry.ledger.add(*position, Holders::new());
         }

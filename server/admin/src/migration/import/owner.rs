@@ -27,6 +27,7 @@ use crate::operations::import::{ImportBatch, ImportOutcome};
 /// The content of a name's mark while its owner is being created. Afterwards, the mark holds the owner's id.
 const CREATING: &[u8] = b"creating";
 
+/// The owner's data as read from the database, with the changes that are not stored yet.
 pub(super) enum Values {
     Account(Box<AccountValues>),
     Room(Box<RoomValues>),
@@ -45,6 +46,7 @@ pub(super) struct Owner<'a> {
     pub is_unfinished: bool,
     /// Whether the command was given `--recreate`.
     pub is_recreating: bool,
+    /// Whether this batch has written anything, so that `invalidate` must make a running server read the owner again.
     pub is_changed: bool,
 }
 
@@ -53,6 +55,7 @@ fn name_key(jid: &BareJid) -> String {
     hex(&digest_of(Some(jid.as_str())))
 }
 
+/// Writes a name's mark. It is stored under `NO_OWNER` to outlast the account or room, and its pass (0) is not used.
 async fn mark_name(storage: &dyn Storage, jid: &BareJid, digest: &[u8]) -> Result<(), Error> {
     let mark = ImportMark {
         key: name_key(jid),
@@ -112,7 +115,8 @@ async fn create(
                 convert::time(room.created_at),
             );
             mark_name(storage, jid, CREATING).await?;
-            // A new room needs an owner affiliation. Its own address is the placeholder until `Owner::finish`.
+            // A new room needs an owner affiliation. Its own address is the placeholder until `Owner::finish`, with no limit on
+            // its number of rooms. The settings keep everybody out until the room's configuration is imported.
             storage
                 .room_create(domain, name, &settings, jid.as_str(), u32::MAX, at, &[])
                 .await?;
@@ -160,6 +164,8 @@ async fn claim(
     }
     let (id, values) = found.ok_or_else(was_removed)?;
     let is_unfinished = is_new || mark.as_deref() == Some(CREATING);
+    // The mark does not have this owner's id. An existing room is accepted only if an interrupted import has created it. An
+    // existing account needs `--recreate` if the name was imported before with another id.
     let may_write = match &values {
         _ if is_new => true,
         // A trusted account was added by an administrator or an interrupted import, not registered by a user.

@@ -2,6 +2,8 @@
 //!
 //! The import compares values as text. A node's text is its configuration as JSON, and an item's is its publisher, a newline and
 //! its payload. An affiliation's or a subscriber's is the name of its state. Storing `None` removes a value.
+//!
+//! `service` is the account's bare JID, which is the address of its PEP service.
 
 use bytes::Bytes;
 use eider_config::Limits;
@@ -28,8 +30,10 @@ fn name(text: &str) -> Result<String, String> {
     }
 }
 
+/// Converts a node to the values for its configuration, affiliations and subscribers. `notes` gets what was changed or left out.
 pub(super) fn node_values(node: &Node, notes: &mut Vec<String>) -> Result<Converted, String> {
     let (name, mut config) = (name(&node.node)?, NodeConfig::default());
+    // Fields are applied one by one, so that an invalid one affects no other. Making the node a collection counts as invalid.
     for (var, values) in &node.config {
         let values: Result<Vec<&str>, _> =
             values.iter().map(|value| check_xml_text(value)).collect();
@@ -209,6 +213,7 @@ async fn put_node(
     Ok(())
 }
 
+/// Stores an item. If its node is missing, the access model is unknown, so the node is created for the owner only.
 async fn publish(
     storage: &dyn Storage,
     limits: &Limits,

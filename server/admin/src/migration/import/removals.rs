@@ -54,6 +54,7 @@ async fn removable(
         return Ok(None);
     };
     let kind = key.kind();
+    // An offline message has no digest to compare. Removing it only cancels its delivery, if that is still due.
     if kind != Kind::Offline && digest_of(owner.get(key).await?.as_deref()) != mark.digest {
         return Ok(None);
     }

@@ -18,7 +18,7 @@ use super::owner::{Owner, Values};
 use super::room::RoomValues;
 
 struct Retraction {
-    /// The old stanza-id of the other message.
+    /// The stanza-id that the retracted message had on the old server.
     target: String,
     stanza: Stanza,
     at: Timestamp,
@@ -47,6 +47,7 @@ impl Retraction {
         let target = retraction::target(&stanza).or_else(|| older_target(&stanza))?;
         let sender = message.peer.as_deref().and_then(|peer| address(peer).ok());
         let sender = sender.map(|sender| sender.bare_str().to_owned());
+        // The room's own address, with or without a nickname, does not identify the real sender.
         let sender = sender.filter(|sender| sender != owner.jid.as_str());
         // The old server may have archived a moderation as a message from the moderator instead of the room.
         let affiliation = sender.as_deref().map(|sender| room.affiliation(sender));
@@ -64,6 +65,7 @@ impl Retraction {
     /// The tombstone that replaces `row`, or `None` if the sender may not retract that message.
     fn tombstone(&self, owner: &Owner<'_>, row: ArchivedRow) -> Option<Tombstone> {
         let original = Stanza::parse_stored(row.bytes).ok()?;
+        // In a room's archive, `peer` is the sender. Equal occupant ids (XEP-0421) also identify one sender, without a real JID.
         let is_own = self.sender.as_ref() == Some(&row.peer)
             || occupant_id(&original).is_some_and(|id| Some(id) == occupant_id(&self.stanza));
         if !is_own && !self.is_moderation {

@@ -23,8 +23,10 @@ const NONE: &str = "none";
 #[derive(Default, serde::Deserialize)]
 struct Row {
     affiliation: String,
+    /// The reserved nickname.
     nick: Option<String>,
     reason: Option<String>,
+    /// Set for a MUC/Sub subscriber: a bit for each kind of event that it receives, as in `RoomSubscription::nodes`.
     #[serde(default)]
     nodes: Option<i64>,
 }
@@ -152,6 +154,7 @@ impl RoomValues {
         Ok(())
     }
 
+    /// Buffers a changed affiliation. The fields that `Row` lacks, such as hats and archive positions, keep their values.
     fn affiliate(&mut self, jid: &str, row: Row) {
         let old = self.affiliations.remove(jid).unwrap_or_default();
         let new = RoomAffiliation {

@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::report::{Alert, Measured};
 
-/// The name of a condition, and a subject.
+/// The name of a condition, and its subject: the host, limit, hook, component or member that it is about, or empty.
 type Key = (String, String);
 
 /// Whether an alert begins or ends. The words are those of Prometheus.
@@ -105,6 +105,7 @@ impl Tracker {
             now.instant.duration_since(since) >= Duration::from_secs(seconds.into())
         };
         let (mut changes, scope) = (Vec::new(), self.scope);
+        // Only the conditions that still hold are put back, so the duration of the others starts again.
         let pending = std::mem::take(&mut self.pending);
         for condition in options.enabled().filter(|one| one.scope == scope) {
             for (subject, value) in combine(condition, values) {
@@ -137,6 +138,7 @@ impl Tracker {
             }
         }
         self.firing.retain(|_, (alert, last_held)| {
+            // The first test keeps an alert whose condition holds now, even if `clear_seconds` is 0.
             let has_ended =
                 *last_held != now.instant && has_passed(*last_held, options.clear_seconds);
             if has_ended {

@@ -96,6 +96,7 @@ pub async fn history(
             return Err(Failure::new(FailureKind::NotFound, what).hint("eider cluster status"));
         }
     }
+    // Each member's rows are reduced to one per step, and then combined across members into one line for each series.
     let rows = members
         .values()
         .flat_map(|rows| downsample(rows.iter(), &series, period));
@@ -152,7 +153,8 @@ async fn read(context: &Context, period: Period) -> (Vec<MetricRow>, Option<Stri
     }
 }
 
-/// Each member's rows. Stored rows count only for the time before the rows in its memory, which are finer and newer.
+/// Each member's rows, by its id, which is empty for a single server (`None` in `recent`). A stored row is shortened to the time
+/// before the rows in the member's memory, which are finer and newer.
 fn by_member(
     recent: Vec<(Option<String>, Vec<Row>)>,
     stored: &[MetricRow],

@@ -42,7 +42,8 @@ pub async fn run(metrics: Arc<Metrics>, storage: Arc<dyn Storage>, stop: Cancell
     let (mut before, mut read_at) = (metrics.values(), Instant::now());
     let mut stored_until = unix_seconds(clock::timestamp());
     loop {
-        // All members sample at the same moments, so that their rows line up.
+        // All members sample at the same moments, so that their rows line up. Times are in microseconds. A moment less than half
+        // a second away is skipped: after a slightly early wake-up, it is the one that has just been sampled.
         let interval = i64::from(SAMPLE_SECONDS) * 1_000_000;
         let mut wait = interval - clock::timestamp().0.rem_euclid(interval);
         if wait < 500_000 {
@@ -58,6 +59,7 @@ pub async fn run(metrics: Arc<Metrics>, storage: Arc<dyn Storage>, stop: Cancell
 
         let step = i64::from(FINE.step_seconds);
         if is_last || end / step != stored_until / step {
+            // `min` keeps the range from being empty if no second has passed, or the clock was set back.
             let rows = rows(&metrics, stored_until.min(end - 1), end);
             let time_limit = if is_last {
                 FLUSH_TIMEOUT

@@ -94,7 +94,8 @@ fn visible(context: &Context, host: Option<&str>) -> Result<Vec<Arc<Running>>, F
     Ok(all)
 }
 
-/// The names by which commands address these hooks. Only an added hook, which has `limits`, can belong to a host.
+/// The names by which commands address these hooks. Only an added hook can belong to a host. It is recognised by its `limits`,
+/// the restrictions of `hook_api` on its target, which a configured hook does not have.
 fn names(all: &[Arc<Running>]) -> Vec<Name<'_>> {
     let definitions = all.iter().map(|one| &one.definition);
     definitions
@@ -150,6 +151,7 @@ fn origin(url: &str) -> String {
     format!("{scheme}://{authority}")
 }
 
+/// Combines all members' `states` of a hook with its events in the database. `backlogs` is `None` if they could not be read.
 fn info(
     name: String,
     running: &Running,
@@ -197,6 +199,7 @@ fn prepare(context: &Context, new: HookAdd, creator: Creator) -> Result<Added, F
     let normalised =
         |jid: String| BareJid::parse(&jid).map_or(jid, |parsed| parsed.as_str().to_owned());
     let added = Added {
+        // The random suffix keeps a later hook of the same name from getting this one's events.
         queue: format!("{}#{:016x}", new.name, u64::from_be_bytes(random::bytes())),
         name: new.name,
         events: unique(new.events),
@@ -208,6 +211,7 @@ fn prepare(context: &Context, new: HookAdd, creator: Creator) -> Result<Added, F
         jid: new.jid.map(normalised),
         timeout_ms: new.timeout_ms.unwrap_or(Hook::default().timeout_ms),
         creator: Some(creator),
+        // A placeholder: the creator's rights are read from the database when the list is changed or reloaded.
         rights: Rights::default(),
     };
     if added.url.is_some() == added.jid.is_some() {
@@ -257,6 +261,7 @@ pub(crate) async fn add(context: &Context, new: HookAdd) -> Result<HookAdded, Fa
             .map(|one| Name::new(&one.name, &[]));
         let others = all.iter().map(|one| Name::new(&one.name, &one.hosts));
         let taken = Vec::from_iter(others.chain(configured));
+        // A name that is taken only for another host or the server is stored as `NAME@HOST`. For the same one, it is refused.
         let Some(unique) = Name::new(&name, &added.hosts).unique_among(&taken) else {
             let what = format!("the hook {name} already exists");
             return Err(Failure::new(FailureKind::Exists, what).hint("choose another name"));
