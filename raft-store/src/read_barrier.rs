@@ -66,9 +66,11 @@ impl Rounds {
     }
 
     /// Waits until every write acknowledged before this call is applied here. Fails with `NoQuorum` at the deadline.
+    /// `waiters` only reports whether the store has closed.
     pub(crate) async fn barrier(&self, waiters: &Waiters, deadline: Instant) -> Result<(), Error> {
         let (sender, receiver) = oneshot::channel();
         self.push(PendingRead::Local(sender))?;
+        // Checked after the push: `run` drops the waiting reads only once, so a later one would wait until its deadline.
         if waiters.is_closed() {
             return Err(Error::Closed);
         }

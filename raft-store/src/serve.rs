@@ -33,14 +33,19 @@ pub(crate) struct LocalMember {
     pub(crate) info: MemberInfo,
 }
 
-/// The components that handle requests. Until they have started, every request is answered with `Unfit` (not ready).
+/// The components that handle requests. Until they have started, every request is answered with `Unfit`, the general refusal.
 pub(crate) struct Running {
     pub(crate) core: Core,
+    /// Handles Raft's own requests: appends, votes and snapshots.
     pub(crate) inbox: Inbox,
+    /// Proposals and internal commands that wait to be appended to the log.
     pub(crate) queue: Queue,
+    /// Confirms the leader for linearizable reads.
     pub(crate) rounds: Rounds,
     pub(crate) leases: Leases,
+    /// On the leader, adds, promotes and removes members.
     pub(crate) reconciler: Reconciler,
+    /// Whether this member was removed from the cluster.
     pub(crate) removed: Removed,
     pub(crate) limits: Limits,
 }
@@ -118,6 +123,7 @@ impl Serve for Server {
     }
 
     fn refused(&self, by: MemberId, why: Refused) {
+        // The peer `by` has refused this member. Any reason is recorded for the status, but only a removal stops the store.
         self.tracker.refused(by, why);
         let Some(running) = self.running().filter(|_| why == Refused::Removed) else {
             return;
@@ -139,6 +145,7 @@ impl Serve for Server {
 
 impl Running {
     fn check_hello(&self, peer: &Hello) -> Result<(), Refused> {
+        // Refuses a peer that has lost votes or entries that it had acknowledged.
         self.core.check_hello(peer)?;
         match self.core.machine().read() {
             Some(state) if state.members().is_removed(peer.member) => Err(Refused::Removed),
@@ -157,6 +164,7 @@ impl Running {
                 Ok(()) => Reply::Forwarded(forwarded(self.queue.push_forwarded(proposals))),
                 Err(why) => Reply::Forwarded(Forwarded::Not(why)),
             },
+            // A member may register only itself.
             Request::Register(registration) if registration.member != from => Reply::Unfit,
             Request::Register(registration) => match self.check_leading() {
                 Ok(()) => Reply::Forwarded(self.register(registration)),
@@ -185,6 +193,7 @@ impl Running {
             Request::Renew { incarnation } => {
                 Reply::Renewed(self.leases.renewed(from, incarnation).await)
             }
+            // Members compare their states to detect divergence. `agrees` is `None` if there is no local hash for `index`.
             Request::StateHash { index, hash } => {
                 let here = self.core.machine().hash_at(index);
                 let agrees = here.map(|here| here == hash);

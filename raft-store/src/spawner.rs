@@ -12,7 +12,8 @@ use std::time::Duration;
 pub enum Next {
     /// Another step at once.
     Again,
-    /// Another step after this simulated disk latency. A wake-up does not shorten it.
+    /// Another step after this time: a pause that limits the job's rate, or a simulated disk's latency. A wake-up does not
+    /// shorten it.
     After(Duration),
     /// Another step when woken, at the latest after this time.
     Wait(Option<Duration>),

@@ -71,6 +71,7 @@ pub struct Item {
 #[derive(Clone)]
 pub struct State {
     map: Map,
+    /// The number of keys of each owner, and the dead owners whose keys still have to be removed.
     owners: Owners,
     /// The recent proposal results of each live incarnation (member process). Dead incarnations have no entry.
     windows: BTreeMap<Incarnation, Arc<Window>>,
@@ -169,7 +170,7 @@ impl State {
         self.owners.orphans().map(|(owner, _)| owner)
     }
 
-    /// Bytes charged against `store_bytes`.
+    /// The size that counts towards the `store_bytes` limit: keys, values and a fixed overhead per record.
     pub fn store_bytes(&self) -> u64 {
         apply::store_bytes(&self.map)
     }
@@ -186,6 +187,7 @@ impl State {
             let key = first.key();
             let slash = key.iter().position(|byte| *byte == b'/');
             let prefix = slash.map_or(key, |at| &key[..=at]);
+            // `next` is the lowest key that can have another prefix. Appending a zero byte gives the key right after `key`.
             let (usage, next) = match slash {
                 Some(_) => (self.map.usage(prefix), above(prefix)),
                 None => (single(first), Some([key, &[0]].concat())),
@@ -203,6 +205,7 @@ impl State {
     pub fn hash(&self) -> u128 {
         let windows = self.windows.iter();
         let windows = windows.map(|(incarnation, window)| window.hash(*incarnation));
+        // Each kind of item has its own letter, so that equal numbers in different kinds hash differently.
         let head = Summand::new(b'h').number(self.revision.0);
         let head = head.number(u64::from(self.cluster_format)).hash();
         let rest = [

@@ -58,13 +58,17 @@ struct Inner {
     /// Confirms the leader for linearizable reads.
     rounds: Rounds,
     leases: Leases,
+    /// Transfers leadership to another member.
     hand_over: HandOver,
     /// On the leader, adds, promotes and removes members.
     reconciler: Reconciler,
+    /// Whether this member was removed from the cluster.
     removed: Removed,
+    /// Whether this member has asked for its own removal, with `Store::leave`.
     leaving: AtomicBool,
     limits: Limits,
     member: MemberId,
+    /// The progress of founding or joining a cluster, and whether the founding record names another.
     tracker: FoundingTracker,
     disk: Arc<dyn Disk>,
     spawner: Arc<dyn Spawner>,
@@ -85,7 +89,7 @@ pub type BatchOutcome = Vec<Result<WriteOutcome, Refusal>>;
 /// The outcome of a proposal (a write or batch) that failed with [`Error::Unknown`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Resolution {
-    /// It was applied, once.
+    /// It was applied, once. A `Conflict` here always contains `None`, because the proposal's keys are no longer known.
     Applied(BatchOutcome),
     /// It was not applied and never will be.
     Never,
@@ -106,7 +110,9 @@ pub struct Inspection {
     pub calls: usize,
     /// Queued proposals from other members.
     pub forwards: usize,
+    /// Queued internal commands, such as registrations.
     pub commands: usize,
+    /// Linearizable reads that wait for the next confirmation of the leader.
     pub reads: usize,
     pub log_last: Option<log::LogId>,
 }
@@ -122,6 +128,7 @@ impl FatalWatch {
 }
 
 impl Store {
+    /// Locks the local state for reading. After a restart, this fails until the entries found in the log are applied.
     fn state(&self) -> Result<impl std::ops::Deref<Target = State>, Error> {
         let state = self.0.core.machine().read();
         state.ok_or_else(|| {
@@ -140,6 +147,7 @@ impl Store {
         match outcome.map_err(|_| Error::NoQuorum)? {
             Some(Registered::As(incarnation)) => {
                 let disputed = timeout_at(deadline, self.0.tracker.wait_no_conflict()).await;
+                // Reaching the deadline is an error only if the record is known to name another cluster.
                 match disputed.err().and(self.founding_status().other) {
                     Some(other) => Err(Error::OtherCluster(other)),
                     None => Ok(incarnation),
@@ -282,6 +290,7 @@ impl Store {
     /// Determines the outcome of a proposal that failed with [`Error::Unknown`], by proposing a no-op with the same id.
     pub async fn resolve(&self, id: ProposalId, deadline: Instant) -> Result<Resolution, Error> {
         if self.0.waiters.incarnation() != Some(id.incarnation) {
+            // Only the proposing run can resolve a proposal. The state keeps a window of results only while a run is live.
             let live = self.state()?.window(id.incarnation).is_some();
             return if live {
                 Err(Error::Foreign(id))
@@ -290,6 +299,7 @@ impl Store {
             };
         }
         let mut ticket = self.0.waiters.wait_again(id)?;
+        // If the original was applied, the no-op gets its stored result. Otherwise the no-op uses up the id.
         let _queue_guard = self.0.queue.push(id, Op::Nop)?;
         let answer = timeout_at(deadline, ticket.fate()).await;
         let fate = match answer.ok().flatten() {
@@ -431,7 +441,7 @@ impl Store {
         self.0.core.log().clone().close();
     }
 
-    /// Rejects a write early if the state machine would refuse it.
+    /// Rejects a write early if its key or value has an invalid size, or if the key is reserved for the store's own use.
     fn check(&self, write: &Write) -> Result<(), Error> {
         let limits = &self.0.limits;
         if write.key.is_empty() || write.key.len() > limits.key_bytes {
@@ -446,7 +456,8 @@ impl Store {
         Ok(())
     }
 
-    /// Queues an operation for the log, and waits until it has been applied on this member.
+    /// Queues an operation for the log, and waits until it has been applied on this member. A dropped ticket keeps its result
+    /// available to `resolve`; `forget` gives that up when nothing was proposed.
     async fn propose(&self, op: Op, deadline: Instant) -> Result<(ProposalId, Outcome), Error> {
         if self.0.core.log().is_full() {
             return Err(Error::DiskFull);

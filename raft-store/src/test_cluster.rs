@@ -41,9 +41,11 @@ pub(crate) struct Fabric(Arc<Mutex<Inner>>);
 
 #[derive(Default)]
 struct Inner {
+    /// Each running member's request handler, and the spawner that runs requests as tasks of that member.
     members: BTreeMap<MemberId, (Arc<Server>, Tasks)>,
     /// Blocked directions, as (from, to).
     cut: BTreeSet<(MemberId, MemberId)>,
+    /// The number of member starts so far.
     runs: u64,
     /// Requests for a read index.
     reads: u64,
@@ -154,6 +156,7 @@ impl Link for FabricLink {
                 Request::Forward(_) => self.fabric.forward(),
                 _ => (true, false),
             };
+            // The reason is arbitrary: the sender treats every refused connection alike.
             let refusal = Err(LinkError::Refused(Refused::TwoRuns));
             if !sent {
                 return refusal;
@@ -287,6 +290,7 @@ impl Member {
         };
         let running = Arc::new(member.running(&settings, rounds.clone()));
         server.begin(&running);
+        // The server holds `running` only weakly, so this task keeps it alive until the member is killed.
         parts.tasks.spawn(async move {
             let _running = running;
             std::future::pending::<()>().await;

@@ -101,6 +101,7 @@ impl RaftStateMachine<Types> for TestMachine {
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, StorageError> {
         let mut snapshot = self.machine.get_current_snapshot().await?;
         if let (Some(snapshot), Some(published)) = (&mut snapshot, self.snapshots.published()) {
+            // The suite installs this snapshot on another store, which needs the state that a transfer would have loaded.
             let loaded = self.snapshots.load(&published).expect("valid data");
             snapshot.snapshot.state = Some(loaded.state);
         }
@@ -166,6 +167,7 @@ impl RaftLogStorage<Types> for GapFillingStore {
         I::IntoIter: OptionalSend,
     {
         let entries: Vec<_> = entries.into_iter().collect();
+        // After a purge beyond its end, the log refuses appends until it is told of a snapshot that covers the purged entries.
         if let Some(published) = self.snapshots.published() {
             let last = decode_meta(&published.meta).expect("its own").0;
             last.inspect(|last| self.log.publish(to_log_id(*last)));

@@ -192,6 +192,7 @@ fn encode_ids<'a>(to: &mut Writer, ids: impl ExactSizeIterator<Item = &'a u64>) 
 }
 
 fn decode_ids(from: &mut Reader<'_>) -> Result<BTreeSet<u64>, codec::Error> {
+    // 8 is the size of an id: `count` rejects a length that the remaining input cannot hold.
     let count = from.count(NODES, 8, "members")?;
     (0..count).map(|_| from.u64("member")).collect()
 }
@@ -234,7 +235,7 @@ fn decode_id(from: &mut Reader<'_>) -> Result<Option<LogId>, codec::Error> {
     })))
 }
 
-/// Encodes a snapshot's metadata.
+/// Encodes a snapshot's metadata: the id of its last entry, and the membership at that entry.
 pub(super) fn encode_meta(last: Option<LogId>, at: &StoredMembership) -> Result<Vec<u8>, Error> {
     let mut to = Writer::new(META_BYTES);
     encode_id(&mut to, last);

@@ -38,7 +38,7 @@ impl PacedWriter {
         })
     }
 
-    /// Writes a slice. Returns the time to pause, or `None` if only [`PacedWriter::finish`] remains.
+    /// Writes the next part of the state. Returns the time to pause, or `None` if only [`PacedWriter::finish`] remains.
     pub(super) fn step(&mut self) -> Result<Option<Duration>, Error> {
         let more = self.writing.slice()?;
         let out = self.writing.to();
@@ -102,7 +102,7 @@ pub(super) struct FileWriter {
     file: Box<dyn File>,
     pub(super) at: u64,
     unsynced: u64,
-    /// Simulated sync time that has not been waited for yet.
+    /// The latency of syncs on a simulated disk, which the caller takes from here and waits for. Always zero on a real disk.
     pub(super) took: Duration,
 }
 

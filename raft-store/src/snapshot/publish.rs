@@ -26,7 +26,7 @@ const UNFINISHED: &str = "unfinished";
 pub struct Published {
     /// Index of the last entry included.
     pub index: u64,
-    /// The caller's metadata.
+    /// Raft's metadata (the last log id and the membership), which this module does not interpret.
     pub meta: Bytes,
     pub bytes: u64,
     /// The BLAKE3 in its last block, which identifies it to other members.

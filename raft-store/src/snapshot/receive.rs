@@ -137,8 +137,9 @@ type ResultSender = oneshot::Sender<Result<Received, Error>>;
 enum Step {
     Create,
     NextRequest,
-    /// A chunk was written, and its simulated sync time has passed.
+    /// A chunk was written. The next step answers with the new offset, after any latency of a simulated disk.
     Wrote(oneshot::Sender<Result<u64, Error>>),
+    /// The whole file is synced. The next step opens it for verification.
     Synced(ResultSender),
     Verify(Box<PacedReader>, ResultSender),
 }
@@ -160,6 +161,7 @@ impl Receive {
         let Some(file) = self.file.as_mut() else {
             return Err(self.create_error.take().unwrap_or(ENDED));
         };
+        // A repeated or early chunk is ignored. The answer tells the sender which offset is expected.
         if offset != file.at {
             return Ok(());
         }

@@ -35,6 +35,7 @@ enum Step {
     /// The state and its metadata.
     Begin(Box<State>, Vec<u8>),
     Write(Box<PacedWriter>, Expected),
+    /// The temporary file is durable, and is read back next. `Written` has its size and the hash of its bytes.
     Synced(Expected, Written),
     Read(Box<PacedReader>, Expected, Written),
     Done,
@@ -130,6 +131,7 @@ impl Save {
             return Err(Error::Content("given up"));
         }
         match step {
+            // `Job::step` handles `Begin` itself.
             Step::Begin(..) | Step::Done => Ok(Next::Done),
             Step::Write(writer, expected) => self.write(writer, expected),
             Step::Synced(expected, written) => {

@@ -1,8 +1,8 @@
 //! Applies a log entry to the state: first its proposals (writes) in order, then its [`InternalCommand`], if any.
 //!
 //! A *run* is one process of a member, identified by its *incarnation*: the index of the entry that registered it. Its *window*
-//! keeps the results of its recent proposals (writes), to detect resends. The keys of a dead run are
-//! *orphaned*.
+//! keeps the results of its recent proposals, to detect resends. A key may have a run as its *owner*. The keys of a dead run are
+//! *orphaned*: they stay readable until `CleanUp` commands remove them.
 
 use super::map::Map;
 use super::members::{Member, Registered};
@@ -144,6 +144,7 @@ impl State {
             return ProposalFate::Dead;
         };
         let window = Arc::make_mut(window);
+        // Drops the stored results that the proposer no longer needs.
         window.raise(incarnation, proposal.lowest_unanswered);
         match window.known(sequence) {
             Known::Stored(outcome) => return ProposalFate::Known(outcome.clone()),
@@ -207,7 +208,8 @@ impl State {
         }
     }
 
-    /// Checks a put against the limits. The total size limit never blocks a put that does not grow the store.
+    /// Checks a put against the limits, and that its owner is live. `replaced` is the size charged for the record that it
+    /// overwrites, or 0. The total size limit never blocks a put that does not grow the store.
     fn check_limits(
         &self,
         write: &Write,
@@ -270,6 +272,7 @@ impl State {
     fn raise_format(&mut self, format: u16) -> Result<CommandResult, Error> {
         let supported = self.members.iter();
         let supported = supported.map(|(_, member)| member.info.formats);
+        // `formats` is the lowest and the highest format that a member supports.
         if format > self.cluster_format && supported.into_iter().all(|formats| formats.1 >= format)
         {
             if format > self.limits.format_known {
@@ -290,6 +293,7 @@ impl State {
         registration: &Registration,
         events: &mut Vec<Event>,
     ) -> Result<CommandResult, Error> {
+        // A record stores its owner in at most seven bytes, and 0 means that it has none.
         if index == 0 || index > Incarnation::CEILING {
             return Err(Error::Index { index });
         }
@@ -298,6 +302,7 @@ impl State {
         let outcome = self
             .members
             .registration_outcome(registration, incarnation, limits);
+        // A repeated registration gets its earlier incarnation instead, and changes nothing.
         if outcome == Registered::As(incarnation) {
             // The previous run must have ended, because only one process can use a data directory.
             if let Some(latest) = registration.latest {
@@ -310,6 +315,7 @@ impl State {
                 info: registration.info.clone(),
             };
             Arc::make_mut(&mut self.members).replace(member, row);
+            // A run numbers its proposals from 1.
             let window = Arc::new(Window::new(member, 1));
             self.windows.insert(incarnation, window);
         }
@@ -328,7 +334,8 @@ impl State {
         true
     }
 
-    /// Removes the next `clean_up_keys` keys of a dead owner.
+    /// Removes up to `clean_up_keys` keys of a dead owner, continuing after the last key removed. Does nothing if the owner is
+    /// live or has no keys.
     fn clean_up(&mut self, owner: Incarnation, events: &mut Vec<Event>) -> CommandResult {
         let Some(upto) = self.owners.removed_upto(owner) else {
             return CommandResult::CleanedUp {

@@ -3,6 +3,8 @@
 //! Cloning copies only the top vector, about a hundred pointers for a million records. A write copies a branch and a chunk only
 //! if a clone shares them. Equal maps may have different chunk boundaries, so applying an entry must never depend on those.
 //! Snapshots preserve them anyway, so that most chunks of two members can be compared by hash.
+//!
+//! A `Row` is a sorted list of branches or chunks. Each is a `Child`, whose `from` is the lower bound (`Border`) of its keys.
 
 use super::record::Record;
 use crate::ids::Incarnation;
@@ -93,6 +95,7 @@ impl Map {
         let chunk = branch.chunks.node_mut(at_chunk);
         chunk.payload_bytes += bytes;
         chunk.hash = chunk.hash.wrapping_add(hash);
+        // A Bloom filter of the chunk's owners, by which `owned_after` skips chunks.
         chunk.owners |= owner_bit(record.owner());
         match chunk.find(record.key()) {
             Some(at) => {
@@ -130,6 +133,7 @@ impl Map {
         if branch.chunks.len() <= FULL {
             return;
         }
+        // If the new chunk is the last one, only it moves to the new branch, so that ascending keys leave full branches.
         let last = at_chunk + 2 == branch.chunks.len();
         let half = if last {
             at_chunk + 1
@@ -315,7 +319,8 @@ impl Map {
     }
 }
 
-/// If node `at` is sparse and can merge with a neighbour, returns the index of the left node of that pair.
+/// If node `at` is sparse and can merge with a neighbour, returns the index of the left node of that pair. `size` must return
+/// `FULL` beyond the last node, so that a missing neighbour never fits.
 fn neighbour(at: usize, size: impl Fn(usize) -> usize) -> Option<usize> {
     if size(at) >= SPARSE {
         return None;

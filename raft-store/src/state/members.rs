@@ -110,6 +110,7 @@ impl Members {
         }
     }
 
+    /// Adds a member from a snapshot. Returns `false` if the id has a tombstone or already had a row.
     pub(crate) fn put(&mut self, id: MemberId, member: Member) -> bool {
         !self.is_removed(id) && self.rows.insert(id, member).is_none()
     }

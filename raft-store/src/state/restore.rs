@@ -1,8 +1,8 @@
 //! Exposes the parts of a state for snapshots, and rebuilds a validated state from them.
 //!
 //! A *run* is one process of a member, identified by its *incarnation*: the index of the entry that registered it. Its *window*
-//! keeps the results of its recent proposals (writes), from the sequence number `floor` on. The keys of a dead run are
-//! *orphaned*.
+//! keeps the results of its recent proposals (writes), from the sequence number `floor` on. A key may have a run as its *owner*.
+//! The keys of a dead run are *orphaned* until they are removed, in key order. A *tombstone* is the id of a removed member.
 
 use super::State;
 use super::members::Member;
@@ -57,7 +57,8 @@ impl State {
 }
 
 impl State {
-    /// Advances the index and the revision, so that numbers which lost members may have used are never reused.
+    /// Advances the index and the revision when a cluster is recovered offline. Its lost members may have applied later entries,
+    /// whose numbers must never be reused.
     pub(crate) fn leap(&mut self, by: u64) {
         self.applied += by;
         self.revision.0 += by;
@@ -131,7 +132,7 @@ impl Restore {
         check(self.state.map.append(records), "records out of order")
     }
 
-    /// Adds a dead owner that still has keys. Call it after all records were added.
+    /// Adds a dead owner that still has keys; `upto` is the last one removed so far. Call it after all records were added.
     pub(crate) fn orphan(&mut self, owner: Incarnation, upto: &[u8]) -> Checked {
         let live = self.state.windows.contains_key(&owner);
         let new = !live && self.state.owners.restore_orphan(owner, upto);

@@ -20,6 +20,7 @@ pub(crate) struct World {
     /// Earlier proposals, some of which are resent.
     sent: Vec<Proposal>,
     sequence: u64,
+    /// The number of distinct valid keys that writes choose from.
     keys: u64,
 }
 
@@ -103,6 +104,7 @@ impl World {
             let back = self.random.below(count.min(30)) + 1;
             let mut resent = self.sent[(count - back) as usize].clone();
             if self.random.below(3) == 0 {
+                // A caller that got no result sends a no-op with the same id, to learn whether the original was applied.
                 resent.op = Op::Nop;
             }
             return resent;
@@ -169,6 +171,7 @@ impl World {
         self.index += 1 + self.random.below(2);
         let count = self.random.below(5);
         let proposals = (0..count).map(|_| self.proposal()).collect();
+        // The first entries register members, because only the proposals of a registered run are applied.
         let command = if self.index < 6 {
             Some(InternalCommand::Register(self.registration()))
         } else {

@@ -67,7 +67,7 @@ pub struct Window {
     results: VecDeque<Option<Outcome>>,
     /// The total number of writes in `results`.
     writes: usize,
-    /// The sum of the hashes of all results.
+    /// The sum of the hashes of all results. Each hash covers the incarnation, which is why the methods take it as an argument.
     hash_sum: u128,
 }
 

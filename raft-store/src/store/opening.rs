@@ -42,6 +42,8 @@ pub fn open(
     Box::pin(start(settings, parts))
 }
 
+/// Does not wait for a cluster: `Bootstrap` resumes, founds or joins one in the background, while `Search` discovers the
+/// addresses of other members.
 async fn start(mut settings: Settings, parts: Parts) -> Result<(Store, FatalWatch), Error> {
     let disk = parts.disk.clone();
     let mut identity = Identity::open(&*disk, &settings.dir, &*parts.random)?;
@@ -62,7 +64,7 @@ async fn start(mut settings: Settings, parts: Parts) -> Result<(Store, FatalWatc
     let cluster = choice.map(|choice| choice.cluster);
     let tracker = FoundingTracker::new(parts.clock.clone());
     let server = Server::new(local, recovered.log.clone(), cluster, tracker.clone());
-    // The core needs the link, and the link's hello needs the log.
+    // The order is fixed: the Raft core needs the link, whose hello needs the recovered log.
     let book = AddressBook::default();
     let link = link::start(&parts, server.clone(), book.clone());
     let (peers, callers) = (link.clone(), waiters.clone());
@@ -108,6 +110,7 @@ async fn start(mut settings: Settings, parts: Parts) -> Result<(Store, FatalWatc
         disk,
         spawner: parts.spawner,
     }));
+    // The transport keeps the cluster's CA and the members' public keys in the store.
     parts.transport.attach(trust::Trust::new(&store));
     Ok((store, FatalWatch(fatal)))
 }
@@ -150,7 +153,7 @@ async fn update_address_book(core: Core, book: AddressBook, link: Arc<dyn Link>)
             rows.map(|(id, row)| (id, row.info.addresses.clone()))
                 .collect(),
         );
-        // A member's runs have increasing incarnation numbers. The link drops channel frames from runs below this one.
+        // A member's runs have increasing incarnation numbers. The link drops application data from runs below this one.
         let lowest_valid = |row: &state::Member| {
             if row.live {
                 row.incarnation
@@ -204,6 +207,7 @@ fn run(
             .run(core.clone(), waiters.clone(), link),
     );
     tasks.spawn(running.reconciler.clone().run(waiters.clone()));
+    // These two stop the store if this member is removed, or if its state hash differs from that of a majority of voters.
     tasks.spawn(running.removed.clone().run(core.clone()));
     tasks.spawn(hashes::run(core.clone(), waiters.clone()));
     // The server holds `running` only weakly, so this task keeps it alive until the store closes.

@@ -19,8 +19,10 @@ const PREFIXES: usize = 64;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Status {
     pub member: MemberId,
+    /// The number that identifies this run. `None` until the run has registered with the leader.
     pub incarnation: Option<Incarnation>,
     pub lease: Lease,
+    /// Which cluster this member belongs to, or what it waits for in order to found or join one.
     pub founding_status: FoundingStatus,
     pub leading: bool,
     pub term: u64,
@@ -34,6 +36,7 @@ pub struct Status {
     pub removed: usize,
     /// Leader only: the next membership change and its reason, or what blocks it.
     pub next_step: Option<String>,
+    /// The version of the data format that all members use.
     pub cluster_format: u16,
     /// Registered members, including dead ones, that do not support this build's highest format. The cluster format is
     /// raised once there are none, so any that will not return should be removed.
@@ -55,10 +58,11 @@ pub struct Status {
     /// The index of the last entry purged from the log.
     pub log_purged: Option<u64>,
     pub log_last: Option<u64>,
-    /// Frames, entries and bytes written since startup. Each frame is one sync.
+    /// Frames, entries and bytes written to the log since startup. A frame is a group of log records that share one sync.
     pub log_written: log::Counters,
+    /// The number of open watches for key changes.
     pub watches: usize,
-    /// Channel frames dropped since startup because their sender's run had ended.
+    /// Network frames of application data that were dropped since startup, because their sender's run had ended.
     pub frames_dropped: u64,
 }
 
@@ -69,6 +73,7 @@ pub struct MemberStatus {
     pub role: Role,
     /// The incarnation of its latest process, and whether that is live. `None` if it has not registered.
     pub run: Option<(Incarnation, bool)>,
+    /// Its availability zone. Voters are spread over zones.
     pub zone: String,
     pub addresses: Vec<String>,
     /// The lowest and highest cluster format that it supports.
@@ -188,6 +193,7 @@ impl Store {
                 () => Role::Dead,
             };
             let seen = seen.as_ref().and_then(|view| view.members.get(&member));
+            // The highest index that the member is known to have. It becomes a distance from the end of the log below.
             let behind = matched.get(&member).copied().flatten();
             MemberStatus {
                 member,

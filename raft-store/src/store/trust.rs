@@ -50,6 +50,7 @@ fn member_of(key: &[u8]) -> Option<MemberId> {
     u64::from_str_radix(digits, 16).ok().map(MemberId)
 }
 
+/// Reports any error of the store as temporary, so that the caller tries again later.
 fn would_block(error: Error) -> io::Error {
     io::Error::new(io::ErrorKind::WouldBlock, error)
 }
@@ -158,6 +159,7 @@ impl Registry for Trust {
             if let Some(found) = self.get(&name)? {
                 return Ok(compare(&found));
             }
+            // Counts the ids that have a key but never became members.
             if self.unused_bindings()?.1.len() >= UNCLAIMED_IDS {
                 // The leader's next cleanup makes room. Knowing the join secret must not allow filling the store.
                 tracing::warn!(%member, "refused a join request: too many keys are registered for ids that never became members");
@@ -167,6 +169,7 @@ impl Registry for Trust {
             match self.put(&name, value, Expect::Absent).await? {
                 WriteOutcome::Written(_) => Ok(Bound::Yes),
                 WriteOutcome::Conflict(Some(found)) => Ok(compare(&found)),
+                // The conflicting key has been deleted since, so another attempt can succeed.
                 WriteOutcome::Conflict(None) => Err(io::ErrorKind::WouldBlock.into()),
             }
         })

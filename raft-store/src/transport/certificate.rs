@@ -217,6 +217,7 @@ fn name_of(member: MemberId) -> Result<Vec<SanType>, Error> {
 fn serial(random: &dyn Random) -> SerialNumber {
     let mut bytes = [0; 16];
     random.fill(&mut bytes);
+    // A clear top bit makes it positive, and setting the next one keeps its DER encoding at 16 bytes.
     bytes[0] = (bytes[0] & 0x7f) | 0x40;
     SerialNumber::from_slice(&bytes)
 }

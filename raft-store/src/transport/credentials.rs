@@ -49,7 +49,7 @@ pub(crate) struct Granted {
 }
 
 impl Granted {
-    /// Checks that `authority` issued the certificate to `owner`. Does not check dates.
+    /// Checks that the CA `authority` issued the certificate to `owner`: a member id and its public key. Does not check dates.
     pub(crate) fn new(
         authority: Authority,
         certificate: &[u8],
@@ -72,7 +72,8 @@ pub(crate) struct Credentials {
     pub(crate) member: MemberId,
     pub(crate) key: KeyPair,
     pub(crate) granted: Option<Granted>,
-    /// The encrypted CA, which a founder keeps until it is in the store.
+    /// The CA with its private key, encrypted with the join secret. The member that founds the cluster keeps it here until it is
+    /// in the store.
     pub(crate) sealed: Option<Bytes>,
 }
 

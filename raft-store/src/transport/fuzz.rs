@@ -51,6 +51,7 @@ fn world() -> World {
 }
 
 impl World {
+    /// The self-signed certificate that the member presents before it has joined.
     fn own(&self) -> Vec<u8> {
         let own = certificate::self_signed(MEMBER, &self.key, NOW, &self.random);
         own.expect("made").to_vec()
@@ -186,6 +187,7 @@ fn fuzz_joining() {
             drop(other);
             let mut output = Vec::new();
             one.read_to_end(&mut output).await.expect("ended");
+            // Two messages, each with a two-byte length: the byte 0 and a proof of 32 bytes, then the byte 1 and a reason.
             assert!(output.len() <= 35 + 4, "a proof and a reason at most");
         });
     });
@@ -203,6 +205,7 @@ fn fuzz_join_answers() {
     to.bytes(&world.granted.certificate);
     let granted = to.finish("certificate").expect("short");
     let examples = [
+        // A certificate; a refusal of the secret (reason 0); a valid proof and then a refusal of the key (reason 3).
         [message(&[&[0], &proof[..]].concat()), message(&granted)].concat(),
         message(&[1, 0]),
         [message(&[&[0], &proof[..]].concat()), message(&[1, 3])].concat(),

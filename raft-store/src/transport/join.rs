@@ -48,6 +48,7 @@ pub enum Refusal {
 }
 
 impl Refusal {
+    /// A refusal's position here is its byte in the protocol, so the order must not change.
     const ALL: [Refusal; 6] = [
         Refusal::Secret,
         Refusal::NoCluster,
@@ -229,6 +230,7 @@ impl CertificateIssuer<'_> {
         }
         let not_now = |_| Refusal::NotNow;
         let sealed = registry.authority().map_err(not_now)?;
+        // The store holds the CA and its private key *sealed*: encrypted with a join secret.
         let (sealed, _) = sealed.ok_or(Refusal::NotNow)?;
         let opened = authority::open(&sealed, self.secrets).map_err(|error| {
             tracing::warn!(%error, "this member cannot sign certificates");
@@ -252,6 +254,7 @@ impl CertificateIssuer<'_> {
     }
 }
 
+/// Sends the issued certificate with its CA, or sends the refusal and returns it as the error.
 pub(crate) async fn answer(
     stream: &mut impl JoinStream,
     granted: Result<Granted, Refusal>,

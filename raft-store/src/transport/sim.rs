@@ -2,7 +2,7 @@
 //!
 //! Streams behave like TCP: bytes arrive in order, in pieces, late or never, and loss shows only as silence or a reset. All
 //! randomness comes from one seeded generator in call order, so a seed reproduces a run. Tokio's paused clock has millisecond
-//! resolution, so shorter latencies are rounded up.
+//! resolution, so shorter latencies are rounded up. A *host* here is a simulated machine with one address.
 
 mod stream;
 mod world;

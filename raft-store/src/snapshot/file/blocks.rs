@@ -1,4 +1,7 @@
-//! Writes and verifies checksummed blocks.
+//! Writes and verifies the checksummed blocks of a snapshot file.
+//!
+//! The file starts with `MAGIC` and a two-byte format. Each block is a header, a body and a CRC-32C of both. The body of a `DATA`
+//! block holds items: a tag, a length and the content. The body of the final `END` block is the hash of everything before it.
 
 use super::{Error, ITEM_BYTES, SNAPSHOT_FORMAT, Written};
 use crate::codec::{self, Reader, Writer};
@@ -6,6 +9,7 @@ use crate::limits::SNAPSHOT_BLOCK_BYTES;
 use std::io::{self, Read, Write};
 
 pub(super) const MAGIC: [u8; 8] = *b"raftsnap";
+/// The size of a block's header: the body's length (4 bytes), the block's number (4) and its kind (1).
 const HEADER: usize = 9;
 const DATA: u8 = 0;
 const END: u8 = 1;
