@@ -48,7 +48,7 @@ pub(super) enum Key {
     Affiliation(String),
     /// An offline message from the old server, identified by its deduplication key.
     Offline(String),
-    /// The name of a setting that only Eider's own exports contain (see `migration/export/settings.rs`).
+    /// The name of an Eider-specific setting, such as an account's trust or profile (see `migration/export/settings.rs`).
     Setting(String),
 }
 
