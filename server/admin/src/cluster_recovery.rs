@@ -75,7 +75,8 @@ pub async fn recover(config: &Config, replaces: Option<ClusterId>) -> Result<Rec
         (Ok(founded), _) => offline
             .put_in_place(&created)
             .map(|before| (founded.cluster, founded.uncertain_entries, before)),
-        // All members' disks are lost. The operator has confirmed that by naming the old cluster.
+        // All members' disks are lost. The operator has confirmed that by naming the old cluster. `refound` replaces it in the
+        // database, and the next start founds the new one. There are no uncertain changes and no old files.
         (Err(OfflineError::NoMember(_)), Some(old)) => {
             let founding = offline::refound(&settings, parts, old).await;
             let founding = founding.map_err(|error| refused(error, "recover"));
@@ -149,6 +150,8 @@ impl Offline {
         Ok(())
     }
 
+    /// Sets up the Raft store's `Parts` without a network. `founding` is the database row that records which cluster owns the
+    /// database.
     fn of(directory: PathBuf, disk: FileDisk, members: Arc<Members>) -> Offline {
         let parts = Parts {
             disk: Arc::new(disk),

@@ -103,7 +103,7 @@ pub trait ClusterCommands: Send + Sync {
         member: Option<&'a str>,
     ) -> BoxFuture<'a, Result<(), Failure>>;
 
-    /// The members that are the homes of these names now.
+    /// The current homes of these names. Here, a name is the address of an account or a room, or anything else that has a home.
     fn homes(&self, names: &[String]) -> Result<Vec<NameHome>, Failure>;
 
     /// The id of the member that `run` belongs to, unless it has restarted since. A run is one server process of a member.
@@ -235,6 +235,8 @@ impl Commands {
         replies: &Replies,
     ) {
         let (declaration, config) = (request.declaration(), self.config.get());
+        // Refuses a caller without the rights, a text that is too long, and a request through which the caller would gain another
+        // administrator's rights.
         let allowed = authorize(&caller, &declaration, &request.0.addresses(), &config);
         let allowed = allowed.and_then(|()| text_limit::check(&request));
         if let Err(failure) =
@@ -247,6 +249,7 @@ impl Commands {
         }
         let may_be_elsewhere = match declaration.placement {
             Placement::Here => false,
+            // A caller with an XMPP session is answered here, so that the operation can reply before it closes that session.
             Placement::SessionOrKeeper => caller.session().is_none(),
             Placement::Keeper | Placement::Home | Placement::Member => true,
         };
@@ -256,6 +259,7 @@ impl Commands {
         {
             return;
         }
+        // Deleting needs disk space too. If the disk of an SQLite database is almost full, the space reserved for that is freed.
         if declaration.frees_space {
             eider_storage::release_disk_reserve(&config.storage_config()).await;
         }

@@ -50,7 +50,8 @@ pub struct Eraser {
 }
 
 impl Eraser {
-    /// Erases an account and adds it to the list. Returns whether it existed, and its erased room messages.
+    /// Erases an account and adds it to the list. Returns whether it existed, and its erased room messages. Without a `scope`,
+    /// its messages in rooms stay.
     pub(crate) async fn erase(
         &self,
         config: &Arc<Config>,
@@ -75,7 +76,8 @@ impl Eraser {
         account: &Account,
         scope: Option<RoomScope>,
     ) -> Result<(bool, Retracted), Failure> {
-        // This comes first, because the account's apps log in again as soon as their sessions are closed.
+        // An account that logs in with JWTs has the tokens issued so far revoked. This comes first, because its apps log in again
+        // as soon as their sessions are closed.
         if config
             .host(&account.host)
             .is_some_and(|host| host.needs_jwt(&account.localpart))
@@ -116,13 +118,15 @@ impl Eraser {
             };
             databases.erase(&account.jid(), rooms).await?;
         }
+        // The hooks that the account has added still record its address as their creator.
         let hooks = &self.changes.sessions.hooks;
         hooks.forget_creator(&*self.storage, &account.jid()).await?;
         Ok((existed, messages))
     }
 
-    /// Deletes the rows that still refer to the account. The sweep runs to its end, because the archive of any destroyed room may
-    /// contain the account's messages.
+    /// Deletes the rows that still refer to the account. The sweep deletes the data of all removed accounts and rooms. It runs to
+    /// its end, because the archive of any destroyed room may contain the account's messages. Its cutoff time is 0, so that it
+    /// keeps room name reservations and the keys that detect resent messages.
     async fn delete_leftovers(&self, account: &Account) -> Result<(), Failure> {
         self.storage.erasure_forget(&account.jid()).await?;
         while self.storage.sweep(Timestamp::default()).await? > 0 {}

@@ -38,7 +38,8 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
 static EDITING: parking_lot::Mutex<BTreeMap<String, Arc<Mutex<()>>>> =
     parking_lot::Mutex::new(BTreeMap::new());
 
-/// Must be held while one of a host's groups is read and written back. Other members only add and remove single accounts.
+/// Must be held while one of a host's groups is read and written back. A lock within this process is enough, because other
+/// cluster members only add and remove single accounts.
 pub(crate) async fn lock_editing(host: &str) -> OwnedMutexGuard<()> {
     let lock = {
         let mut all = EDITING.lock();
@@ -91,6 +92,7 @@ pub async fn list(
     while all.len() < limit {
         let after = all.last().map_or(after, |last| &last.name);
         let mut page = storage.group_list(host, after, GROUPS_PER_QUERY).await?;
+        // A page starts at the given name, not after it.
         page.retain(|group| group.name != after);
         if page.is_empty() {
             break;
@@ -124,7 +126,8 @@ impl SharedGroups {
         }
     }
 
-    /// Applies changes and reads the directories, until it is dropped. Only the keeper runs this.
+    /// Applies changes, reads the LDAP directories, and marks the display names that version 0.2 has stored as assigned or
+    /// chosen. It runs until it is dropped, and only on the keeper.
     pub fn run(self: Arc<Self>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let names = assigned_names::classify_old_names(&*self.storage);
@@ -144,6 +147,7 @@ impl SharedGroups {
         let mut requested = self.requested.subscribe();
         let mut has_marked_outdated = false;
         loop {
+            // Accounts that an older version has left with stored shared contacts or an unpublished profile become due, once.
             if !has_marked_outdated {
                 has_marked_outdated = self.storage.group_mark_outdated().await.is_ok();
             }
@@ -164,6 +168,7 @@ impl SharedGroups {
         let storage = &*self.storage;
         for (host, name) in storage.groups_with_removed(GROUPS_PER_QUERY).await? {
             let _editing = lock_editing(&host).await;
+            // A removed account leaves a membership row behind. Saving the group unchanged deletes it.
             match find(storage, &host, &name).await? {
                 Some(group) => self.changes.save_group(&host, Some(&group), &group).await?,
                 None => storage.group_put(&host, &name, None).await?,
@@ -186,6 +191,7 @@ impl SharedGroups {
                     .iter()
                     .map(|(_, account)| account.domain().to_owned()),
             );
+            // Rosters and nicknames come from each cluster member's cached copy of the groups, so those are reloaded first.
             for host in hosts {
                 self.changes.refresh_groups(&host).await?;
             }
@@ -233,9 +239,12 @@ impl SharedGroups {
         };
         let groups = storage.group_memberships(id).await?;
         let profile = storage.profile_get(id).await?;
+        // Version 0.1 stored shared contacts in the roster. They are now added when it is read, so stored ones are removed.
         self.changes.remove_stored_shared_contacts(id).await?;
         let is_indexed = storage.search_is_listed(id).await?.is_some();
+        // A profile that is empty now counts too, because its published name and photo may have to be removed.
         let has_profile = profile != Profile::default() || progress.published.is_some();
+        // A group's members need an entry in the user search. `None` keeps the user's choice of whether everybody may find them.
         if has_profile || (!is_indexed && !groups.is_empty()) {
             user_search::index(storage, account, id, None).await?;
             // Without a name in the profile, rosters show the one in the search index.
@@ -275,7 +284,8 @@ impl SharedGroups {
             .is_some_and(|host| host.has(Feature::Pep))
     }
 
-    /// Publishes a profile through PEP, and records what was published. `before` is the record of the previous time.
+    /// Publishes a profile's name and photo through PEP, and records them as `PHOTO_HASH/NAME`. `before` is the previous record,
+    /// or empty.
     async fn publish(
         &self,
         account: &BareJid,

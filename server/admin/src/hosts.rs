@@ -70,7 +70,8 @@ pub async fn offline_config(storage: &dyn Storage, config: Config) -> Result<Con
     Ok(config.with_stored_hosts(&rows).0)
 }
 
-/// The hosts as the database has them now, which can be ahead of the running configuration.
+/// The hosts as the database has them now, which can be ahead of the running configuration. `config` is the running configuration
+/// with `rows` merged in, and `problems` says for each invalid row why it cannot be served.
 struct Snapshot {
     version: Vec<u8>,
     rows: Vec<StoredHost>,
@@ -169,7 +170,8 @@ pub(crate) async fn list(
         .collect())
 }
 
-/// Describes a host with its options and usage.
+/// Describes a host with its options. `check` adds the findings about its certificates and DNS records, and `has_usage` adds the
+/// number of its accounts and the size of its uploads.
 pub(crate) async fn show(
     context: &Context,
     name: &str,

@@ -172,6 +172,7 @@ pub fn records_for(config: &Config, host: &Host) -> Vec<String> {
     lines
 }
 
+/// An SRV record as a line of a zone file. Clients try the lowest `priority` first. The weight is always 5.
 fn srv_line(record: &str, priority: u16, port: u16, target: &str) -> String {
     format!("{record}. 3600 IN SRV {priority} 5 {port} {target}.")
 }
@@ -275,6 +276,7 @@ fn check_addresses(server: &str, records: &Records) -> Option<Finding> {
     let name = client.first().map_or(server, |srv| srv.target.as_str());
     match records.addresses.get(name)? {
         Err(reason) => Some(UNREACHABLE.finding(&[("name", &name), ("reason", reason)])),
+        // If the name is an SRV target, `check_records` has already reported that it has no address.
         Ok(none) if none.is_empty() && client.is_empty() => {
             Some(NO_ADDRESS.finding(&[("name", &name)]))
         }

@@ -228,7 +228,8 @@ pub async fn check(config: &Config, running: bool, now: i64) -> Vec<Finding> {
     findings
 }
 
-/// The finding for a default listener that could not be opened.
+/// The finding for a default listener that could not be opened, or `None` if no public host or component needs it. A client
+/// listener never counts as a default one.
 fn missing_listener_kind(config: &Config, listener: Listener) -> Option<&'static Kind> {
     match listener {
         Listener::C2s(_) | Listener::Web(_) => Some(&WEB_PORT_TAKEN),
@@ -267,6 +268,7 @@ async fn probe_listener(
     if address.port() == 0 || proxies.any(|network| network.contains(&address.ip())) {
         return findings;
     }
+    // With `None`, the probe only opens a TCP connection.
     let mode = match listener {
         Listener::C2s(index) => Some(config.listeners.c2s[index].tls),
         Listener::Web(index) => match config.listeners.web[index].tls {
@@ -378,7 +380,7 @@ async fn starts_tls(stream: &mut TcpStream) -> io::Result<bool> {
     Ok(String::from_utf8_lossy(&answer[..n]).contains("<proceed"))
 }
 
-/// Tries to bind each address. Returns the first problem if none can be bound.
+/// Tries the alternative addresses of one listener, which needs only one of them. Returns the first problem if none can be bound.
 pub(super) fn check_bind(addresses: &[SocketAddr]) -> Option<Finding> {
     let mut problem = None;
     for address in addresses {

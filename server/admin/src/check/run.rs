@@ -89,6 +89,7 @@ async fn all_findings(server: &dyn Server, config: &Config, check: &Options<'_>)
     } else {
         Vec::new()
     };
+    // The names whose certificates were ordered from a public CA through ACME.
     let ordered = presented
         .iter()
         .filter(|one| one.from.as_deref() == Some("ordered"));
@@ -131,7 +132,8 @@ async fn service_findings(
 ) -> Vec<Finding> {
     let mut findings = Vec::new();
     if config.cluster.is_on() {
-        // Without an answer, the server has just stopped or uses another configuration. Other checks report both.
+        // Without an answer, the server has just stopped or uses another configuration. Other checks report both. With
+        // `seen_here` off, the status includes the details that only the Raft leader knows.
         if let Ok(status) = server.call(ClusterShow { seen_here: false }).await {
             findings.extend(cluster::check(&status).await);
         }

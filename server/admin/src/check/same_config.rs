@@ -58,6 +58,7 @@ struct Member<'a> {
 
 /// Compares the members' self-descriptions.
 pub fn check(status: &ClusterStatus) -> Vec<Finding> {
+    // A member without a self-description is reported as running an older version.
     let fallback = MemberDetails {
         version: "older".to_owned(),
         ..MemberDetails::default()
@@ -190,7 +191,8 @@ fn certificates(all: &[Member<'_>]) -> Vec<Finding> {
 fn clocks(all: &[Member<'_>]) -> Vec<Finding> {
     let known = all.iter().filter_map(|one| Some((one, one.about.clock?)));
     let known: Vec<_> = known.collect();
-    // The database's clock also votes, because two clocks alone cannot show which is right.
+    // Each `Clock` is a member's offset from the database's clock (`ahead_ms`), with a margin of error (`within_ms`). The median
+    // counts as the right time. The database's clock also votes, because two clocks alone cannot show which is right.
     let database = Clock {
         ahead_ms: 0,
         within_ms: 0,

@@ -122,7 +122,8 @@ pub fn not_served(config: &Config, failure: &Failure) -> Finding {
     NOT_SERVED.finding(&[("reason", reason), ("command", &command)])
 }
 
-/// Uploads a small file to the server's slot and downloads it again. `now` is Unix time. The DNS checks report failed lookups.
+/// Uploads a small file and downloads it again. `slot` is an upload slot: the PUT and GET URLs that the server has issued for the
+/// file. `now` is Unix time. The DNS checks report failed lookups.
 pub async fn check(
     dns: &Dns,
     config: &Config,
@@ -209,7 +210,8 @@ impl Exchange<'_> {
         }
     }
 
-    /// Sends a request, and checks that CORS lets the page read the response. Other checks cover the server's own headers.
+    /// Sends a request. If it goes to a bucket, `bucket` has its name, and the response must have a CORS header that lets the
+    /// page read it. Other checks cover the server's own headers.
     async fn send(
         &self,
         page: &Browser<'_>,

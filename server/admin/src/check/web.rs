@@ -185,8 +185,9 @@ async fn check_website(
     let (kind, detail) = match browser.get(&address).await {
         Err(reason) => (&HOST_META_MISSING, reason),
         Ok(answers) => {
-            // Some JSON encoders escape slashes.
+            // `answers` has any redirects first, and each of them needs the CORS header too.
             let last = answers.last()?;
+            // Some JSON encoders escape slashes.
             let body = last.body.replace("\\/", "/");
             match first_websocket_url(&body) {
                 _ if last.status != StatusCode::OK => (&HOST_META_MISSING, last.status.to_string()),

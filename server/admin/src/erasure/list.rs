@@ -109,6 +109,7 @@ pub(super) async fn add(
         clock::timestamp().0,
         digest(&salt, account)
     )];
+    // The entry is not due (`false`), because the account has just been erased.
     storage.erasure_add(&entry, false).await?;
     bump_version(storage).await?;
     merge(storage, directory).await.map(drop)

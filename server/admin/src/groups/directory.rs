@@ -66,6 +66,7 @@ fn content_problem(
     let has_other_name = |group: &SharedGroup| {
         entry.id.is_some() && group.entry_id == entry.id && group.name != entry.name
     };
+    // The stored group of this name is bound to another entry, which still exists.
     let is_name_taken = current
         .and_then(|current| entry_of(current, entries))
         .is_some_and(|own| own.id != entry.id);
@@ -140,6 +141,7 @@ impl SharedGroups {
                 for warning in warnings.unwrap_or_default() {
                     tracing::warn!(host, "reading the directory's groups: {warning}");
                 }
+                // Requests a round, which applies the changed groups to their accounts.
                 self.requested.send_modify(|number| *number += 1);
             }
             sleep(POLL_INTERVAL).await;
@@ -293,6 +295,8 @@ impl SharedGroups {
         let mut members = BTreeSet::new();
         let earlier = current.map_or(&[][..], |current| current.members.as_slice());
         for person in &entry.members {
+            // A directory can give a person several user names. Someone with only one who is already in the group needs no
+            // account lookup, unless that name is reserved for an account with a password on this server (`local_accounts`).
             if let [member] = person.names.as_slice()
                 && earlier.binary_search(member).is_ok()
                 && !source.settings.local_accounts.contains(member)
@@ -314,6 +318,7 @@ impl SharedGroups {
         }
         let _editing = lock_editing(host).await;
         let before = find(&*self.storage, host, name).await?;
+        // An administrator has created a group of this name in the meantime.
         if before.as_ref().is_some_and(|now| !now.from_directory) {
             return Ok(());
         }

@@ -38,6 +38,7 @@ struct Grant {
 /// The changes that several accounts need in one room.
 #[derive(Default)]
 struct RoomUpdate {
+    /// Bare JIDs, each with its new affiliation.
     affiliations: Vec<(String, String)>,
     /// The old and the new name of its group.
     renamed: Option<(String, String)>,
@@ -157,6 +158,7 @@ impl SharedGroups {
                 continue;
             };
             match (group_of(grant, &groups), &grant.name) {
+                // The account has left the group, and still has the affiliation that the group gave it.
                 (None, _) if grant.affiliation && affiliation == "member" => {
                     updates
                         .entry(grant.room.clone())
@@ -172,6 +174,7 @@ impl SharedGroups {
             }
         }
         for group in groups {
+            // The account is new to the room, and has no affiliation there yet. A room's id has the type `AccountId` too.
             if let Some((room, AccountId(room_id))) = group.room
                 && grants.iter().all(|grant| grant.room_id != room_id)
                 && self.affiliation(account, room_id).await?.as_deref() == Some("none")
@@ -214,6 +217,7 @@ impl SharedGroups {
             }
         }
         for group in groups {
+            // Several groups can share a room. Only the first of them is applied to it.
             let Some((room, AccountId(room_id))) =
                 group.room.clone().filter(|(_, id)| seen.insert(id.0))
             else {
@@ -236,6 +240,7 @@ impl SharedGroups {
                 });
             }
             if !grants[at].is_done {
+                // This only reads the bookmarks, so that the grant can be stored before the bookmark is added.
                 let mut is_missing = false;
                 self.edit_bookmarks(account, id, &mut |list| {
                     is_missing = !list.contains_key(&room)

@@ -156,6 +156,8 @@ pub(crate) async fn remove(
         return Err(Failure::new(FailureKind::Failed, what).hint(hint));
     }
     erase::run(context, &name).await?;
+    // A later host of the same name must inherit nothing: no hooks, no rights on other hosts, and no console sessions or audit
+    // entries. The mark records the time of the erasure for the last two.
     crate::operations::hooks::registry::erase_host(context, &name).await?;
     dismiss_admins(context, &name).await?;
     context.accounts().end_host_grants(&name).await?;
@@ -238,7 +240,8 @@ pub(super) fn merged_options(
     let stored = row.and_then(|row| serde_json::from_str(&row.options).ok());
     let mut options: HostOptions = stored.unwrap_or_default();
     for (key, value) in changes {
-        // An unknown key can be unset if it is stored, for example after a downgrade.
+        // Null unsets an option. If the key is not stored, the null is kept, so that parsing refuses a misspelt key. An unknown
+        // key that is stored, for example after a downgrade, can be unset.
         if options.remove(key).is_none() || !value.is_null() {
             options.insert(key.clone(), value.clone());
         }
@@ -246,6 +249,7 @@ pub(super) fn merged_options(
     let mut all = Host::from_options(name, &options)
         .map_err(Failure::usage)?
         .options();
+    // `all` has every option in its normal form. Only those that were set are stored.
     all.retain(|key, _| options.get(key).is_some_and(|value| !value.is_null()));
     let json = serde_json::to_string(&all).unwrap_or_default();
     match json.len() {
@@ -288,6 +292,7 @@ pub(super) async fn change(
             );
             return Err(Failure::usage(what).hint("edit the file, then run `eider reload`"));
         }
+        // The list's new version is a random value.
         let (row, version) = (edit(&before)?, token());
         let expected = before.version.clone();
         let host = name.to_owned();

@@ -50,14 +50,17 @@ pub(super) async fn run(context: &Context, host: &str) -> Result<(), Failure> {
         .record_step(storage.host_erase_step(host, BATCH).await?)
         .await?
     {}
-    // The sweep deletes what the steps above have left behind: the archives of rooms, and the items of large nodes.
+    // The sweep deletes what the steps above have left behind: the archives of rooms, and the items of large nodes. Its cutoff
+    // time is 0, so that it keeps room name reservations and the keys that detect resent messages.
     while eraser
         .record_step(storage.sweep(Timestamp::default()).await?)
         .await?
     {}
     if let Some(databases) = storage.archive_databases() {
+        // With `ErasedRooms::None`, the messages that the host's users sent to other hosts' rooms stay.
         databases.erase(host, ErasedRooms::None).await?;
     }
+    // The notices are the host's message of the day and its welcome message.
     let clear = |texts: &mut Texts| *texts = Texts::default();
     let Some(live) = &context.commands.live else {
         // Without a running server, only the notices are left to clear. The uploaded files have expired with their accounts, and
@@ -92,6 +95,7 @@ pub(super) async fn run(context: &Context, host: &str) -> Result<(), Failure> {
 struct Eraser<'a> {
     context: &'a Context,
     host: &'a str,
+    /// The running total for progress reports.
     deleted: u64,
 }
 

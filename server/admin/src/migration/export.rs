@@ -117,6 +117,7 @@ impl Export {
         Ok(out.finish().await?)
     }
 
+    /// Writes one account as a complete document. With `files`, its uploaded files are copied too.
     async fn document(
         &mut self,
         out: &mut Output,

@@ -114,6 +114,7 @@ pub async fn batch(context: &Context, batch: ImportBatch) -> Result<ImportOutcom
     }
     let accounts = context.accounts();
     let peers = &accounts.sessions.peers;
+    // The guard keeps the owner's slot on this member until the batch is stored.
     let Some(_slot_guard) = peers.try_guard_slot(peers.slot(&batch.owner)) else {
         let what = format!("{} is moving to another member", batch.owner);
         return Err(Failure::new(FailureKind::Database, what).hint("run the command again"));
@@ -144,6 +145,7 @@ async fn store(
             outcome.skip(index, reason.to_owned());
             continue;
         }
+        // The flag of `OldMessage::new` is whether it is an offline message.
         match record {
             Record::Archived(message) => {
                 messages.push(messages::OldMessage::new(index, message, false))
@@ -167,6 +169,8 @@ async fn store(
     owner.finish().await?;
     messages::store(owner, batch.pass, messages, outcome).await?;
     retractions::apply(owner, &batch.records).await?;
+    // The pass has sent all of the owner's records, so values that only earlier passes had are removed, except the kinds in
+    // `keep`.
     if batch.last {
         removals::remove_stale(owner, batch.pass, &batch.keep, outcome).await?;
     }

@@ -79,6 +79,7 @@ impl Export {
         }
     }
 
+    /// Writes the roster, including the contacts from shared groups, and the pending subscription requests.
     async fn contacts(&mut self, out: &mut Output, id: AccountId, jid: &str) -> Result<(), Error> {
         let items = self.storage.roster_items(id).await?.items;
         let host = jid.rsplit('@').next().unwrap_or_default();
@@ -190,6 +191,7 @@ fn lists(out: &mut Output, jid: &str, record: &LoginRecord) -> Result<(), Error>
         return Ok(());
     };
     let Lists { default, lists } = Lists::of(&owner, record)?;
+    // One `query` gets the default list's name and all lists. `privacy::list` wraps a list in its own `query`, which is dropped.
     let mut query = privacy::names(None, default.as_deref(), std::iter::empty());
     for (name, items) in &lists {
         query = query.with_children(privacy::list(name, items).first_child().cloned());

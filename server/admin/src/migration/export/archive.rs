@@ -45,6 +45,8 @@ impl Export {
                 let Some(message) = self.message(account.id, jid, row) else {
                     continue;
                 };
+                // A notification of a mention is left out if the room message has since been retracted or deleted. `message` has
+                // already counted it.
                 if is_withdrawn_mention(&*self.storage, &self.ids, &self.config, &message.stanza)
                     .await?
                 {
@@ -54,6 +56,7 @@ impl Export {
                 let delay = delay::fragment(host, message.at);
                 let id = stanza_id::fragment(jid, &message.id);
                 let mut stanza = message.stanza.rewrite().append(&delay);
+                // Only a message that is also in the archive gets a stanza-id.
                 if row.flags.archived || message.is_imported {
                     stanza = stanza.append(&id);
                 }

@@ -42,6 +42,7 @@ impl Export {
     pub async fn write(mut self, root: &Path, selection: Selection<'_>) -> Result<Exported, Error> {
         let marker = create(&root.join(INCOMPLETE)).await?.into_std().await;
         let files = Files::of(&self.config);
+        // The upload store counts as unusable until it has been checked.
         if let Some(files) = &files {
             files.check(&*self.storage).await;
         }
@@ -69,6 +70,7 @@ impl Export {
         }
         main.close("server-data");
         main.finish().await?;
+        // `syncfs` flushes the whole file system that contains the marker, and so all files of the export.
         let synced = tokio::task::spawn_blocking(move || rustix::fs::syncfs(marker)).await;
         synced.map_err(io::Error::other)?.map_err(io::Error::from)?;
         tokio::fs::remove_file(root.join(INCOMPLETE)).await?;

@@ -121,6 +121,7 @@ pub async fn put(
         TRUST => vec![StatusUpdate::Trust(decode::<Trust>(text)?)],
         CONTACT_POLICY => vec![StatusUpdate::ContactPolicy(decode::<ContactPolicy>(text)?)],
         SOURCE => {
+            // `subject` is the account's permanent id in its source, such as the `sub` of OpenID Connect.
             let (source, subject): (AccountSource, Option<String>) = decode(text)?;
             let subject = subject.map(StatusUpdate::Subject);
             subject
@@ -176,6 +177,7 @@ async fn put_device_passwords(
     }
 }
 
+/// A room's stored settings, the configuration parsed from them, and its affiliations. A missing room has the defaults.
 async fn room(
     storage: &dyn Storage,
     jid: &str,
@@ -191,7 +193,7 @@ async fn room(
     Ok((room.settings, config, affiliations))
 }
 
-/// Stores a room's hats (XEP-0317), and who wears which.
+/// Stores a room's hats (XEP-0317), and who wears which. `text` is a JSON pair: the room's hats, and a list of JIDs with theirs.
 async fn put_hats(
     storage: &dyn Storage,
     jid: &str,
@@ -202,6 +204,7 @@ async fn put_hats(
     let worn: Vec<(String, String)>;
     (config.hats, worn) = decode(text)?;
     let mut worn = std::collections::BTreeMap::from_iter(worn);
+    // Only the rows whose hats change are written. The JIDs that then remain in `worn` have no row yet.
     affiliations.retain_mut(|one| {
         let hats = worn.remove(&one.jid).unwrap_or_default();
         std::mem::replace(&mut one.hats, hats) != one.hats

@@ -29,6 +29,7 @@ const PRIVACY_BYTES_MAX: usize = 1 << 20;
 /// A roster, with the changes that are not stored yet.
 #[derive(Default)]
 struct Roster {
+    /// The version that was read. `flush` fails with a conflict if the stored roster has changed since.
     version: i64,
     items: BTreeMap<String, RosterItem>,
     put: Vec<RosterItem>,
@@ -136,7 +137,8 @@ impl AccountValues {
         })
     }
 
-    /// Stores a value, or removes it if `text` is `None`. Roster changes are buffered until `flush`.
+    /// Stores a value, or removes it if `text` is `None`. `at` is the time to store with it, if it has one. Roster changes are
+    /// buffered until `flush`.
     pub async fn put(
         &mut self,
         storage: &dyn Storage,

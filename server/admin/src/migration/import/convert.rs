@@ -135,6 +135,7 @@ pub(super) fn credentials_text(credentials: &Credentials) -> Option<String> {
     (!keys.is_empty()).then(|| encode(&keys))
 }
 
+/// Converts an account. Its password keys are left out if it logs in through an account source, such as LDAP.
 fn account(owner: &Owner<'_>, account: &Account) -> Result<Converted, String> {
     let mut values = vec![(Key::Disabled, account.disabled.then(String::new))];
     if !owner
@@ -153,6 +154,7 @@ fn contact(contact: &Contact, limits: &Limits) -> Result<(Key, Option<String>), 
     let mut contact = Contact {
         jid: normalised_address(&contact.jid)?,
         name: contact.name.clone().filter(|name| !name.is_empty()),
+        // A pending request (`ask`) and a pre-approval make sense only while that subscription does not exist.
         ask: contact.ask && !contact.to,
         approved: contact.approved && !contact.from,
         ..contact.clone()
@@ -254,6 +256,7 @@ fn preferences(
     }
 }
 
+/// Converts a room's configuration and subject. The subject's value is the address that set it, and its text.
 fn room(owner: &Owner<'_>, room: &Room, notes: &mut Vec<String>) -> Result<Converted, String> {
     for text in room.config.values().flatten() {
         check_xml_text(text)?;
@@ -276,6 +279,8 @@ fn room(owner: &Owner<'_>, room: &Room, notes: &mut Vec<String>) -> Result<Conve
     ])
 }
 
+/// Converts a user's standing in a room. The value is the affiliation, the reserved nickname and the reason. For a subscriber
+/// (MUC/Sub), the subscribed nodes follow as one number.
 fn affiliation(given: &Affiliation, config: &Config) -> Result<(Key, Option<String>), String> {
     let jid = address(&given.jid)?.bare();
     let (nick, reason) = (given.nick.as_deref(), given.reason.as_deref());
@@ -291,6 +296,7 @@ fn affiliation(given: &Affiliation, config: &Config) -> Result<(Key, Option<Stri
         nick.is_some() && jid.localpart().is_some() && config.host(jid.domain()).is_some();
     let nodes = given.nodes.as_deref().filter(|_| can_subscribe);
     let is_reservation = nick.is_some() && jid.localpart().is_some();
+    // `check_affiliation` refuses `none`, which is valid only for a subscriber or with a reserved nickname.
     if given.affiliation != "none" || (given.nodes.is_none() && !is_reservation) {
         eider_muc::importing::check_affiliation(&jid, &given.affiliation)?;
     } else if given.nodes.is_some() && !can_subscribe {
@@ -391,6 +397,8 @@ pub(super) fn values(
         _ => None,
     });
     let value = |(key, text): (Key, Option<String>)| {
+        // The command has replaced the password with a fingerprint. Keys that it derives get a new salt in every pass, so only
+        // the fingerprint shows whether the password has changed.
         let fingerprint = match (record, &key) {
             (Record::Account(account), Key::Credentials) => account.password.clone(),
             _ => None,

@@ -48,11 +48,13 @@ async fn build_row(
     owner: &str,
     given: &record::Upload,
 ) -> Result<Upload, Problem> {
+    // `false`: the owner must be an account, not a room.
     let (jid, host) = owner::locate(&context.config, owner, false)?;
     let account = context
         .storage()
         .account_id(jid.domain(), jid.localpart().unwrap_or_default());
     let made_at = convert::time(Some(given.at));
+    // The same purpose in two types: `asked` decides the expiry time, and `purpose` is stored.
     let (asked, purpose) = match given.purpose.as_deref() {
         Some("profile") => (Purpose::Profile, UploadPurpose::Profile),
         Some("permanent") => (Purpose::Permanent, UploadPurpose::Permanent),
@@ -98,7 +100,9 @@ fn mark(account: AccountId, id: &str) -> ImportMark {
     }
 }
 
-/// Writes the database row and the import mark of a file that has been copied into the store.
+/// Writes the database row of a file that has been copied into the store, in the two steps of a normal upload: reserve, then
+/// confirm. An interrupted import may have done either already. The import mark follows, under pass 0 because it belongs to no
+/// pass.
 async fn record(context: &Context, upload: &Upload) -> Result<(), Error> {
     let storage = context.storage();
     if storage.upload_get(&upload.id).await?.is_none() {
@@ -173,6 +177,7 @@ pub async fn file(context: &Context, request: ImportFile) -> Result<ImportOutcom
             outcome.skipping("neither uploads.directory nor uploads.bucket is set".to_owned())
         );
     };
+    // The store counts as unusable until a check has succeeded.
     if files.store().is_none() {
         files.check(storage).await;
     }
