@@ -7,8 +7,8 @@
 //! Acknowledged writes that never reached the survivor are lost. Possibly uncommitted entries at the end of its log are applied,
 //! because some may have been acknowledged and a single disk cannot show which.
 //!
-//! Indexes, incarnations and revisions jump ahead, partly based on the date. Only certificates depend on the date
-//! otherwise; here an operator is present to check it.
+//! Indexes, incarnations and revisions jump ahead, by an amount that depends on the date. Elsewhere the store trusts the date
+//! only for certificates, but here an operator is present to check it.
 //!
 //! The founding record is written last. After a power cut before that, the new directory is incomplete or not ready,
 //! and the next attempt needs another directory.
@@ -148,6 +148,7 @@ pub async fn refound(
 ) -> Result<Founding, OfflineError> {
     let (disk, dir) = (&*parts.disk, &settings.dir);
     let mut identity = Identity::open(disk, dir, &*parts.random)?;
+    // If a log has ever been opened in this directory, it must still exist (`true`), and it must be empty.
     if identity.begun {
         let recovered = core::recover(settings, parts, identity.member, true)?;
         if !recovered.is_empty() {
@@ -155,6 +156,7 @@ pub async fn refound(
         }
         recovered.log.close();
     }
+    // Reuse the UUID that an earlier attempt has generated, because the founding record may already name it.
     let minted = identity
         .choice
         .filter(|saved| saved.founder && saved.cluster != old);
@@ -176,6 +178,7 @@ pub async fn refound(
 /// Advances the state's index and revision by at least `LEAP`, and further if the date requires it.
 fn leap(state: &mut State, wall: &dyn WallClock) {
     let seconds = u64::try_from(wall.unix_seconds()).unwrap_or(0);
+    // Even with an absurd date, half of the possible incarnations remain for the new cluster.
     let floor = seconds
         .saturating_mul(INDEXES_PER_SECOND)
         .min(Incarnation::CEILING / 2);
@@ -343,6 +346,7 @@ async fn claim_record(
     uuid: ClusterId,
     old: Option<ClusterId>,
 ) -> Result<(), OfflineError> {
+    // The new cluster already has a log, so no member is given the right to found it.
     let founder = NOBODY;
     let new = Founding { uuid, founder };
     for _ in 0..RECORD_ATTEMPTS {
@@ -363,6 +367,7 @@ async fn claim_record(
     Err(RecordError::Unknown("no answer".into()).into())
 }
 
+/// The outcome of `replace_row`.
 enum Put {
     Done,
     /// The row names another cluster.

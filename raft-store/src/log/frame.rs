@@ -1,4 +1,5 @@
-//! Log frames and their records. Each frame is checksummed and chained to the previous one.
+//! Log frames and their records. A frame is the unit that is written and synced at once. Each frame is checksummed and chained to
+//! the previous one. The *nonce* is a random value in the header of the log file (segment) that holds the frame.
 //!
 //! Layout, little-endian, with sizes in bytes: `[body length 4][kind 1][format 1][head checksum 2][sequence 8]`, then
 //! `[previous chain value 16][body][chain value 16][CRC-32C 4]`, padded with zeros to a multiple of 8. The chain value is the
@@ -107,6 +108,7 @@ pub fn decode<'a>(bytes: &'a [u8], nonce: &Nonce) -> Option<Frame<'a>> {
         1 => Kind::Batch,
         _ => Kind::Seal,
     };
+    // Skip the format and the head checksum, which `claimed_bytes` has checked.
     reader.take(3, "format").ok()?;
     let sequence = reader.u64("sequence").ok()?;
     let previous: Chain = reader.array("previous chain value").ok()?;
@@ -144,6 +146,7 @@ pub enum Record {
     Reset {
         at: LogId,
     },
+    /// The last entry that is known to be committed.
     Committed(Option<LogId>),
     /// One or more entries with consecutive indexes.
     Entries(Vec<Entry>),
@@ -168,7 +171,7 @@ fn put_vote(writer: &mut Writer, vote: Vote) {
     writer.bool(vote.committed);
 }
 
-/// Upper bound of what an entry adds to a body.
+/// Upper bound of what an entry adds to a body. The 40 bytes cover its term, node and length.
 pub fn entry_bytes(entry: &Entry) -> usize {
     entry.body.len() + 40
 }
@@ -176,6 +179,7 @@ pub fn entry_bytes(entry: &Entry) -> usize {
 /// Appends a record of consecutive entries.
 pub fn put_entries(writer: &mut Writer, entries: &[Entry]) {
     let Some(first) = entries.first() else { return };
+    // The tag of `Record::Entries`.
     writer.u8(6);
     writer.varint(first.id.index);
     writer.varint(entries.len() as u64);

@@ -85,6 +85,7 @@ fn disk_with_segment(bytes: &[u8]) -> SimDisk {
     disk
 }
 
+/// The log's bounds, its vote, its last committed entry, and all its entries.
 type Contents = (super::LogState, Option<Vote>, Option<LogId>, Vec<Entry>);
 
 /// Returns a log's contents, checking that all its entries are readable.
@@ -131,6 +132,7 @@ fn fuzz_log_file() {
             return;
         };
         for entry in entries {
+            // If the damage cuts off the truncation, the entries of term 1 that it discarded are still there.
             let earlier = self::entry(1, entry.id.index);
             assert!(good.3.contains(&entry) || entry == earlier, "{entry:?}");
         }

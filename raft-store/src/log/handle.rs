@@ -2,6 +2,9 @@
 //!
 //! The log has three background jobs: the writer, the reader, and one that preallocates and deletes its files (segments). A
 //! snapshot is *published* once it is durable. The *tail* is the in-memory cache of the newest entries.
+//!
+//! The writer stores the queued operations in *frames*: checksummed blocks that are each written and synced at once. A *reset*
+//! discards all entries, so that the log continues after a snapshot.
 
 use super::frame::entry_bytes;
 use super::preallocation::SegmentJob;
@@ -99,6 +102,7 @@ impl Log {
         jobs.into_iter().for_each(Spawned::join);
     }
 
+    /// Locks the state for a change. Fails once the log has failed, for example after a write error.
     fn state(&self) -> Result<MutexGuard<'_, State>, Error> {
         let state = self.owner.shared.lock();
         match &state.failed {
@@ -159,7 +163,8 @@ impl Log {
         self.owner.shared.lock().has_room(bytes)
     }
 
-    /// Maximum size of one append, as measured by [`super::entry_bytes`].
+    /// Maximum size of one append, as measured by [`super::entry_bytes`]. An append must fit in one frame, with its record's
+    /// header.
     pub(crate) fn append_bytes(&self) -> usize {
         self.owner.shared.settings.frame_bytes - RECORD_BYTES
     }
@@ -211,7 +216,7 @@ impl Log {
         Ok(())
     }
 
-    /// Records the commit index, which is written with the next frame.
+    /// Records the commit index. It causes no write of its own, and reaches the disk together with the next operation.
     pub fn save_committed(&self, committed: Option<LogId>) {
         self.owner.shared.lock().committed = committed;
     }

@@ -1,6 +1,7 @@
 //! The job that preallocates the next segment and deletes obsolete ones.
 //!
-//! A segment (log file) is filled with zeros before use, so that later syncs need not update file system metadata.
+//! A segment (log file) is filled with zeros before use, so that later syncs need not update file system metadata. The *spare* is
+//! the finished segment that the writer will use next.
 
 use super::frame::Nonce;
 use super::segment::{self, Header, Segment};
@@ -55,7 +56,8 @@ impl UnfinishedSegment {
         })
     }
 
-    /// Fills and syncs the next part. Returns the simulated sync time, or `None` when the segment is complete.
+    /// Fills and syncs the next part. Returns the time to wait for the sync, which is zero except on a simulated disk, or `None`
+    /// when the segment is complete.
     pub fn fill(&mut self) -> io::Result<Option<Duration>> {
         let count = FILL_BYTES.min(self.header.length - self.filled);
         if count == 0 {
@@ -148,7 +150,8 @@ impl SegmentJob {
         Next::Wait(Some(RETRY_DELAY))
     }
 
-    /// Deletes the oldest segment if it is obsolete. Each deletion is synced, so that a crash cannot leave a gap.
+    /// Deletes the oldest segment if a durable snapshot covers it and its entries are purged. Returns whether it did. Each
+    /// deletion is synced, so that a crash cannot leave a gap.
     fn remove_one(&self) -> io::Result<bool> {
         let taken = self.shared.lock().take_removable();
         let Some(held) = taken else { return Ok(false) };

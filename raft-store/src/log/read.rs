@@ -1,4 +1,6 @@
 //! Reads log entries from the in-memory cache, or from disk, starting at the nearest position in the sparse index (a mark).
+//!
+//! The cache is called the *tail*. On disk, entries are stored in checksummed blocks (*frames*) in the log's files (*segments*).
 
 use super::frame::{self, HEAD_BYTES, Record};
 use super::segment::ReadableSegment;
@@ -152,6 +154,7 @@ fn scan(
 ) -> Result<bool, Error> {
     let mut next = range.start;
     let mut buffer = Vec::new();
+    // The file offset of the buffer's first byte.
     let mut buffer_at = offset;
     let nonce = &segment.header.nonce;
     while next < range.end {
@@ -159,6 +162,7 @@ fn scan(
         let wanted = frame::claimed_bytes(have, nonce).unwrap_or(HEAD_BYTES);
         if have.len() < wanted {
             (buffer, buffer_at) = (fill(segment, offset, wanted)?, offset);
+            // The frame's size may be known only now that its head has been read.
             let claimed = frame::claimed_bytes(&buffer, nonce).unwrap_or(usize::MAX);
             if claimed > buffer.len() {
                 buffer = fill(segment, offset, claimed)?;
@@ -190,6 +194,7 @@ fn scan(
     Ok(true)
 }
 
+/// Reads `wanted` bytes or one chunk, whichever is more, but not past the end of the segment.
 fn fill(segment: &ReadableSegment, offset: u64, wanted: usize) -> Result<Vec<u8>, Error> {
     let left = segment.header.length.saturating_sub(offset) as usize;
     let mut buffer = vec![0; wanted.max(CHUNK_BYTES).min(left)];

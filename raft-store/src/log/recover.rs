@@ -37,6 +37,7 @@ struct Replay {
     committed: Option<LogId>,
     tail: Tail,
     marks: Marks,
+    /// The sequence number and the predecessor's hash that the next frame must contain.
     sequence: u64,
     chain: Chain,
     /// No frame was read yet.
@@ -157,6 +158,7 @@ impl Replay {
                         scanned.corrupt(offset, "a segment starts with an unexpected record")
                     );
                 }
+                // `apply` fills in the index if the record has entries.
                 let mark = Mark {
                     index: 0,
                     segment: id,
@@ -235,7 +237,7 @@ pub fn open(
     disk: &dyn Disk,
     random: &dyn Random,
 ) -> Result<(State, Position), Error> {
-    // A segment must hold the largest frame in addition to the reserve for votes.
+    // A segment must hold the largest frame, with up to 256 bytes for its `Begin` record, and the space reserved for votes.
     let largest = frame_bytes(settings.frame_bytes + 256) as u64;
     if settings.segment_bytes < FRAMES_AT + largest + settings.reserve_bytes()
         || !settings.segment_bytes.is_multiple_of(ALIGN_BYTES as u64)
@@ -339,6 +341,7 @@ fn refuse_damage(current: &Scanned, spares: &[Scanned], replay: &Replay) -> Resu
     {
         return Err(current.corrupt(current.last_frame_end, WHAT));
     }
+    // A spare with a later frame also proves damage. If the current segment ends cleanly, the bad frame is the first spare's.
     let later = |spare: &Scanned| spare.has_frame_from(FRAMES_AT, sequence);
     match spares.first() {
         Some(first) if spares.iter().any(later) => Err(if current.ends_cleanly() {

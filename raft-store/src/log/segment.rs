@@ -1,4 +1,4 @@
-//! Segment files: their names, headers and layout.
+//! Segments, the fixed-size files of the log: their names, headers and layout. Checksummed blocks (*frames*) follow the header.
 //!
 //! A segment is allocated, zero-filled, given its header and synced under a temporary name, and only then renamed. A segment file
 //! without a valid header is therefore corrupt, and never merely incomplete.
@@ -24,6 +24,7 @@ const SUFFIX: &str = ".segment";
 pub struct Header {
     /// Segments are numbered consecutively, and ids are never reused.
     pub id: u64,
+    /// A random value that is part of each frame's checksum, so that a frame is valid only in this segment.
     pub nonce: Nonce,
     /// The member that owns the log.
     pub member: u64,

@@ -2,6 +2,9 @@
 //!
 //! The log has three background jobs: the writer, the reader, and one that preallocates and deletes its files (segments). A
 //! snapshot is *published* once it is durable. The *tail* is the in-memory cache of the newest entries.
+//!
+//! The writer stores the queued operations in *frames*: checksummed blocks that are each written and synced at once. A *reset*
+//! discards all entries, so that the log continues after a snapshot.
 
 use super::reader::ReadRequest;
 use super::segment::{ReadableSegment, Segment};
@@ -49,12 +52,14 @@ pub struct UsedSegment {
 }
 
 pub struct State {
+    /// The last purged entry. Only later entries can be read.
     pub purged: Option<LogId>,
     pub last: Option<LogId>,
     /// The newest vote, durable or not.
     pub vote: Option<Vote>,
     pub durable_vote: Option<Vote>,
     pub committed: Option<LogId>,
+    /// The last entry of the newest published snapshot.
     pub published: Option<LogId>,
     /// A pending reset to this id, written once a published snapshot covers it.
     pub pending_reset: Option<LogId>,
@@ -105,12 +110,14 @@ impl State {
 
     /// Whether an append of `bytes` fits. If no spare segment could be created, it must fit in the current one.
     pub fn has_room(&self, bytes: usize) -> bool {
-        // Each frame has its own head and tail, and there are at most as many frames as calls.
+        // Each operation may get a frame of its own, with framing and a commit record. Count the queued operations, the frame
+        // that is being written, and this append.
         let wanted = self.pending_bytes + bytes + 2 * RECORD_BYTES * (self.queue.len() + 2);
         !matches!(self.spare, Spare::Failed) || wanted as u64 <= self.left_bytes
     }
 
-    /// Removes and returns the oldest segment if all its entries are purged and covered by a published snapshot.
+    /// Removes and returns the oldest segment if all its entries are purged and covered by a published snapshot. The newest
+    /// segment always stays, because its frames hold the vote and the log's position.
     pub fn take_removable(&mut self) -> Option<UsedSegment> {
         let covered = self.purged.min_by_index(self.published)?;
         let oldest = self.segments.front()?;

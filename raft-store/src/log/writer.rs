@@ -1,7 +1,8 @@
 //! The job that writes the log. It writes the queued operations as one frame, syncs it, and runs their callbacks.
 //!
 //! A *segment* is one file of the log, and the *spare* is the preallocated next one. A *mark* is a frame's position in the
-//! sparse index that reads use.
+//! sparse index that reads use. A *frame* is a checksummed block that contains a hash of its predecessor (the *chain*). A *seal*
+//! is an empty frame that proves to recovery that the frame before it was durable.
 
 use super::batch::{self, Batch};
 use super::frame::{self, Chain, Kind, Record, frame_bytes};
@@ -49,7 +50,7 @@ pub struct Writer {
     shared: Arc<Shared>,
     position: Position,
     awaiting_spare: Option<Batch>,
-    /// A batch that is waiting for its simulated sync to finish.
+    /// A batch whose sync is still taking time on a simulated disk. On a real disk, the sync has finished when `write` returns.
     in_flight: Option<Written>,
     buffer: Vec<u8>,
     seal: Seal,
@@ -113,6 +114,7 @@ impl Writer {
 
     /// Finds room for a batch, switching to the spare segment if it does not fit in the current one.
     fn find_room(&mut self, batch: &Batch) -> io::Result<Room> {
+        // The end of each segment is reserved for frames without entries, so that votes can still be saved on a full disk.
         let reserve = if batch.has_entries {
             self.shared.settings.reserve_bytes()
         } else {
@@ -198,6 +200,7 @@ impl Writer {
                     state.marks.truncate(after.map_or(0, |id| id.index + 1));
                 }
                 Operation::Reset { at } => {
+                    // A reset discards all entries, so none of them keeps its segment from being deleted.
                     self.position.last = Some(at);
                     state.marks.truncate(0);
                     state
@@ -280,7 +283,7 @@ impl Writer {
         }
     }
 
-    /// The seal is neither synced nor counted, and the next frame overwrites it.
+    /// Writes a seal without syncing it or advancing the position, so the next frame overwrites it.
     fn write_seal(&mut self) -> io::Result<()> {
         let fits = self.position.offset + frame_bytes(0) as u64 <= self.position.segment.length();
         if !fits || !self.position.has_begin_record {

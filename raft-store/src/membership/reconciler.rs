@@ -6,7 +6,8 @@
 //! pass first checks for a joint configuration, and completes it by repeating the change.
 //!
 //! A *view* is what the leader knows about all members, and a *step* is the one change derived from it. `rows` are the members'
-//! registrations in the replicated state. A member is *steady* while it responds and is caught up.
+//! registrations in the replicated state. A member is *steady* while it responds and is caught up, and *barred* if it has lost
+//! acknowledged data.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
@@ -46,6 +47,7 @@ pub(crate) struct Reconciler(Arc<Shared>);
 struct Shared {
     core: Core,
     queue: Queue,
+    /// Transfers the leadership to another voter.
     hand_over: HandOver,
     leases: Leases,
     rules: Rules,
@@ -272,6 +274,7 @@ impl Reconciler {
         }
     }
 
+    /// Queues a command that is proposed only in `term`. Does not wait for it: if it is lost, a later pass plans it again.
     fn command(&self, term: u64, command: InternalCommand) -> Result<(), String> {
         self.0.queue.command_of(term, command).map_err(text)
     }

@@ -87,6 +87,7 @@ pub(crate) fn majority(of: usize) -> usize {
 
 /// Decides the next membership change from the leader's view. It has no side effects.
 pub(crate) fn next_step(view: &View, rules: &Rules) -> Next {
+    // More than one set of voters is a joint configuration, and the last set is the new one.
     if let [_, .., last] = view.voters.as_slice() {
         return if view.committed {
             Next::Do(
@@ -183,6 +184,7 @@ fn target_voter_count(view: &View, rules: &Rules) -> (usize, &'static str) {
     let is_ready_soon =
         |id: &&MemberId| may_vote(view, rules, **id) && !is_ready(view, rules, **id);
     let ready_soon_count = view.learners.iter().filter(is_ready_soon).count();
+    // A voter that is only stopping counts as leaving if at least three fit members remain.
     let is_leaving = voters.iter().any(|id| view.is_departing(*id, rules))
         || (fit_count >= 3 && has_stopping_voter(view));
     match voters.len() {
@@ -243,13 +245,15 @@ fn voter_step(view: &View, rules: &Rules) -> Next {
     let (size, mut reason) = target_voter_count(view, rules);
     let mut next = pick(view, rules, size, None);
     let is_unfit = |id: &&MemberId| fitness(view, rules, **id) != Some(Fitness::Fit);
+    // The successor is a voter that stays and can take over the leadership, in case the leader is not among the next voters.
     let successor = |id: &&MemberId| view.is_alive(**id) && !view.must_not_vote(**id, rules);
     // Prefer the voter that has been steady longest, because it will catch up soonest.
     let steady = |id: &&MemberId| view.members.get(id).map(|seen| seen.steady);
     let successors = current.intersection(&next).filter(successor);
     let successor = successors.max_by_key(steady).copied();
     if successor.is_none() {
-        // No remaining voter can take over as leader, so the change takes two steps.
+        // No remaining voter can take over as leader. The leader therefore keeps its vote in this change, and leaves in a later
+        // one.
         next = pick(view, rules, size, Some(view.leader));
     }
     if next == *current {
@@ -262,6 +266,8 @@ fn voter_step(view: &View, rules: &Rules) -> Next {
         reason = "voters are spread over more zones";
     }
     let alive = view.alive(&next);
+    // Rule 2 requires as many responding new voters as a majority of the old ones. With two old voters, both must respond
+    // instead, because a change to one voter could never meet that rule.
     let keeps_majority = match current.len() {
         2 => view.alive(current) == 2,
         voters => alive >= majority(voters),

@@ -166,6 +166,7 @@ impl View {
             theirs.is_dead() && (theirs.silent, *other) >= (seen.silent, &id)
         };
         let dead = self.members.values().filter(|seen| seen.is_dead()).count();
+        // Rank 1 has been dead longest. All but the `dead_kept` members with the highest ranks are removed early.
         let rank = self.members.iter().filter(is_dead_longer).count();
         seen.silent >= rules.remove_dead || rank + rules.dead_kept <= dead
     }

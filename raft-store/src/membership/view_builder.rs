@@ -23,20 +23,26 @@ pub(crate) struct Observation {
     pub(crate) term: u64,
     pub(crate) leader: MemberId,
     pub(crate) membership: Membership,
+    /// Whether the entry of `membership` has been applied, and is therefore committed.
     pub(crate) committed: bool,
     pub(crate) rows: std::sync::Arc<Members>,
     /// Each member's matched log index.
     pub(crate) matched: BTreeMap<MemberId, Option<u64>>,
-    /// The send time of the last message that each member answered, under the current vote.
+    /// The send time of the last message that each member has answered during this leadership.
     pub(crate) answered: BTreeMap<MemberId, Duration>,
     pub(crate) connected: BTreeSet<MemberId>,
     pub(crate) barred: BTreeSet<MemberId>,
+    /// The members whose removal was requested.
     pub(crate) leaving: BTreeSet<MemberId>,
+    /// The members whose latest run has announced a planned stop.
     pub(crate) stopping: BTreeSet<MemberId>,
     /// The index of the last log entry.
     pub(crate) last: u64,
+    /// The bytes written to the leader's log since it was opened.
     pub(crate) written_bytes: u64,
+    /// The cluster's current data format.
     pub(crate) format: u16,
+    /// The highest format that this build reads.
     pub(crate) format_known: u16,
 }
 
@@ -81,6 +87,7 @@ impl ViewBuilder {
             .map(|id| (id, self.member_status(id, sample, rules)));
         let members: BTreeMap<_, _> = members.collect();
         self.steady_since.retain(|id, _| members.contains_key(id));
+        // `formats` holds the lowest and the highest format that a member reads.
         let common_format = sample.rows.iter().map(|(_, row)| row.info.formats.1).min();
         let common_format = common_format
             .unwrap_or(sample.format)

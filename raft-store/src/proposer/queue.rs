@@ -13,7 +13,8 @@ use crate::ids::ProposalId;
 use crate::limits::{COMMANDS_WAITING, ENTRY_BYTES, ENTRY_PROPOSALS, PROPOSALS_IN_FLIGHT};
 use crate::waiters::Waiters;
 
-/// Bytes reserved for `lowest_unanswered`, which is filled in later.
+/// Bytes reserved for `lowest_unanswered`, which `take` fills in. It tells the state machine the lowest sequence number whose
+/// result this process still needs, so that older results can be dropped.
 const LOWEST_UNANSWERED_BYTES: usize = 10;
 
 /// The queue of calls and commands that wait to be proposed. A clone is another handle to the same queue.
@@ -47,8 +48,9 @@ struct OwnProposal {
     bytes: usize,
     /// Whether its sequence number is in `Inner::waiting`.
     is_queued: bool,
-    /// Whether a leader may have received the proposal before the latest attempt. `sent` includes that attempt.
+    /// The value of `sent` before the latest attempt, to which it returns if the leader refuses that attempt.
     sent_before: bool,
+    /// Whether a leader may have received the proposal.
     sent: bool,
 }
 
@@ -80,7 +82,7 @@ impl QueueGuard {
     pub(crate) fn leave(&self) -> bool {
         let mut inner = self.queue.0.inner.lock();
         let own = inner.own.get(&self.sequence);
-        // The proposal was already removed, or replaced by another with the same id.
+        // The proposal was already removed, or replaced by another with the same id. Assume that it was sent.
         let Some(own) = own.filter(|own| own.guard_number == self.number) else {
             return true;
         };

@@ -1,8 +1,9 @@
 //! Registers this run (this process) in the log, directly if it leads and otherwise through the leader. The index of that entry
 //! becomes the run's id, its incarnation.
 //!
-//! The request contains the run's nonce and the latest incarnation that it knows, from a linearizable read. A repeated request
-//! therefore gets the same answer, and a delayed one cannot end a later run.
+//! A registration ends the member's previous run. The request contains this run's random nonce, so a repeated request gets the
+//! same answer. It also names the member's latest incarnation, from a linearizable read, and is refused (*superseded*) if that is
+//! outdated. A delayed request therefore cannot end a later run.
 //!
 //! A member that is still catching up cannot see the result, and keeps retrying. That counts as a sign of life, but
 //! grants no lease.
@@ -86,6 +87,7 @@ impl Registrar {
 
     /// Retries until the registration has an outcome. Returns `None` if the store has closed.
     async fn register(&self) -> Option<Registered> {
+        // The result of the last successful call of `latest`.
         let mut known = None;
         loop {
             if self.waiters.is_closed() {

@@ -52,6 +52,7 @@ impl Retention {
             self.samples.push_back(now);
         }
         let is_old = |sample: &Progress| now.bytes - sample.bytes > self.bytes;
+        // Use the newest sample that is more than `bytes` behind, and drop the older ones. Without one, retain everything.
         let mut first = 0;
         while let Some(old) = self.samples.front().filter(|sample| is_old(sample)) {
             first = old.next;
@@ -96,6 +97,7 @@ impl Compaction {
                 }
             }
             let first = self.retention.first(progress);
+            // Keep the entries that responsive members still need, but none before `first`. `u64::MAX` keeps none for them.
             let needed = self
                 .core
                 .needed()
@@ -110,6 +112,7 @@ impl Compaction {
         let bytes = now.bytes - self.before.bytes;
         let entries = now.entries - self.before.entries;
         let old = self.last_snapshot_at.elapsed() >= settings.snapshot_interval;
+        // A snapshot writes every key, so a larger state waits for more entries.
         bytes >= settings.snapshot_log_bytes
             || entries >= settings.snapshot_log_entries + now.keys
             || (old && entries >= settings.snapshot_entries)

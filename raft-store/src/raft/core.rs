@@ -48,7 +48,7 @@ struct Shared {
     machine: Machine,
     snapshots: Snapshots,
     deps: Dependencies,
-    /// The stored vote at startup.
+    /// The stored vote at startup. `Core::vote` falls back on it until openraft's metrics contain a vote.
     startup_vote: log::Vote,
     leading: AtomicBool,
     leadership: Mutex<Leadership>,
@@ -134,7 +134,7 @@ fn config() -> Config {
         // `compaction` decides on snapshots and purges.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
-        // `budget` limits the size in bytes.
+        // This limits an append's number of entries. The module `budget` limits its size in bytes.
         max_payload_entries: 64,
         ..Config::default()
     }
@@ -299,7 +299,7 @@ impl Core {
             leading,
         };
         if self.0.leading.swap(leading, Ordering::AcqRel) {
-            // Having been the leader counts as contact with a leader.
+            // This member was the leader until now. That counts as contact with a leader, so its election timeout starts again.
             self.0.deps.peers.heard();
         }
     }

@@ -180,6 +180,8 @@ impl Inbox {
     /// Passes an append to the core once the sender's previous one has finished. If the disk is full, its entries are left out.
     async fn append(&self, from: MemberId, mut append: Append) -> Reply {
         let core = &self.0.core;
+        // Unless the sender is a deposed leader, restart the election timeout before the append waits for its turn, and
+        // remember the sender's vote, in order to detect data loss if the sender later restarts with a lower one.
         if append.vote >= core.vote() {
             core.heard();
             core.peers().promises.record_vote(from, append.vote);
@@ -206,6 +208,7 @@ impl Inbox {
         }
         drop(turn);
         Reply::Append(match appended {
+            // The entries were left out, so the log matches only up to the entry before them.
             Ok(AppendEntriesResponse::Success) if full => match append.previous {
                 Some(previous) => Appended::Some(Some(previous)),
                 None => return Reply::Unfit,

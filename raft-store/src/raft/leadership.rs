@@ -38,7 +38,8 @@ pub(crate) struct VoteState {
 }
 
 impl VoteState {
-    /// Whether this member has recently voted for a candidate other than `member` (possibly itself), who may be about to win.
+    /// Whether this member has recently voted for a candidate other than `member`, who may be about to win. A vote for itself
+    /// counts too.
     pub(crate) fn has_promised(&self, member: MemberId, within: Duration) -> bool {
         !self.vote.committed && self.vote.node != member.0 && self.vote_age < within
     }
@@ -131,8 +132,8 @@ impl Core {
         let _ = tokio::time::timeout(limit, self.peers().votes_are_in(vote, requests)).await;
     }
 
-    /// Sends a heartbeat to every member, and stops this member if a replication stream is stuck. Returns `false` if the core has
-    /// stopped.
+    /// Sends a heartbeat to every member. Stops this member if one of openraft's replication streams (a task per peer) is stuck,
+    /// because openraft does not notice when one has panicked. Returns `false` if the core has stopped.
     pub(crate) async fn heartbeat(&self) -> bool {
         if self.raft().trigger().heartbeat().await.is_err() {
             return false;
@@ -187,7 +188,8 @@ impl Core {
         self.peers().is_barred(member)
     }
 
-    /// Decides whether to admit the run that sent `hello`. Bars a member that has lost acknowledged data.
+    /// Decides whether to admit the run that sent `hello`, the greeting in which a peer reports its vote and last entry. Bars a
+    /// member that reports less than it has acknowledged.
     pub(crate) fn check_hello(&self, hello: &Hello) -> Result<(), Refused> {
         let member = hello.member;
         if self.is_barred(member) {
@@ -195,6 +197,7 @@ impl Core {
         }
         match self.peers().promises.check_hello(hello) {
             Verdict::Good => Ok(()),
+            // This may be a delayed hello from an earlier run. Only a repeated one bars the member.
             Verdict::Again => Err(Refused::Busy),
             Verdict::Reverted => {
                 self.peers().bar(member);

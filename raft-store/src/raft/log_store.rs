@@ -1,15 +1,18 @@
 //! Implements openraft's log storage on top of [`Log`].
 //!
-//! - A stored vote is read back as uncommitted: see `types::from_vote`.
+//! - A stored vote is read back as uncommitted, so that a restarted leader must be elected again (`types::from_vote`).
 //! - The commit index is not synced by itself, but written with the next frame. After a restart it may therefore be older than
 //!   data that was already read here, so local reads wait until every entry found in the log has been applied.
-//! - A purge does no I/O: see `crate::log`.
+//! - A purge does no I/O. The log deletes its files later, once a durable snapshot covers them.
 //! - Cached entries are returned at once. A background job reads the others, so that a slow disk delays only the reader that
 //!   needs them. Entries to be applied are cached, unless the uncommitted entries exceed the cache. A replication stream waits
 //!   200 ms for the disk, then sends a heartbeat and retries.
 //! - For a purged range, a replication stream gets an empty result. An error would stop the core (`replication/mod.rs:397`).
 //! - A replication stream reads nothing once the log has been truncated. Otherwise a deposed leader could send the next leader's
 //!   entries under its own vote, and a follower would append them to entries that do not match.
+//!
+//! A *frame* is the block that the log writes and syncs at once. A *replication stream* is openraft's task that sends entries to
+//! one peer. Paths such as `replication/mod.rs` are in openraft's source.
 
 use std::fmt::Debug;
 use std::io;
@@ -68,6 +71,7 @@ impl ReadGate {
 #[derive(Clone)]
 pub(super) struct LogStore {
     log: Log,
+    /// Delays appends while too many committed entries wait to be applied.
     pacing: Arc<Pacing>,
     read_gate: Arc<ReadGate>,
     observer: Observer,

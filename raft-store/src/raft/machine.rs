@@ -36,6 +36,7 @@ struct Live {
     state: State,
     applied: Option<LogId>,
     membership: StoredMembership,
+    /// Hashes of the state at recent indexes. Members compare them to detect a state that has diverged.
     hashes: Hashes,
     /// Set when an apply fails partway or the machine is closed. The state must not be read afterwards.
     failed: bool,
@@ -66,6 +67,7 @@ struct Shared {
     waiters: Waiters,
     snapshots: Snapshots,
     pacing: Arc<Pacing>,
+    /// The index up to which entries must be applied after a restart before the state may be read.
     read_gate: Arc<ReadGate>,
     observer: Observer,
     spawner: Arc<dyn Spawner>,
@@ -279,6 +281,7 @@ impl Machine {
         self.0.waiters.applied(body, applied);
         self.0.pacing.applied(index);
         self.0.applied_changed.notify_all();
+        // Only internal commands, such as a registration, change the table of members.
         if body.command.is_some() {
             self.0.members_changed.notify_all();
         }
@@ -289,6 +292,7 @@ impl Machine {
     fn replace_state(&self, meta: &SnapshotMeta, state: State) {
         // Only this task changes the state, so the comparison can run on a clone without blocking readers.
         let old = self.0.live.read().state.clone();
+        // `None` if there are too many changes to list. The watches are then told to resynchronise.
         let events = watch::installed(&old, &state, DIFFERENCE_CHANGES);
         let mut live = self.0.live.write();
         live.state = state.clone();
@@ -326,6 +330,7 @@ impl Machine {
         };
         let meta = meta_of(&published)
             .map_err(|error| StorageIOError::read_snapshot(None, AnyError::new(&error)))?;
+        // openraft needs only the metadata. `snapshot_sender` reads the data from the published file.
         let snapshot = Box::default();
         Ok(Some(Snapshot { meta, snapshot }))
     }

@@ -97,7 +97,8 @@ impl Core {
             .collect()
     }
 
-    /// The first log index still needed by any member that has responded recently.
+    /// The first log index still needed by any member that has responded recently and is not barred (for losing acknowledged
+    /// data). A member that is being sent a snapshot needs only the entries after it.
     pub(crate) fn needed(&self) -> Option<u64> {
         let cutoff = self.clock().now().saturating_sub(MAX_SILENCE);
         let progress = self.progress();

@@ -43,7 +43,7 @@ pub(super) struct Network {
     pub(super) spawner: Arc<dyn Spawner>,
 }
 
-/// Sends requests to one peer. Replication, read rounds and elections may each have their own client.
+/// Sends requests to one peer. Replication, leadership checks for reads, and elections may each have their own client.
 pub(super) struct Client {
     network: Network,
     to: MemberId,
@@ -171,6 +171,7 @@ impl Client {
     ) -> Result<AppendResponse, Failure> {
         let peers = &self.network.peers;
         let vote = to_vote(&rpc.vote);
+        // Show that openraft's replication task for this peer still runs. A leader stops itself if one is inactive for too long.
         peers.mark_active(self.to, vote);
         if peers.is_mute(vote) {
             return self.ping(vote, limit).await;
@@ -212,6 +213,7 @@ impl Client {
             }
             Appended::Conflict => {
                 self.bar_if_data_lost(previous, vote)?;
+                // A conflict confirms no entry, but the reply still shows that the peer follows this leader.
                 record_progress(None);
                 Ok(AppendEntriesResponse::Conflict)
             }

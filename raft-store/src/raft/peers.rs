@@ -3,6 +3,10 @@
 //!
 //! The *quorum clock* is the send time of the latest append that a majority of each configuration has acknowledged under this
 //! leader's vote, or the start of its election if that is later. Pings do not count, because they do not prevent an election.
+//!
+//! A *vote* is a term and a candidate, and identifies a leader. A *replication stream* is openraft's task that sends entries to
+//! one peer. A *pong* is the reply to a ping, or to a snapshot request: it shows that the peer responds, but acknowledges
+//! nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,7 +25,8 @@ use crate::log::Vote;
 const NO_QUORUM_AFTER: Duration = Duration::from_secs(1);
 /// Delay before retrying a peer that did not answer.
 pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(100);
-/// A replication stream that sends no request for this many heartbeats (3 s) is stuck.
+/// A replication stream that sends no request for this many heartbeats (3 s) is stuck, and the leader stops itself. openraft does
+/// not notice a stream that has panicked, so its peer would fall behind without any error.
 const STUCK_HEARTBEATS: u32 = 15;
 
 /// The leader's record of each peer's last response and replication progress.
@@ -29,6 +34,7 @@ pub(super) struct Peers {
     clock: Arc<dyn Clock>,
     member: MemberId,
     state: Mutex<State>,
+    /// The votes and entries that each peer has acknowledged, to detect a peer that later loses them.
     pub(super) promises: Promises,
     finished_requests: Mutex<FinishedRequests>,
     /// Only the election task waits on this.
@@ -67,6 +73,7 @@ struct State {
     vote_since: Duration,
     by_peer: BTreeMap<MemberId, PeerProgress>,
     election_started: Duration,
+    /// One set of voters, or two during a joint configuration.
     voters: Vec<BTreeSet<MemberId>>,
     barred: BTreeSet<MemberId>,
     /// When each peer whose last request failed may be retried.
@@ -90,6 +97,7 @@ struct PeerProgress {
     snapshot_index: Option<u64>,
     /// Heartbeats since its replication stream last sent a request.
     idle_heartbeats: u32,
+    /// The byte limit of an append, which adapts to how long the peer takes to answer.
     budget: Budget,
 }
 
@@ -130,6 +138,7 @@ impl State {
         let majority_time = |voters: &BTreeSet<MemberId>| {
             let mut times: Vec<_> = voters.iter().map(time).collect();
             times.sort();
+            // In ascending order, a majority of the voters is at or after this position.
             times.get(voters.len().saturating_sub(1) / 2).copied()?
         };
         // `None` is below any time.
@@ -180,6 +189,7 @@ impl Peers {
         self.clock.now()
     }
 
+    /// How long to sleep for `time` to pass on this member's clock. The two differ only for simulated clocks that drift.
     pub(super) fn wait(&self, time: Duration) -> Duration {
         self.clock.wait(time)
     }
@@ -203,7 +213,7 @@ impl Peers {
         self.clock.now().saturating_sub(heard)
     }
 
-    /// Records that the replication stream to `to` is active.
+    /// Records that the replication stream to `to` still runs, so that `count_heartbeat` does not report it as stuck.
     pub(super) fn mark_active(&self, to: MemberId, vote: Vote) {
         let now = self.clock.now();
         if let Some(progress) = self.state.lock().progress(to, vote, now) {
@@ -333,7 +343,7 @@ impl Peers {
         now.saturating_sub(newest) <= NO_QUORUM_AFTER
     }
 
-    /// Whether the leader under `vote` must send only pings, because no quorum responds.
+    /// Whether the leader under `vote` must send only pings, because no quorum responds or `vote` is outdated.
     pub(super) fn is_mute(&self, vote: Vote) -> bool {
         let now = self.clock.now();
         let mut state = self.state.lock();

@@ -3,6 +3,8 @@
 //!
 //! Each snapshot message counts as a heartbeat, because the leader sends no others meanwhile. An interrupted transfer resumes,
 //! unless the process has restarted.
+//!
+//! A transfer consists of an offer, the chunks, and a request to install. Its `id` is the snapshot's hash.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -148,6 +150,7 @@ impl Receiving {
             .install_ended
             .wait(|| transfer.outcome.get().copied());
         match timeout(core.clock().wait(INSTALL_TIMEOUT), outcome).await {
+            // The installation is still running. A sender that is told that all bytes have arrived asks to install again.
             Err(_) => Reply::SnapshotHave {
                 offset: transfer.incoming.bytes(),
             },
@@ -183,6 +186,7 @@ impl Transfer {
             free(core.spawner(), loaded.state);
             return true;
         }
+        // openraft purges the log next. The log applies a purge on disk only once it knows of a durable snapshot that covers it.
         core.log().publish(to_log_id(last));
         let meta = SnapshotMeta {
             last_log_id: Some(last),

@@ -1,9 +1,14 @@
 //! Sends the newest durable (*published*) snapshot to a peer that needs purged entries. The transfer is resumable and
 //! rate-limited, and is retried until it succeeds or openraft cancels it.
 //!
-//! openraft sets no timeout and retries immediately, so failures are handled here, by waiting and repeating the offer. It sends
-//! the peer no heartbeats meanwhile. Snapshot messages replace them, and their replies count as contact with the peer. A leader
-//! that has lost its quorum (is mute) sends pings instead.
+//! openraft sets no timeout and retries immediately, so failures are handled here, by waiting and repeating the offer. openraft
+//! sends the peer no heartbeats meanwhile. Snapshot messages replace them, and their replies count as contact with the peer.
+//!
+//! A leader that has lost its quorum is *mute*: it sends pings instead. Unlike snapshot messages, pings do not keep the peer from
+//! electing another leader. The transfer resumes once a quorum responds again.
+//!
+//! The transfer is part of openraft's replication task (*stream*) for the peer. A leader stops itself if a stream is inactive for
+//! three seconds, because it may have panicked. Long waits therefore call `mark_active`.
 
 use std::time::Duration;
 
@@ -58,6 +63,7 @@ impl Client {
             };
             let index = outgoing.published.index;
             tracing::info!(to = %self.to(), index, "sending a snapshot");
+            // Keep the entries after the snapshot from being purged, or the peer would need another snapshot at once.
             self.peers().record_snapshot_send(self.to(), vote, index);
             if let Some(vote) = self.send_one(&outgoing, vote).await {
                 let vote = exact_vote(vote);
@@ -67,7 +73,7 @@ impl Client {
         }
     }
 
-    /// Marks the replication stream as active, then sleeps.
+    /// Marks the stream as active, so that the pause does not make it look stuck, and then sleeps.
     async fn keep_alive_and_sleep(&self, vote: Vote, time: Duration) {
         self.peers().mark_active(self.to(), vote);
         sleep(self.peers().wait(time)).await;
@@ -119,7 +125,7 @@ impl Client {
         let sent = peers.now();
         let muted = peers.is_mute(vote);
         let request = if muted {
-            // Send nothing that counts as contact with the leader.
+            // A snapshot message would restart the peer's election timeout, and keep it following a leader that cannot commit.
             Request::Ping { vote }
         } else {
             request
