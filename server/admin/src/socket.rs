@@ -169,6 +169,7 @@ pub async fn connection<S: AsyncRead + AsyncWrite>(
 /// The command line's connection to the control socket, for one request.
 pub struct ControlClient {
     lines: tokio::io::Lines<BufReader<tokio::net::unix::OwnedReadHalf>>,
+    /// Kept open, because the server takes the end of the input for a disconnection and stops replying.
     _write: tokio::net::unix::OwnedWriteHalf,
 }
 

@@ -39,7 +39,7 @@ const FORMULA_STARTS: [char; 4] = ['=', '+', '-', '@'];
 #[derive(Default)]
 pub(crate) struct Options {
     pub columns: Assignments,
-    /// Whether a row without a class has that of the row above.
+    /// Whether an empty grade or group cell takes the value of the row above, as needed for merged cells.
     pub fill_down: bool,
     /// Whether a row may leave the user name empty, so that it is derived from the name.
     pub allows_empty_user: bool,
@@ -58,7 +58,7 @@ pub struct SkippedRow {
 #[derive(Default)]
 pub(crate) struct Sheet {
     pub people: Vec<Person>,
-    /// The people whom the list marks as disabled.
+    /// The people whom the list marks as disabled. They are not imported, and their existing accounts count as having left.
     pub disabled: Vec<Person>,
     pub ignored_columns: Vec<String>,
     pub skipped: Vec<SkippedRow>,
@@ -179,6 +179,7 @@ pub(crate) fn read(text: &str, host: &str, options: &Options) -> Result<Sheet, F
     let had_user = former.as_ref().is_none_or(|former| former.user.is_some());
     let needs_user = has_user && had_user && !options.allows_empty_user;
     let mut problems = Problems::default();
+    // The line of each account, to report accounts that are listed twice.
     let mut lines = HashMap::new();
     for row in &table.rows {
         if let Err(what) = check_shape(row, &table.header, &layout) {
@@ -191,6 +192,7 @@ pub(crate) fn read(text: &str, host: &str, options: &Options) -> Result<Sheet, F
         }
         if let Some(reason) = irregular::why_disabled(row, &layout) {
             sheet.skip(row.line, reason);
+            // `person` is a `Result`, so a mistake in a disabled row is ignored.
             sheet.disabled.extend(person);
             continue;
         }
@@ -223,6 +225,8 @@ fn ignored_columns(header: Row, layout: &Layout) -> Vec<String> {
     ignored.map(|(_, text)| text).collect()
 }
 
+/// Rejects a row with an unclosed quotation mark, with values beyond the header, or without a column that is used. Only status
+/// columns and ignored ones may be missing at its end.
 fn check_shape(row: &Row, header: &Row, layout: &Layout) -> Result<(), String> {
     if row.is_unclosed {
         return Err("a quotation mark is not closed".to_owned());
@@ -281,6 +285,7 @@ fn escape(cell: &str) -> String {
 /// Writes a list that [`read`] accepts. Excel needs the byte order mark to recognise UTF-8.
 pub(crate) fn write(people: &[Person]) -> Result<String, Failure> {
     let failed = |what: String| Failure::new(FailureKind::Failed, what);
+    // User name, name, and one column for each group of the person with the most groups, but at least one.
     let width = 2 + people
         .iter()
         .map(|one| one.groups.len())

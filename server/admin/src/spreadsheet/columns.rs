@@ -104,7 +104,9 @@ pub(super) struct MappedColumn {
 
 /// The meaning of a file's columns. A file can have very many, so only those that are used are listed.
 pub(super) struct Layout {
+    // Sorted by index.
     pub used: Vec<MappedColumn>,
+    // Whether a heading is Hungarian or Vietnamese, so that whole names begin with the family name.
     pub is_family_name_first: bool,
 }
 
@@ -150,7 +152,9 @@ impl Layout {
         found.map_or(Column::Ignore, |at| self.used[at].column)
     }
 
-    /// In `Name;Vorname` and `Nombre;Apellidos`, the "name" is the other part, unless its cells contain both.
+    /// Decides what a heading such as "Name" means if only one part of the name has its own column. It then means the missing
+    /// part: the last name in `Name;Vorname`, the first name in `Nombre;Apellidos`. It stays the whole name if most of its cells
+    /// contain that other column's part and look like whole names.
     fn resolve_name(&mut self, table: &Table) {
         let (part, missing) = match (self.find(Column::FirstName), self.find(Column::LastName)) {
             (Some(first), None) => (first, Column::LastName),
@@ -173,6 +177,7 @@ impl Layout {
         }
     }
 
+    /// Rejects a layout in which two columns compete, or none identifies the person. Several last names are allowed.
     pub fn check(&self, header: &Row) -> Result<(), Failure> {
         let hint = "assign the columns, for example with --column 1=user --column 2=name --column 3=ignore";
         let refuse =
@@ -212,6 +217,7 @@ fn candidates(header: &Row, assignments: &Assignments) -> Result<Vec<MappedColum
     for (index, text) in header.cells.iter().enumerate() {
         let number = (index + 1).to_string();
         let mut assigned = unmatched.remove(&number);
+        // A number in an assignment always means a position, even if a heading is the same number.
         if assigned.is_none() && text.parse::<usize>().is_err() {
             assigned = unmatched.remove(text);
         }
@@ -249,6 +255,7 @@ fn is_usable(used: &MappedColumn, table: &Table, host: &str) -> bool {
     if used.rank <= FIRST_HEADINGS.len() || !used.column.competes_with(Column::User) {
         return true;
     }
+    // The organisation's domains are the host, its parent domains and its subdomains.
     let is_own = |domain: String| {
         format!(".{host}").ends_with(&format!(".{domain}")) || domain.ends_with(&format!(".{host}"))
     };

@@ -14,10 +14,12 @@ const CODE_PAGES: &str = "windows-1252 gbk big5 shift_jis euc-kr windows-1250 wi
                           windows-1255 windows-1256 windows-1257 windows-1258 windows-874 macintosh ibm866";
 /// These have the same bytes in the Western, Central European and Turkish code pages.
 const COMMON_LATIN: &str = "ÁÄÇÉËÍÓÔÖÚÜßáäçéëíóôöúü’–\u{a0}";
-/// The detector is often wrong with fewer different cells that are not ASCII.
+/// The fewest different non-ASCII cells for which the detector is trusted. It is often wrong with fewer.
 const CELLS_FOR_GUESS: usize = 20;
 const SAMPLE_CHARACTERS: usize = 40;
 
+/// Decodes a file by its byte order mark, else by the encoding `label` that the administrator chose, else by detection. Returns
+/// a question for the administrator if the detection is uncertain.
 pub(super) fn decode(bytes: &[u8], label: Option<&str>) -> Result<Decoded, Failure> {
     let chosen = label.map(named).transpose()?;
     let marked = Encoding::for_bom(bytes).map(|(encoding, _)| encoding);
@@ -62,8 +64,10 @@ fn unicode(bytes: &[u8]) -> Option<&'static Encoding> {
         .filter(|line| !line.is_ascii());
     let valid = lines.clone().filter(|line| str::from_utf8(line).is_ok());
     match bytes {
+        // In UTF-16, an ASCII character at the start has a zero byte.
         [_, 0, ..] => Some(UTF_16LE),
         [0, ..] => Some(UTF_16BE),
+        // A file with other zero bytes is binary. It counts as UTF-8, so that `decode` rejects it instead of asking.
         _ => (valid.count() * 2 >= lines.count() || bytes.contains(&0)).then_some(UTF_8),
     }
 }
@@ -89,6 +93,7 @@ fn guess(cells: &[&[u8]]) -> &'static Encoding {
 fn reading(cells: &[&[u8]], encoding: &'static Encoding) -> Option<String> {
     let bytes = cells.join(&b'\n');
     let text = encoding.decode_without_bom_handling_and_without_replacement(&bytes)?;
+    // The decoder maps bytes that a code page does not assign to these control characters.
     let is_unassigned = |c: char| matches!(c, '\u{80}'..='\u{9f}');
     (!text.contains(is_unassigned)).then(|| text.into_owned())
 }
@@ -110,13 +115,16 @@ fn looks_garbled(text: &str) -> bool {
 fn is_doubtful_western(text: &str) -> bool {
     let letters = Vec::from_iter(format!(" {text} ").to_lowercase().chars());
     letters.windows(3).any(|around| match around[1] {
+        // These letters are ordinary in Portuguese `ão` and `õe`, and after a vowel as in `Zoë`.
         'ã' | 'õ' => !"eo".contains(around[2]),
         'ë' => !"aeiou".contains(around[0]),
         letter => "ûðýþšž".contains(letter),
     })
 }
 
-/// The code page, if the headings reveal it, the Latin ones agree, or both halves of a long list suggest the same.
+/// The code page, if one of three tests makes it certain. First, only one code page yields a known heading in a non-Latin script.
+/// Second, the text has only letters on which the Latin code pages agree. Third, the list is long, and the detector reads each
+/// half as it reads the whole.
 fn certain_code_page(cells: &[&[u8]]) -> Option<&'static Encoding> {
     let is_heading = |cell: &str| {
         let is_latin = cell.contains(|c: char| c.is_ascii_alphabetic());
@@ -147,7 +155,8 @@ fn certain_code_page(cells: &[&[u8]]) -> Option<&'static Encoding> {
     (cells.len() >= CELLS_FOR_GUESS && agrees(first) && agrees(second)).then_some(guessed)
 }
 
-/// Offers each different reading, with the cells in which it differs from the most likely other one.
+/// Asks the administrator to choose among the encodings that give different texts, garbled ones last. Each answer has a sample
+/// that starts with the cells in which it differs from the most likely other answer.
 fn question(cells: &[&[u8]]) -> Question {
     let mut readings: Vec<(&Encoding, String)> = Vec::new();
     for encoding in [guess(cells)].into_iter().chain(code_pages()) {

@@ -11,11 +11,13 @@ use crate::groups;
 /// Removes totals, notes and repeated headers, and records them as skipped.
 pub(super) fn remove_notes(table: &mut Table, layout: &Layout, sheet: &mut Sheet) {
     let Table { header, rows } = table;
+    // The table ends with the last row that has several values.
     let last_full = rows.iter().rposition(|row| row.filled().count() > 1);
     let last_full = last_full.map(|at| (at, rows[at].line));
     for (at, row) in std::mem::take(rows).into_iter().enumerate() {
         let first = row.filled().next().map_or("", String::as_str);
-        // A single cell below the table is a footer if an empty line precedes it, or if it reads like "Page 1 of 2".
+        // A single cell below the table is a footer if it reads like "Page 1 of 2", or if an empty line separates it from the
+        // table. Empty lines are not in `rows`, so the line number has then advanced further than the index.
         let is_footer = last_full.is_some_and(|(last, line)| {
             at > last
                 && (row.line - line > at - last
@@ -47,7 +49,7 @@ fn is_note(row: &Row, layout: &Layout) -> bool {
     {
         return has_only(&|cell| is_label(cell) || is_amount(cell));
     }
-    // A user name can be a number, but a name cannot.
+    // A row without any letters is a note too, unless it has a number as its user name.
     let user = layout.find(Column::User).or(layout.find(Column::Email));
     user.is_none_or(|index| !row.cell(index).contains(char::is_numeric))
         && has_only(&|cell| !cell.contains(char::is_alphabetic))
@@ -68,7 +70,7 @@ pub(super) fn fill_down(table: &mut Table, layout: &Layout) {
             if cell.is_empty() {
                 cell.clone_from(&above);
             } else {
-                // Any other text is refused in its own row, and could be too long to copy.
+                // Only a valid group name is copied. An invalid one is reported in its own row, and could be very long.
                 above = super::value(cell)
                     .ok()
                     .filter(|name| groups::is_name(name))
@@ -90,7 +92,7 @@ pub(super) fn why_disabled(row: &Row, layout: &Layout) -> Option<String> {
     ))
 }
 
-/// Names what is imported as it stands, but may be meant differently.
+/// Warns of content that is imported as it stands, but may have been meant differently.
 pub(super) fn warnings(table: &Table, layout: &Layout) -> Vec<String> {
     let Table { header, rows } = table;
     let mut all = Vec::new();
@@ -107,7 +109,7 @@ pub(super) fn warnings(table: &Table, layout: &Layout) -> Vec<String> {
         .into_iter()
         .filter_map(|column| layout.find(column))
     {
-        // With merged cells, no value is repeated in the next row.
+        // A column probably had merged cells if an empty cell follows a value, and no value is repeated in the next row.
         let is_empty = |row: &&Row| row.cell(index).is_empty();
         let repeats =
             |pair: &[Row]| !is_empty(&&pair[0]) && pair[0].cell(index) == pair[1].cell(index);

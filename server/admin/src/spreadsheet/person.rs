@@ -8,25 +8,30 @@ use super::former::LegacyRow;
 use super::table::Row;
 use super::{value, workbook};
 
-/// A password can look like an error, so only these are refused.
+/// What a spreadsheet puts in place of a password that it took for a date or a formula. Passwords get only this check, because
+/// `value`, which cleans the other cells, would reject some valid passwords and change others.
 const DAMAGED_PASSWORDS: [&str; 5] = [workbook::DATE, "#DIV/0!", "#NAME?", "#REF!", "#VALUE!"];
 
 /// One row of a list. Empty texts stand for missing values.
 #[derive(Default)]
 pub(crate) struct Person {
+    /// Its line in the file.
     pub line: usize,
     /// The bare JID.
     pub account: String,
-    /// Whether only the name leads to `account`, which could therefore be a namesake's.
+    /// Whether `account` was derived from `name` because the row has no user name. It may then belong to a namesake.
     pub is_found_by_name: bool,
+    /// The display name, such as "Anna Meier".
     pub name: String,
     pub groups: Vec<String>,
     pub password: String,
-    /// The accounts that version 0.2 can have created for this row.
+    /// The addresses that Eider 0.2, which derived user names differently, may have given this person. The import looks for them
+    /// if `account` does not exist, so that nobody gets a second account.
     pub former: Vec<LegacyRow>,
 }
 
 impl Person {
+    /// Reads the columns of a row, and derives a missing name or user name. The error describes the mistake in the row.
     pub(super) fn read(row: &Row, layout: &Layout, host: &str) -> Result<Self, String> {
         let mut person = Self {
             line: row.line,
@@ -40,6 +45,7 @@ impl Person {
                 Column::Email => user = value(cell.split('@').next().unwrap_or_default())?,
                 Column::Name => person.name = value(cell)?,
                 Column::FirstName => first = value(cell)?,
+                // Spanish lists have two columns of family names.
                 Column::LastName => last = spaced(&last, &value(cell)?),
                 Column::Grade => grade = value(cell)?,
                 Column::Group => person.groups.push(value(cell)?),
@@ -57,13 +63,14 @@ impl Person {
                             .to_owned(),
                     );
                 }
-                // Google's export hides each password behind asterisks.
+                // A cell with only asterisks is no password: Google's export hides each password that way.
                 Column::Password if cell.contains(|c| c != '*') => {
                     person.password = cell.to_owned()
                 }
                 Column::Password | Column::Enabled | Column::Disabled | Column::Ignore => {}
             }
         }
+        // In a school's list, the first group is the class, and the grade is its year.
         if let Some(class) = person.groups.first_mut().filter(|class| !class.is_empty()) {
             *class = with_grade(&grade, class);
         }
@@ -98,7 +105,7 @@ pub(super) fn is_east_asian(c: char) -> bool {
     matches!(u32::from(c), 0x3005..=0x9FFF | 0xAC00..=0xD7FF | 0xF900..=0xFAFF | 0x20000..=0x3FFFF)
 }
 
-/// Chinese lists often pad a short name with spaces, which must not lead to another account.
+/// Derives a user name from a name. Chinese lists often pad a short name with spaces, which must not lead to another account.
 fn user_name(name: &str) -> String {
     let unpadded = name.replace(char::is_whitespace, "");
     if unpadded.chars().all(is_east_asian) {
@@ -112,6 +119,7 @@ fn spaced(left: &str, right: &str) -> String {
     format!("{left} {right}").trim().to_owned()
 }
 
+/// Joins the parts of a name. East Asian names have the family name first, and no space.
 fn whole_name(first: &str, last: &str, layout: &Layout) -> String {
     if first.chars().chain(last.chars()).all(is_east_asian) {
         format!("{last}{first}")
@@ -122,7 +130,8 @@ fn whole_name(first: &str, last: &str, layout: &Layout) -> String {
     }
 }
 
-/// Where every grade has a "class 1", the group's name needs both.
+/// The group name for a class. It includes the grade, because every grade may have a "class 1": grade 5 gives `5-1` or `5a`. A
+/// class that starts with the name of its grade, as `高一1班` does, is kept. One character or a number could match by chance.
 fn with_grade(grade: &str, class: &str) -> String {
     if grade.ends_with(|c: char| c.is_ascii_digit())
         && class.starts_with(|c: char| c.is_ascii_digit())
@@ -135,6 +144,7 @@ fn with_grade(grade: &str, class: &str) -> String {
     }
 }
 
+/// The bare JID for a user name, or for a whole address, which must be on `host`.
 pub(super) fn account(user: &str, host: &str) -> Result<String, String> {
     if user.is_empty() {
         return Err("the user name is missing".to_owned());

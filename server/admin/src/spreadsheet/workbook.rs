@@ -11,16 +11,20 @@ use super::FILE_BYTES;
 use super::file::{Answer, Decoded, Question};
 use crate::protocol::Failure;
 
-/// Stands for a date, which is how Excel stores a class that was typed as `5-1`. It is a mistake in any column that is used.
+/// Replaces each date cell, because Excel turns a class typed as `5-1` into a date. The import reports it as a damaged value
+/// if its column is used.
 pub(super) const DATE: &str = "#DATE!";
-/// The size of all parts of a workbook after unpacking.
+/// The most bytes after unpacking. A workbook is a ZIP archive, whose files are called parts.
 const UNPACKED_BYTES: usize = 16 * 1024 * 1024;
 const SHEETS_MAX: usize = 250;
-/// Some programs create a workbook with this many sheets. In a larger one, looking for empty sheets could take long.
+/// Some programs create a workbook with this many sheets, so empty sheets are skipped in one that has no more. In a larger one,
+/// finding them could take long.
 const DEFAULT_SHEETS: usize = 3;
-/// The parts that calamine keeps in memory.
+/// The parts that calamine, the library that reads workbooks, keeps in memory.
 const INDEX_PARTS: [&str; 4] = ["sharedstrings.xml", "styles.xml", "workbook.xml", ".rels"];
+/// The longest tag that defines a number format.
 const FORMAT_BYTES: usize = 1024;
+/// The longest tag that links one part to another.
 const LINK_BYTES: usize = 16 * 1024;
 /// Excel keeps 15 digits, so a number of this size has been rounded.
 const ROUNDED_FROM: f64 = 1e15;
@@ -80,6 +84,7 @@ fn check_index(xml: &str) -> Result<(), Failure> {
             "sheet" => sheets += 1,
             "numFmt" => require_at_most(tag.len(), FORMAT_BYTES)?,
             "Relationship" => require_at_most(tag.len(), LINK_BYTES)?,
+            // The shared string table declares its size in attributes. Every number in the tag is checked.
             "sst" => {
                 for digits in tag
                     .split(|c: char| !c.is_ascii_digit())
@@ -143,7 +148,7 @@ impl Cells {
             let (row, column) = cell.get_position();
             cells.insert(row, column, text_of(cell.get_value().clone().into()))?;
         }
-        // A merged cell applies to each of its rows that has other content.
+        // Copy the value of a merged cell to each of its rows that has other content. Positions are (row, column).
         for area in merged.iter().filter(|area| area.end.0 > area.start.0) {
             let (top, column) = area.start;
             let Some(text) = cells
@@ -173,6 +178,7 @@ impl Cells {
         let columns = self.rows.values().flat_map(BTreeMap::keys);
         let last_column = columns.max().copied().unwrap_or_default();
         let last_row = self.rows.keys().max().copied().unwrap_or_default();
+        // Count the line breaks and commas before building the text, because one distant cell can make it huge.
         require_at_most(
             last_row as usize + last_column as usize * self.rows.len(),
             FILE_BYTES,
@@ -193,6 +199,7 @@ impl Cells {
 
 fn text_of(value: Data) -> String {
     match value {
+        // Written as `1.2E+15`, which the import reports as a damaged value.
         Data::Float(number) if number.abs() >= ROUNDED_FROM => {
             format!("{number:E}").replace('E', "E+")
         }
