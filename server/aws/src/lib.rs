@@ -8,7 +8,7 @@ pub mod group;
 pub mod route53;
 pub mod secrets;
 
-// Depending on it here makes cargo compile it before `eider-core`. Side by side, the two need 3 GiB.
+// Depending on the S3 SDK here makes cargo compile it before `eider-core`. Compiling both at once needs 3 GiB of memory.
 pub use aws_sdk_s3 as s3;
 
 use std::time::Duration;
@@ -52,6 +52,7 @@ impl Service {
         } else {
             "amazonaws.com"
         };
+        // Route 53 is a global service.
         if self.name == route53::SERVICE.name {
             format!("https://{}.{domain}", self.name)
         } else {
@@ -68,6 +69,7 @@ impl Service {
             let timed_out = |_| Err("timeout while loading AWS credentials".to_owned());
             let signed = signing.await.unwrap_or_else(timed_out);
             let signed = signed.map_err(|reason| format!("{base_url}: {reason}"))?;
+            // `true` allows plain HTTP, which an endpoint from the environment may use.
             let https = Https::new(https::public_authorities(), REQUEST_TIMEOUT, true);
             let https = https.map_err(|error| error.to_string())?;
             let answer = https.ask(signed.map(Full::new)).await?;
