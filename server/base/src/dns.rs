@@ -51,6 +51,7 @@ impl Dns {
                     transport.port = server.port();
                     transport
                 });
+                // `true` trusts this server's negative responses.
                 let server = NameServerConfig::new(server.ip(), true, transports.into());
                 let config = ResolverConfig::from_parts(None, Vec::new(), vec![server]);
                 let provider = TokioRuntimeProvider::default();

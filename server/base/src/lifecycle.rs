@@ -72,6 +72,7 @@ pub struct Lifecycle {
     hard: CancellationToken,
     tasks: TaskTracker,
     readiness: Arc<watch::Sender<Readiness>>,
+    /// While this is set, `set_readiness` turns `Ready` into `Degraded`.
     degraded_reason: Arc<Mutex<Option<String>>>,
     phase: Arc<Mutex<String>>,
 }
@@ -145,6 +146,7 @@ impl Lifecycle {
     pub fn set_degraded_reason(&self, degraded_reason: Option<String>) {
         let before = std::mem::replace(&mut *self.degraded_reason.lock(), degraded_reason);
         let now = self.readiness.borrow().clone();
+        // `set_readiness` applies the new reason. A server that is degraded for another reason, or not open, keeps its state.
         if now == Readiness::Ready || before.is_some_and(|why| now == Readiness::Degraded(why)) {
             self.set_readiness(Readiness::Ready);
         }
@@ -276,7 +278,8 @@ const RECHECK_DELAY: Duration = Duration::from_secs(1);
 /// The exit code if another stop signal arrives after the hard stop.
 const EXIT_UNFINISHED: i32 = 1;
 
-/// Reports readiness to systemd. Until the hard stop, notifies its watchdog whenever `is_healthy` returns true.
+/// Reports readiness to systemd. Until the hard stop, notifies its watchdog whenever `is_healthy` returns true, which must mean
+/// that the archive writer is not stuck.
 pub fn notify_systemd_ready(
     lifecycle: &Lifecycle,
     status: &str,

@@ -1,7 +1,7 @@
 //! Slots, the units by which a cluster divides its work among its members.
 //!
 //! Every account, room, pubsub node and remote domain is hashed to one slot. The member that currently serves a slot is its home.
-//! A name moves between members only together with its slot.
+//! A *name* is the address of an account, a room or a node. It moves between members only together with its slot.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 
 /// The number of slots for names (accounts and rooms).
 pub const SLOTS: usize = 4_096;
-/// The number of slots for remote domains. Domains have their own slots so that no client waits for an s2s stream to close.
+/// The number of slots for remote domains. They are separate because moving a domain closes its s2s stream, and no client should
+/// wait for that.
 pub const DOMAIN_SLOTS: usize = 256;
 /// The slots for names, the keeper's slot, and the slots for domains.
 pub const ALL_SLOTS: usize = SLOTS + 1 + DOMAIN_SLOTS;
@@ -76,6 +77,7 @@ impl Slot {
     /// The first row number above `last` that this slot may use in the outbox, the database queue for remote servers. Slots use
     /// disjoint numbers because their homes write to it concurrently.
     pub fn number_after(self, last: i64) -> i64 {
+        // The keeper's slot and the domain slots are consecutive, so each has a different remainder modulo their count.
         let (next, stride) = (last + 1, DOMAIN_SLOTS as i64 + 1);
         next + (i64::from(self.0) - next).rem_euclid(stride)
     }
@@ -86,6 +88,7 @@ impl Slot {
     }
 }
 
+/// FNV-1a, starting from `key`, with the result mixed.
 fn hashed(key: u64, name: &str) -> u64 {
     let step = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
     mix_bits(name.bytes().fold(key, step) ^ key)
@@ -113,7 +116,7 @@ pub struct View {
     pub homes: Vec<Run>,
     /// The successor of each slot: the run that takes it over if its home fails.
     pub heirs: Vec<Run>,
-    /// The live runs that have published their record.
+    /// This member's run, and the live runs that have announced whether they are ready to take slots.
     pub runs: BTreeSet<Run>,
 }
 

@@ -122,6 +122,7 @@ impl Families {
         metric
     }
 
+    /// Sets the aggregation of the family that was created last.
     pub(super) fn combine_last(&mut self, across: Aggregation) {
         if let Some(last) = self.descriptions.last_mut() {
             last.across = across;
@@ -136,6 +137,7 @@ impl Families {
         self.add(name, doc, &[], Level::default())
     }
 
+    /// `first` is the first bucket's upper bound. Each further bound is twice the previous one.
     pub(super) fn histogram(
         &mut self,
         name: &str,
@@ -181,6 +183,7 @@ impl Families {
         by_kind(|labels| family.get_or_create_owned(labels))
     }
 
+    /// One histogram of seconds for each kind of stanza, with buckets from 0.1 ms to 13 s.
     pub(super) fn stanza_histograms(&mut self, name: &str, doc: &'static str) -> ByKind<Histogram> {
         let create: fn() -> Histogram = || Histogram::new(exponential_buckets(0.000_1, 2.0, 18));
         let family: Family<OneLabel, Histogram> = Family::new_with_constructor(create);

@@ -108,6 +108,7 @@ pub fn downsample<'a>(
             .map(|cell| cell.map(|(value, _)| value as f32));
         Row {
             start: step.start,
+            // Overlapping rows could add up to more time than the step has.
             seconds: step.seconds.min(end - step.start) as u32,
             values: values.collect(),
         }
@@ -115,6 +116,7 @@ pub fn downsample<'a>(
     steps.into_iter().map(row).collect()
 }
 
+/// Adds a value that lasted `seconds` to one of the `Step::cells`.
 fn add(cell: Option<(f64, f64)>, value: f64, seconds: f64, rule: Aggregation) -> (f64, f64) {
     let (known, weight) = cell.unwrap_or((value, 0.0));
     let value = match rule {
