@@ -73,7 +73,8 @@ fn run_binding(
                 let is_leaving = binding.is_leaving();
                 let config = parts.config.borrow().clone();
                 let account = &handle.bare;
-                // If the account's sessions were closed between login and binding, this one was missed.
+                // A revocation between login and binding could not close this session, so check the client, the account and the
+                // token of an account source again.
                 if let Some(kick) = binding
                     .record_resource(&handle)
                     .await
@@ -93,6 +94,7 @@ fn run_binding(
                 if let Some((inline, bound)) = inline.zip(bound) {
                     session.complete_login(&inline, bound);
                 }
+                // The shutdown or slot move may have begun before this session was registered, so the session drains itself.
                 if is_leaving {
                     session.drain();
                 }
@@ -241,6 +243,7 @@ enum Outcome {
     Unfinished,
     /// There is no memory for the session, and the client has been told.
     Full,
+    /// The stream ends with this error, or without one if the client has closed it or disconnected.
     Ended(Option<StreamError>),
 }
 
@@ -252,10 +255,13 @@ struct Binding {
     login_basis: LoginBasis,
     /// The offline messages that the account has acknowledged, as read from storage.
     watermark: Acknowledged,
+    /// `None` for an anonymous login.
     account: Option<eider_storage::AccountId>,
+    /// The TLS version and the cipher suite.
     tls: (ProtocolVersion, &'static str),
     /// The session that the client failed to resume, and its predecessors. The client may resend their messages.
     unresumed: Lineage,
+    /// `None` while a session has the stream.
     stream: Option<ClientStream>,
     /// Set if the stream is following its session from another cluster member.
     transfer: Option<Box<MovedSession>>,
@@ -479,6 +485,7 @@ impl Binding {
         let max = config.limits.sessions_per_account as usize;
         insert_session(&self.parts.sessions, &handle, &self.watermark, max).await?;
         if let Some(account) = self.account {
+            // Decide whether the new session's messages must be checked for being resends from an earlier session.
             let unresumed = std::mem::take(&mut self.unresumed);
             let time = eider_base::clock::timestamp();
             let watch = self
@@ -569,6 +576,7 @@ async fn insert_session(
         let (holder, command) = match sessions.insert(handle, watermark.clone(), max) {
             Ok(()) => return Ok(()),
             Err(InsertSessionError::Taken(holder)) => (holder, Control::Replaced),
+            // The account is at its limit, but a session that waits for resumption can make room.
             Err(InsertSessionError::Full(Some(disconnected))) => (disconnected, Control::Evict),
             Err(InsertSessionError::Full(None)) => {
                 return Err(StanzaError::over("sessions_per_account").kind(ErrorType::Wait));

@@ -20,6 +20,7 @@ const PAGE_BYTES: u64 = 64 * 1024;
 
 /// One owed message.
 pub struct Owed {
+    /// Its position in the account's archive.
     pub position: i64,
     /// The stanza with its stanza-id and the time it was received (XEP-0203).
     pub stanza: Stanza,
@@ -164,6 +165,7 @@ impl OwedMessages {
             }
         };
         let domain = bare.split_once('@').map_or(bare, |(_, domain)| domain);
+        // An imported message already carries its original time.
         let stanza = match imported_time(&stanza, bare) {
             Some(_) => stanza,
             None => {

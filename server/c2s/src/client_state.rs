@@ -76,8 +76,8 @@ impl ClientState {
     }
 
     /// Whether a stanza must not be held back because it is a room's copy of the user's own read marker, which removes a
-    /// notification.
-    /// The user's addresses in rooms are among the recipients of the session's directed presence.
+    /// notification. The marker is the user's own if it comes from an address to which the session has sent directed presence, as
+    /// it does to its own nickname when it joins a room.
     pub fn is_urgent(&self, stanza: &Stanza, to: &SessionHandle) -> bool {
         self.inactive
             && stanza.has("displayed", ns::MARKERS)
@@ -92,6 +92,7 @@ impl ClientState {
             return vec![delivery];
         }
         match urgency(&delivery.stanza) {
+            // A stored message (a delivery debt) is never dropped, because the client must acknowledge it.
             Urgency::Discardable if delivery.debt.is_none() => Vec::new(),
             urgency @ (Urgency::Presence | Urgency::Deferrable) if self.can_hold(&delivery) => {
                 self.hold(urgency, delivery);
@@ -107,6 +108,7 @@ impl ClientState {
 
     fn can_hold(&self, delivery: &Delivery) -> bool {
         let count = self.held.as_ref().map_or(0, |held| held.stanzas.len());
+        // A message that answers the client's own request, such as an archive result, is sent at once.
         let is_requested =
             delivery.origin == Origin::Answer && delivery.stanza.kind() == Kind::Message;
         !is_requested
@@ -165,6 +167,7 @@ fn presence_urgency(presence: &Stanza) -> Urgency {
 }
 
 fn message_urgency(message: &Stanza, from: &Jid) -> Urgency {
+    // A MUC/Sub event is as urgent as the stanza that it wraps. Only one level is unwrapped.
     if sub::is_event(message) {
         let inner = sub::unwrap(message).filter(|inner| !sub::is_event(inner));
         return inner.map_or(Urgency::Important, |inner| urgency(&inner));
@@ -172,7 +175,8 @@ fn message_urgency(message: &Stanza, from: &Jid) -> Urgency {
     if is_only_chat_state(message) {
         return Urgency::Discardable;
     }
-    // The user's own read markers and PEP events remove notifications, so they must not wait.
+    // Messages from the user's own account, such as its read markers and PEP events, remove notifications and must not wait. The
+    // exception is the carbon copy of a received message, which is as urgent as that message.
     if message.to().map(Jid::bare_str) == Some(from.bare_str()) {
         let copied = received_carbon(message);
         return copied.map_or(Urgency::Important, |copied| urgency(&copied));

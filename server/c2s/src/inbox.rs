@@ -22,7 +22,7 @@ pub enum State {
     /// A receipt or read marker that waits up to 80 ms, to share a commit with those of other sessions ([`crate::ticks`]). Only
     /// others of its kind can be behind it.
     Held,
-    /// It waits for the answer of a filter, and is then routed or finished.
+    /// It waits for a filter (a hook that can refuse stanzas), and is then routed or finished.
     Filtering(BoxFuture<'static, StepOutcome>),
     /// A message that waits for its commit.
     Committing(oneshot::Receiver<Stored>),
@@ -48,7 +48,7 @@ pub struct Entry {
     pub counted: bool,
     /// Whether the filters have seen it. A stanza can be routed several times, but is filtered once.
     pub is_filtered: bool,
-    /// When it was read, if it is one of the stanzas that are timed.
+    /// When it was read, if it is in the sample for the metric `stanza_seconds`.
     pub read_at: Option<Instant>,
 }
 
@@ -129,6 +129,7 @@ impl Inbox {
             self.counted -= u32::from(entry.counted);
         }
         if self.items.is_empty() {
+            // Free the buffer, so that an idle session has none.
             self.items = VecDeque::new();
         }
         item

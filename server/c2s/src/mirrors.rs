@@ -17,8 +17,11 @@ use crate::saved::{Saved, SavedDelivery};
 /// A copy of one session, which covers everything that its client has received.
 #[derive(Default)]
 struct Mirror {
+    /// The account's slot. `None` until an update has brought the state.
     slot: Option<Slot>,
+    /// Whether the client is inactive (XEP-0352).
     is_inactive: bool,
+    /// The id with which the client resumes the session.
     id: Box<str>,
     account: i64,
     /// The saved session as JSON, without its queue ([`MirrorUpdate::state`]).
@@ -26,8 +29,9 @@ struct Mirror {
     /// The counters of stream management: the stanzas handled from the client, and those that the client has acknowledged.
     handled: u32,
     acknowledged: u32,
-    /// When the newest acknowledged stanza arrived here, in microseconds.
+    /// When the newest acknowledged stanza arrived here, in Unix microseconds. It is restored only for a device with push.
     acknowledged_to: i64,
+    /// The stanzas that the client has not acknowledged, oldest first.
     queue: VecDeque<SavedDelivery>,
     /// For each joined room, by its index in `state`: the position of the last message that the session received.
     heard: Vec<(u32, i64)>,
@@ -53,6 +57,7 @@ impl Mirror {
             .unwrap_or(self.acknowledged_to);
         let sent = news.sent.into_iter();
         let at = Some(eider_base::clock::timestamp().0);
+        // `debt` is the archive position of a stored message, and `copy` is set if the server generated the stanza.
         let sent = sent.map(|(stanza, debt, copy)| SavedDelivery {
             stanza,
             debt,
@@ -93,6 +98,7 @@ impl Mirror {
 /// The mirrors from one run of another member.
 #[derive(Default)]
 struct RunMirrors {
+    /// By the key that identifies a session within its run.
     by_key: HashMap<u64, Box<Mirror>, RandomState>,
     /// The stanzas that this run has sent last. An update can refer to one by its number instead of repeating it.
     repeats: Repeats,
@@ -100,6 +106,7 @@ struct RunMirrors {
 
 impl RunMirrors {
     fn take(&mut self, news: MirrorUpdate) -> bool {
+        // A whole update starts a new mirror. Any other needs an existing one.
         if news.is_whole {
             self.by_key.insert(news.key, Box::default());
         }

@@ -113,6 +113,7 @@ pub struct Router {
     config: ConfigWatch,
     cache: Arc<AccountCache>,
     sessions: Arc<Sessions>,
+    /// The message pipeline, and the sending of messages whose sender has no session.
     post: Post,
     delivery: Arc<LocalDelivery>,
     presence: Arc<Presence>,
@@ -126,9 +127,13 @@ pub struct Router {
     metrics: Arc<Metrics>,
     policy: Arc<Policy>,
     remote_domains: Arc<RemoteDomains>,
+    /// Limits how many duplicate checks read from the database at once.
     history_reads: Arc<HistoryReads>,
+    /// The IQ requests that this server has sent on someone's behalf, and that await a response.
     pending_requests: PendingRequests,
+    /// Handles abuse reports from remote servers.
     reports: ReceivedReports,
+    /// Keeps the IQ `set` requests of remote sessions in order.
     write_order: Arc<write_order::WriteOrder>,
 }
 
@@ -150,8 +155,10 @@ pub struct RouterParts {
     pub sourced: Arc<SourcedAccounts>,
     pub rooms: Rooms,
     pub pubsub: PubsubServices,
+    /// Recognises messages that a client or a remote server sends again.
     pub resends: Arc<Resends>,
     pub metrics: Arc<Metrics>,
+    /// The access rules and the barriers of the hosts.
     pub policy: Arc<Policy>,
     /// Remote servers and external components.
     pub remote_domains: Arc<RemoteDomains>,
@@ -215,11 +222,13 @@ impl Router {
 
     /// Routes a stanza that a session sent.
     pub fn route(&self, from: &Arc<SessionHandle>, stanza: &Stanza, turn: Turn) -> Step {
+        // Refuse a stanza that would cross a barrier.
         if self.refuse_separated(from, stanza) {
             return Step::Done;
         }
         let config = self.config.borrow().clone();
         if stanza.kind() == Kind::Presence {
+            // A recipient who so far exists only in an account source, such as LDAP, is created first.
             let recipient_step = self.new_recipient(&config, from, stanza);
             return recipient_step.unwrap_or_else(|| self.presence(config, from, stanza));
         }
@@ -252,6 +261,7 @@ impl Router {
                     .holding_slot(stanza, slot_guard),
             };
         }
+        // A pubsub notification about a ban list that this server subscribes to is consumed here.
         if self.rooms.ban_lists().takes(&to, stanza) {
             return Step::Done;
         }
@@ -265,6 +275,7 @@ impl Router {
         {
             return step;
         }
+        // A read marker or a reply can make the sender's own push notifications unnecessary.
         self.presence.push.note_sent(from, &to, stanza);
         self.message(&config, from, &to, destination, stanza, turn)
     }
@@ -316,6 +327,7 @@ impl Router {
         let slot_guard = if turn.holds_slot(from, to) {
             Ok(SlotGuard::default())
         } else if self.may_be_partly_stored(from, stanza, destination) {
+            // A possible resend takes the cross-member path even to this member, so that each side is checked separately.
             Err(self.post.slot(to, destination))
         } else {
             self.post.enter(to, destination)
@@ -323,6 +335,7 @@ impl Router {
         let (remote_slot, pipeline) = (slot_guard.as_ref().err().copied(), &self.post.pipeline);
         let sides = remote_slot.map_or(Sides::Both, |_| Sides::Sender);
         let mut next = pipeline.message(config, &from.full, to, destination, stanza, sides);
+        // A retraction replaces the stored original with a tombstone, which may have to be loaded first.
         if let Next::Commit(message) | Next::CrossMember(message) = &mut next
             && let Some(step) = self.add_tombstones(config, from, stanza, message)
         {
@@ -341,6 +354,7 @@ impl Router {
             Next::Commit(message) => self.commit(from, stanza, message),
             Next::Room(message) => self.to_room(from, stanza, message, remote_slot),
             Next::CrossMember(own) => {
+                // The pipeline returns this only for `Sides::Sender`, so `remote_slot` is set.
                 self.send_to_home(from, stanza, remote_slot.unwrap_or(Slot::KEEPER), own, turn)
             }
             Next::End(reply) => {
@@ -372,6 +386,7 @@ impl Router {
         match self.rooms.message(from, message, earlier_sessions) {
             Ok(answer) => Step::Committing(answer),
             Err(message) => {
+                // The room's queue is full or closed.
                 let rooms = self.rooms.clone();
                 Step::Run(Box::pin(async move {
                     rooms.wait(&message.to.bare()).await;
@@ -404,6 +419,7 @@ impl Router {
     /// The error for a message that exceeds its recipient's offline limit, or `None` if it is within it. Also counts the refusal.
     fn offline_limit_error(&self, message: &Message) -> Option<StanzaError> {
         message.over_offline_limit.then(|| {
+            // The option that limits offline messages depends on whether they are also archived.
             let archived = message.rows.iter().any(|row| row.debt && row.archived);
             self.metrics.refused(if archived {
                 "offline_archived_messages"

@@ -25,12 +25,14 @@ impl Binding {
     pub(super) async fn answer_inline(&mut self) -> Option<Outcome> {
         let mut inline = self.inline.take()?;
         match inline.resume.take() {
+            // `previd` is the id of the session, and `h` the number of stanzas that the client has handled.
             Some((previd, Some(h))) => {
                 if let Some(outcome) = self.resume(&previd, h, Some(inline.clone())).await {
                     return Some(outcome);
                 }
                 inline.add(&failed(StanzaCondition::ItemNotFound));
             }
+            // The request is malformed.
             Some((_, None)) => inline.add(&failed(StanzaCondition::BadRequest)),
             None => {}
         }
@@ -40,7 +42,7 @@ impl Binding {
                 StreamCondition::HostGone,
             ))));
         };
-        // Bind 2 defines no error. The client gets it when it falls back to the classic binding.
+        // Bind 2 cannot report an error. The login then succeeds unbound, and the client gets the error from its classic request.
         if let Some(request) = &inline.bind
             && let Ok(handle) = self.bind_inline(request, &config, host).await
         {
@@ -82,7 +84,8 @@ impl Binding {
         self.on_resume_failed(previd)
     }
 
-    /// Binds `tag/id` (XEP-0386 §3.2.1). A session that has this resource belongs to the same client, and is replaced.
+    /// Binds the resource `tag/id` (XEP-0386 §3.2.1), or only `id` without a usable tag. The tag names the client's software, and
+    /// the id its installation. A session that has this resource therefore belongs to the same client, and is replaced.
     async fn bind_inline(
         &mut self,
         request: &BindRequest,
@@ -159,6 +162,7 @@ impl Binding {
                 client.resource.clone()
             }
         };
+        // The tabs of one browser count as the same client, and keep their sessions.
         if old.is_empty() || is_same_client(&old, resource) {
             return None;
         }
@@ -181,8 +185,8 @@ impl Binding {
         client.is_some_and(|client| is_session_of(session, &client.resource))
     }
 
-    /// Stores a client's resource if it is new, and returns the one before. The record is read again, because another login of
-    /// the same client may have bound a resource since this one was authenticated.
+    /// Stores a client's resource if it is new. Returns the previous one, or `None` if the client was revoked. Its record
+    /// is read again, because another login of the same client may have bound a resource since this one was authenticated.
     async fn replace_resource(
         &self,
         account: AccountId,

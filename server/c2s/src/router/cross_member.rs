@@ -29,7 +29,7 @@ const RESEND_WINDOW_SECONDS: u64 = 7_200;
 /// The tolerated difference between the clocks of two members.
 const SKEW_SECONDS: u64 = 60;
 
-/// The sessions that the sender's client failed to resume.
+/// The sessions that the sender's client failed to resume. A doubt lists each as the digest of its JID and its start time.
 fn lineage(doubt: &Doubt) -> Lineage {
     let session = |&(jid, since): &(u64, i64)| Resumable {
         jid,
@@ -70,7 +70,8 @@ impl Router {
     }
 
     /// The account in whose rows or resend keys a duplicate of this message would be found: the recipient's, or the sender's if
-    /// the message is for a remote server. `None` if nothing is stored for the message.
+    /// the message is for a remote server. `None` if nothing is stored for the message. A message for the outbox has no row
+    /// here, so it also gets a resend key: a stored fingerprint by which its duplicates are recognised.
     async fn duplicate_check_account(&self, message: &mut Message) -> Option<AccountId> {
         if message
             .outward
@@ -139,10 +140,12 @@ impl Router {
             return;
         };
         let doubts = &self.resends.federation;
+        // Record the doubt, or its absence, for this sender. An earlier doubt can still make the message suspect.
         let may_be_duplicate = doubts.tell(from, run, doubt.as_ref());
         let mut message = match self.post.staged(&stanza, to, Sides::Recipient).await {
             Ok(Next::Deliver(message) | Next::Commit(message)) => message,
             Ok(Next::End(reply)) => return receipt.answer(Verdict::Refused(reply)),
+            // Without an answer to `receipt`, the sender is told that the message is unconfirmed.
             Ok(_) | Err(_) => return,
         };
         let owner = self.duplicate_check_account(&mut message).await;
@@ -171,6 +174,7 @@ impl Router {
         if let Some(error) = self.offline_limit_error(&message) {
             return receipt.answer(Verdict::Refused(error_reply(&message.stanza, &error)));
         }
+        // The sender's home gets `Accepted` once the message is stored or delivered.
         message.receipt = Some(receipt.accepting());
         if message.is_stored() || is_behind {
             drop(self.writer.submit(message, weight));
@@ -206,7 +210,8 @@ impl Router {
         Step::Committing(handled)
     }
 
-    /// Passes a message from a session on another member to a room on this one.
+    /// Passes a message from a session on another member to a room on this one. `kept` says whether the sender archives a private
+    /// message and gets carbons of it. `receipt` is answered only once the room has handled the message.
     pub async fn receive_for_room(
         &self,
         from: &Arc<SessionHandle>,
@@ -227,6 +232,7 @@ impl Router {
                         }
                     }));
                 }
+                // The room's queue is full or closed. Try again, unless the room has moved to another member.
                 Err(message) if self.rooms.wait(&message.to.bare()).await => next = Some(*message),
                 Err(_) => {}
             }
@@ -263,7 +269,8 @@ impl Router {
         receipt: Receipt,
     ) {
         let (this, is_read) = (self.clone(), stanza.type_attr().as_deref() == Some("get"));
-        // A read does not hold the slot, so it may continue after the slot has moved, however slow its client is.
+        // `mark_accepted` lets the sender's queue move on, and returns a guard for the slot. A read drops the guard, so that the
+        // slot can move however slow the client is.
         let slot_guard = Some(receipt.mark_accepted()).filter(|_| !is_read);
         let to = stanza.to().cloned().unwrap_or_else(|| from.bare.to_jid());
         // A request to a full JID is only forwarded, so it changes nothing on the server.

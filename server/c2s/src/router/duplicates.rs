@@ -74,6 +74,8 @@ impl Router {
         account: AccountId,
         message: Message,
     ) -> Step {
+        // `message.stanza` has both addresses filled in. `Again` means a duplicate, and `Unknown` that the earlier messages
+        // must be loaded first. `on_checked` runs under a lock, so that two streams cannot submit the same message.
         let (stamped, will_be_stored) = (message.stanza.clone(), !message.over_offline_limit);
         let on_checked = |seen| match seen {
             DuplicateCheck::New => self.submit(from, message),
@@ -131,7 +133,8 @@ impl Router {
                 if Box::pin(is_stored(&resends, &reads, &writer, &from, &stanza)).await {
                     return StepOutcome::Done;
                 }
-                // The original may be only in a room's archive, or at the recipient's home.
+                // The original may be only in a room's archive, or at the recipient's home. `resource-constraint` would claim
+                // that it was not stored, so say that it may have arrived.
                 if error.condition == StanzaCondition::ResourceConstraint {
                     error = unconfirmed();
                 }
@@ -160,6 +163,7 @@ impl Router {
                     return Ok(());
                 };
                 wait_for_commits(&writer).await?;
+                // `reads` limits how many such loads run at once.
                 let window = reads.sent(resends.load(account, suspicion)).await?;
                 *session.resends.lock() = window;
                 Ok(())

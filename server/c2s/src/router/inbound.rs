@@ -60,6 +60,7 @@ impl InboundRoute for Router {
         Box::pin(async move {
             self.metrics.stanza_error(&error);
             let stanza = &outbound.stanza;
+            // Record lost presence at its sender's home, which resynchronises it when the remote server is reachable again.
             if stanza.kind() == Kind::Presence
                 && error.condition == StanzaCondition::RemoteServerTimeout
                 && let Some((from, to)) = stanza.from().zip(stanza.to())
@@ -76,6 +77,7 @@ impl InboundRoute for Router {
             let Some(reply) = error_reply(stanza, &error) else {
                 return true;
             };
+            // Only errors for outbox stanzas are stored. `Some(false)` means not stored, and `None` a database failure.
             let stored = match outbound.outbox_seq {
                 Some(_) => self.store_error_for_sender(&reply).await,
                 None => Some(false),
@@ -88,6 +90,8 @@ impl InboundRoute for Router {
         })
     }
 
+    /// Records that an inbound stream has begun or ended, for duplicate detection. A new stream also shows that its server is
+    /// back, so every member may resynchronise presence with it.
     fn stream(&self, remote_domain: &str, local_domain: &str, event: InboundStreamEvent) {
         self.resends
             .federation
@@ -99,6 +103,7 @@ impl InboundRoute for Router {
         }
     }
 
+    /// Tells every member that presence to or from this domain may have been lost.
     fn on_outage(&self, remote_domain: &str) {
         self.presence.on_outage(remote_domain);
         let domain = remote_domain.to_owned();
@@ -117,6 +122,7 @@ impl Router {
             let new_account = self.unknown_recipient(&config, &stanza);
             (wraps_message(&config, &stanza), new_account)
         };
+        // A recipient who so far exists only in an account source, such as LDAP, is created first.
         if let Some(account) = new_account
             && !Box::pin(self.create_for_arrival(&stanza, account)).await
         {
@@ -139,6 +145,7 @@ impl Router {
             // member may carry the same message.
             Ok(_slot_guard) if may_be_stored(&stanza) => {
                 let _lane = peers.hold_inbound_lane(from).await;
+                // The local stream decides whether this is a possible duplicate, not an earlier report from another member.
                 self.resends.federation.forget_reported_doubt(from);
                 self.handle_locally(stanza, Turn::Admitted).await;
             }
@@ -154,7 +161,7 @@ impl Router {
                 };
                 let answer = peers.ask(slot, &arrived);
                 if arrived.route().is_lasting {
-                    // This request may wait for the addressee's home indefinitely, and must not block the stream.
+                    // Presence is forwarded without a timeout. `handled` waits only briefly, so as not to block the stream.
                     handled([answer]).await;
                 } else if answer.get().await.is_none() {
                     self.unconfirmed(&self.remote_domains.visitor(from), &stanza);
@@ -222,16 +229,19 @@ impl Router {
                 })
             });
         }
+        // A component may be acting for an account (XEP-0356).
         if let Some(component) = config.component(from.domain())
             && Box::pin(self.handle_privileged(&config, component, &stanza)).await
         {
             return;
         }
         let visitor = self.remote_domains.visitor(from);
+        // Refuse a stanza that would cross a barrier.
         if self.refuse_separated(&visitor, &stanza) {
             return;
         }
         let checked = match destination {
+            // An abuse report from a remote server.
             Destination::Server(host) if is_report(&stanza, host) => {
                 match Box::pin(self.reports.take(&config, host, from, &stanza)).await {
                     Ok(()) => return,
@@ -286,7 +296,7 @@ impl Router {
         let is_visible = match stanza.kind() {
             Kind::Message => {
                 let kind = stanza.message_type();
-                // Pages of an archive, and headlines of pubsub nodes, come because the account has asked.
+                // Archive results and pubsub headlines answer the account's own requests, and count only if they have a body.
                 let is_requested = match kind {
                     MessageType::Headline => true,
                     _ => to.resource().is_some() && stanza.has("result", ns::MAM),
@@ -316,11 +326,13 @@ impl Router {
             Some(contacts) => Ok(contacts),
             None => Box::pin(self.presence.contacts(&account)).await,
         };
-        // If the roster cannot be read, nothing can be stored either.
+        // Contacts are not limited. If the roster cannot be read, the sender counts as a stranger, but the database then cannot
+        // store the stanza either.
         if contacts.is_ok_and(|contacts| contacts.find(from.bare_str()).is_some()) {
             return Ok(());
         }
-        // A joined room is not a stranger, and blocked senders must not use up the limits of others.
+        // A joined room is not a stranger: the account has sent it presence. Blocked senders are refused later, and must not use
+        // up the limits of others.
         if self.presence.may_see(&account, &from.bare()) == Some(true)
             || cache.is_some_and(|cached| !cached.allows(from, PrivacyList::Skip))
         {
@@ -344,6 +356,8 @@ impl Router {
                 Step::Done => return,
                 Step::Committing(stored) => {
                     let stored = stored.await;
+                    // `Ok(Err(_))` means certainly not stored, and `Err(_)` unknown. The duplicate check forgets its cached
+                    // messages in both cases, so that it does not drop the next attempt.
                     if !matches!(stored, Ok(Ok(_))) {
                         if let Some(to) = stanza.to() {
                             self.resends.federation.forget(&from.full, to);

@@ -88,6 +88,7 @@ impl Router {
         stanza: &Stanza,
     ) -> Step {
         let stamped = stanza.addressed(&from.full, &to.to_jid());
+        // With `strict_iq_privacy`, a request is refused unless its sender may see the recipient's presence.
         let strict = config.compatibility.strict_iq_privacy && request_kind(stanza).is_some();
         let private = strict
             && match self.presence.may_see(&to.bare(), &from.bare) {
@@ -95,6 +96,7 @@ impl Router {
                 None => return self.load_contacts(from, stanza, to.bare()),
             };
         if !private {
+            // Wake the device if the IQ starts a call or a file transfer.
             self.presence.push.note_iq(&stamped);
         }
         if private || !self.delivery.iq(to, stamped) {
@@ -119,6 +121,7 @@ impl Router {
     ) -> Step {
         let Some(set) = request_kind(stanza) else {
             if !self.pending_requests.is_answered(stanza) {
+                // It may answer PEP's query for the client's capabilities.
                 self.pep.answered(from, stanza);
             }
             return Step::Done;
@@ -126,6 +129,7 @@ impl Router {
         let Some(payload) = stanza.children().next() else {
             return Step::Done;
         };
+        // An external component may have taken over this namespace (XEP-0355).
         if !matches!(target, Target::Component(_))
             && self.forward_if_delegated(config, from, to, stanza, &payload)
         {
@@ -149,6 +153,7 @@ impl Router {
             config: config.clone(),
             afterwards: DeferredWork::default(),
         };
+        // The handler adds the work that must follow its reply, such as pushes and notifications.
         let afterwards = request.afterwards.clone();
         let answered = self.routes.answer(target, request);
         let (from, stanza, metrics) = (from.clone(), stanza.clone(), self.metrics.clone());

@@ -65,7 +65,8 @@ pub(super) fn wraps_message(config: &Config, stanza: &Stanza) -> bool {
 }
 
 impl Router {
-    /// Handles a component's stanza if it needs a privilege, and returns whether it does.
+    /// Handles a component's stanza if it needs a privilege. Returns false if the stanza must be routed normally instead, as a
+    /// roster request without the privilege is. `permits` also logs a refusal, with the option that would grant the action.
     pub(super) async fn handle_privileged(
         &self,
         config: &Config,
@@ -160,6 +161,7 @@ impl Router {
         who: &BareJid,
         captured: &Arc<CapturedReply>,
     ) -> Result<Arc<SessionHandle>, StanzaError> {
+        // A host has no account id. An account that does not exist is refused with `forbidden`.
         let account = match who.localpart() {
             None => None,
             Some(_) => {
@@ -264,6 +266,7 @@ impl Router {
             .pending_requests
             .expect(&component)
             .ok_or_else(too_many)?;
+        // The request gets an id by which its response is recognised. The component's own id is restored in the answer.
         let sent = request.rewrite().id(&id).build();
         self.route_and_wait(&acting, &sent, Turn::Now).await;
         let immediate_reply = captured.0.lock().take();
@@ -316,6 +319,7 @@ impl Actor for Router {
                 let error = refusal.and_then(|refusal| refusal.child("error", ns::CLIENT));
                 return error.map_or(Ok(()), |error| Err(StanzaError::from_element(&error)));
             }
+            // A host has no account, so only the recipient's rules apply.
             if sender.localpart().is_none() {
                 return self
                     .post
