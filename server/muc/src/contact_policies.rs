@@ -49,7 +49,7 @@ pub(crate) fn excludes(account: &CachedAccount, other: &Jid) -> bool {
 /// The last check of all occupants of a room.
 #[derive(Clone, Copy)]
 pub struct PolicyCheck {
-    /// The account cache's version.
+    /// The account cache's version at the check. A different version means that some account has changed since.
     version: u64,
     at: Instant,
     /// Whether no occupant had a policy. A join then need not visit the occupants.
@@ -57,8 +57,8 @@ pub struct PolicyCheck {
 }
 
 impl Shared {
-    /// An occupant's account, if it has a contact policy. An occupant whose cluster member has failed is checked when it
-    /// rejoins.
+    /// An occupant's account, if it has a contact policy. There is none if `may_block` is false. An occupant whose cluster member
+    /// has failed (`lost_since`) is checked when it rejoins.
     async fn with_policy(&self, occupant: &Occupant) -> Result<Option<Arc<CachedAccount>>, Error> {
         let handle = &occupant.newest().handle;
         if !handle.may_block() || handle.mailbox.lost_since().is_some() {
@@ -68,8 +68,8 @@ impl Shared {
         Ok(account.filter(|account| account.has_policy()))
     }
 
-    /// Checks a stanza from a user who is not in the room. Returns the keys of the occupants who must leave for this user to
-    /// join, or `None` if the user is refused. An occupant cannot lock out an admin or owner of a higher rank.
+    /// Checks a stanza from a user who is not in the room. Returns the nickname keys of the occupants who must leave for this
+    /// user to join, or `None` if the user is refused. An occupant cannot lock out an admin or owner of a higher affiliation.
     async fn admit(&self, room: &Room, input: &Incoming) -> Result<Option<Vec<String>>, Error> {
         let (user, stanza) = (&input.from, &input.stanza);
         let x = stanza.child("x", ns::MUC).filter(|_| is_join(stanza));
@@ -86,6 +86,7 @@ impl Shared {
         };
         let own = self.cache.load_local(&user.bare).await?;
         let own = own.filter(|own| own.has_policy());
+        // No conflict is possible if neither the user nor, at the last check, any occupant has a policy.
         if own.is_none()
             && room.occupants.is_mixed()
             && room.policies_checked.is_some_and(|last| last.found_none)
@@ -132,6 +133,7 @@ impl Shared {
             let Some(account) = self.with_policy(occupant).await? else {
                 continue;
             };
+            // Policies exclude whole domains, so one address per domain is enough. Filled when the first policy is found.
             if domains.is_empty() {
                 for (one, client) in room.occupants.clients() {
                     domains.insert(one.account.domain(), &client.handle.full);
@@ -146,7 +148,8 @@ impl Shared {
 }
 
 impl Task {
-    /// Applies contact policies and the users' lists before the room handles an event. Returns the reply if they stop it.
+    /// Applies contact policies, block lists and privacy lists before the room handles an event. Returns the error reply if they
+    /// stop it.
     pub(crate) async fn check_policies(&mut self, event: &Event) -> Option<Effects> {
         if self.is_recheck_due(event) {
             Box::pin(self.recheck_policies()).await;
@@ -157,6 +160,8 @@ impl Task {
         let error = if room.occupants.key_of(input.from.key).is_none() {
             Box::pin(self.check_admission(input)).await.err()?
         } else {
+            // Of an occupant's stanzas, only those that the room relays straight to another occupant's client are checked here:
+            // IQ requests, and errors in reply to private messages.
             let (parties, traffic) = room.parties_of_relayed(input)?;
             let accepted = Box::pin(self.shared.is_accepted(&parties, traffic)).await;
             match accepted {
@@ -170,6 +175,8 @@ impl Task {
         Some(out)
     }
 
+    /// Checks a stanza from a non-occupant against the ban lists and the owners' contact policies (the "outer rules"), and then
+    /// against the policies of the user and the occupants. Removes the occupants who must make way for this user.
     async fn check_admission(&mut self, input: &Incoming) -> Result<(), StanzaError> {
         let RoomState::Room(room) = &mut self.state else {
             return Ok(());
@@ -183,6 +190,7 @@ impl Task {
         let leaving = leaving.map_err(|error| storage_error(&error))?;
         let leaving = leaving.ok_or_else(|| refuse(StanzaCondition::NotAllowed).text(REASON))?;
         let own = self.shared.cache.cached(input.from.bare.as_str()).flatten();
+        // The last check becomes outdated if this user may make the room mixed, or has a policy.
         if !room.occupants.is_mixed() || own.is_some_and(|own| own.has_policy()) {
             room.policies_checked = None;
         }
@@ -235,6 +243,7 @@ impl Task {
             role: Role::None,
             reason: Some(REASON.to_owned()),
         }));
+        // `Role::None` kicks them (status 307). The code passed here is only for ended memberships.
         room.apply_ranks(ranks, NO_LONGER_MEMBER, &mut out);
         room.fail_orphaned_requests(&mut out);
         // A temporary room must not be destroyed while somebody is joining it. If it stays empty, the next tick does that.

@@ -31,7 +31,7 @@ pub fn answer(to: &Arc<SessionHandle>, stanza: Stanza) -> bool {
 }
 
 /// Whether a client gets a stanza of the room. It gets nothing from occupants that it blocks, not even their presence, because it
-/// would not see them leave either.
+/// would not see them leave either. Privacy lists are skipped, because the session applies its own.
 ///
 /// # Errors
 /// The client's account cannot be read.
@@ -61,15 +61,15 @@ pub fn is_unavailable_presence(stanza: &Stanza) -> bool {
     stanza.kind() == Kind::Presence && stanza.presence_type() == Ok(PresenceType::Unavailable)
 }
 
-/// Forgets a client's directed presence when the room tells it that it has left. An error does not count, because the client may
-/// still be in the room.
+/// Removes the room from the addresses to which a client has sent directed presence, if this stanza tells it that it has left. An
+/// error does not count, because the client may still be in the room.
 fn forget_address(to: &SessionHandle, stanza: &Stanza) {
     if let Some(from) = stanza.from().filter(|_| is_unavailable_presence(stanza)) {
         to.remove_directed(from);
     }
 }
 
-/// Sends a stanza to one client.
+/// Sends a stanza that is not archived (position 0) to one client.
 ///
 /// # Errors
 /// The client's mailbox refused it.
@@ -104,7 +104,8 @@ pub struct Undelivered {
     pub refused: Option<Refused>,
 }
 
-/// Whether a frame must be sent to an inactive client (XEP-0352). Messages must; joins and leaves can wait.
+/// Whether a frame must be sent even to an inactive client (XEP-0352): it is archived, has content that a person would see, or
+/// cannot be sent later. Presence and chat states do not wake a client.
 pub fn wakes(frame: &Frame) -> bool {
     frame.position > 0 || visible(&frame.forms.with_jid).is_some() || cannot_be_replayed(frame)
 }
@@ -148,6 +149,8 @@ pub async fn broadcast(
                 continue;
             }
         }
+        // A client that has just become inactive is still `Live`. It is returned as undelivered, and the caller changes its
+        // state.
         let is_live = client.delivery_state == DeliveryState::Live && (wakes || handle.is_awake());
         let delivery = is_live.then(|| Delivery::room(stanza.clone(), frame.position));
         let pushed = delivery.map(|delivery| batch.push(&handle.mailbox, delivery));

@@ -42,6 +42,7 @@ const REMEMBERED_MAX: usize = 200_000;
 /// The digests by which an archived message is recognised.
 pub struct ArchivedDigests {
     position: Position,
+    /// The digests of the message as its sender sent it, without the room's changes.
     sent: Sent,
     /// For a retracted message, the hash of its origin-id, because nothing else is left to compare.
     retracted: Option<u64>,
@@ -115,6 +116,7 @@ impl Task {
         let is_original = |one: &ArchivedDigests| {
             new.is(&one.sent) || (origin.is_some() && one.retracted == origin)
         };
+        // The list is newest first, so this finds the oldest match. Clients resend in the original order.
         let found = earlier.iter().rposition(is_original);
         Ok(found.map(|at| earlier.remove(at).position))
     }

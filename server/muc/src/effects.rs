@@ -2,7 +2,7 @@
 //!
 //! The state machine does no I/O: it answers each event with effects, such as stanzas to send and changes to store. A *frame* is
 //! one broadcast, and *followers* are the sessions of the room's subscribers (MUC/Sub). `done` reports a job's outcome to its
-//! sender.
+//! sender; `Ok(0)` means handled, without an archive position.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -38,6 +38,7 @@ impl Task {
     }
 
     /// Carries out one effect, and any that follow it in `queue` and can be batched with it. Returns the resulting effects.
+    /// If `Show` cannot read a joining client's block list, the client is removed, because its view would be incomplete.
     async fn run_one_effect(
         &mut self,
         effect: Effect,
@@ -123,6 +124,8 @@ impl Task {
         }
     }
 
+    /// Sends a frame to the occupants and then to the followers. A join or leave is first reported to the cluster member that
+    /// would take over the room, and the followers' rights are checked again if the room has changed.
     async fn broadcast(&mut self, frame: &Frame) -> Effects {
         self.inform_successor(frame);
         self.check_followers();
@@ -130,6 +133,7 @@ impl Task {
             return Effects::default();
         };
         let before = room.record_broadcast(frame);
+        // If the broadcast panics, the room is reloaded and the occupants continue from this position.
         self.broadcast_start = Some(before);
         let late = delivery::broadcast(room, frame, &self.shared.cache, &self.shared.metrics).await;
         let mut out = Effects::default();

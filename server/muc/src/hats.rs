@@ -62,10 +62,13 @@ pub struct Hat {
 
 /// A change to a room's hats or their assignments.
 pub struct HatChange {
+    /// The room's new configuration, which contains the list of hats.
     config: RoomConfig,
+    /// The changed entries. An account's hats are stored in its affiliation entry.
     affiliations: Vec<RoomAffiliation>,
     /// The request that caused the change.
     pub by: Incoming,
+    /// The command's result, which is sent once the change has been stored.
     answer: Element,
 }
 
@@ -199,6 +202,7 @@ impl Room {
         }
         let form = request.form.as_ref().map(Form::parse).transpose();
         let form = form.map_err(|_| Error::BadPayload.to_error())?;
+        // No state is kept, so any session id will do: the client's, or else the id of its IQ.
         let id = request.session_id.map(Cow::Owned).or(input.stanza.id());
         let reply = |status, actions, form: Option<Form>| {
             Reply {

@@ -23,8 +23,8 @@ struct Entry {
     rows: u64,
 }
 
-/// Caps `rows` of an entry. A room without an archive keeps that many rows, so read markers and reactions could otherwise pile
-/// up.
+/// The limit on `rows` of an entry. A room whose archive is disabled keeps the sum of all `rows` in the database, so read markers
+/// and reactions could otherwise pile up.
 const ROWS_PER_MESSAGE_MAX: u64 = 100;
 
 /// The latest messages of a room.
@@ -32,7 +32,7 @@ const ROWS_PER_MESSAGE_MAX: u64 = 100;
 pub struct History {
     entries: VecDeque<Entry>,
     bytes: usize,
-    /// The state of slow mode.
+    /// The time of each account's last message, for slow mode, which enforces a pause between an account's messages.
     pub slow_mode: SlowMode,
 }
 

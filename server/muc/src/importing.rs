@@ -120,6 +120,7 @@ pub fn configured(settings: &RoomSettings, configuration: &str) -> RoomSettings 
         ..serde_json::from_str(configuration).unwrap_or_default()
     };
     if before.is_open && config.shows_jids != before.shows_jids {
+        // The end of the archive is unknown here. The room replaces this placeholder when it gets its next message.
         config.anonymous_up_to = UNTIL_NEXT_MESSAGE;
         config.anonymity_changes = before.anonymity_changes.wrapping_add(1);
     }

@@ -118,6 +118,7 @@ impl Room {
                 ..invitation
             })));
         }
+        // `ranks.then` holds the invitations. They are sent at once, or after the new memberships have been stored.
         if ranks.affiliations.is_empty() {
             out.0.extend(ranks.then);
             return Ok(());
@@ -167,7 +168,7 @@ impl Room {
             Some(occupant) => self.parties_by_nick(input, occupant, to),
             None => self.parties_by_jid(input, to),
         };
-        // The reply shows its sender's real JID.
+        // The reply shows its sender's real JID, so the recipient's block list and privacy lists apply to that JID.
         parties.sender = Party::named(input.from.full.clone());
         answer.parties = Some(parties);
         out.0.push(Effect::Post(Box::new(answer)));
@@ -181,7 +182,7 @@ impl Room {
     }
 
     /// The notification of a new affiliation for an absent user: an invitation if the user may now join (§9.5), and otherwise
-    /// status 101.
+    /// status 101 (affiliation changed). Occupants, whole domains and banned users get none.
     pub(crate) fn affiliation_notice(
         &self,
         account: &BareJid,

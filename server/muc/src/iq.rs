@@ -90,6 +90,7 @@ impl Room {
             }
             (ns::MAM, _) => self.query_archive(input, out),
             (ns::COMMANDS, true) => self.command(input, &query, out),
+            // Version 0.2 of XEP-0425 wraps the request in a fastening (XEP-0422).
             (ns::MODERATION | ns::FASTENING, true) => self.moderate(input, &query, now, out),
             (ns::VCARD, set) => self.card(input, &query, set, out),
             _ => Err(refuse(StanzaCondition::ServiceUnavailable)),
@@ -150,6 +151,7 @@ impl Room {
             out.0.push(Effect::Account(input.clone(), account, from));
             return Ok(());
         }
+        // Prefer the newest client that is connected. The others are waiting for their sessions to be resumed.
         let clients = target.clients.iter().rev();
         let connected = clients.clone().find(|client| client.handle.has_stream());
         let client = connected.unwrap_or_else(|| target.newest());

@@ -111,6 +111,8 @@ impl Task {
             storage.room_occupants_set(room, &to_store).await?;
         }
         let stored = self.take_kept_occupants();
+        // The list also has entries without a nickname. They are granted roles, which `load_granted` keeps for users who are not
+        // back yet. The write above may have removed them, so none counts as stored any longer.
         let effects = self.readmit(&mut room, &stored, leaver);
         room.load_granted(&stored, clock::timestamp());
         self.stored_roles.clear();
@@ -212,14 +214,14 @@ impl Task {
                 missing.insert(key, stored);
             }
         }
-        // Record the subject and anonymity for clients that are behind. A rejoining session is sent the steps since the older of
-        // two checkpoints again, in case they were lost in transit. Move both to the current step, to exclude those so far.
+        // Add steps with the subject and the anonymity, for clients that are behind. A rejoining session is resent all steps
+        // since the older of two checkpoints. Move both to the current step, so that the steps of loading are not resent.
         room.note_room_state();
         room.notes.checkpoint();
         room.notes.checkpoint();
         let live = room.live_position();
         for (client, stored) in readmitted {
-            // A client that has missed joins or leaves needs all steps: at once if it is active (XEP-0352), or else later.
+            // Without `knows_occupants`, a client has missed joins or leaves. It needs all steps, at once if it is active.
             let read_position = ReadPosition {
                 position: stored.sent_up_to.0,
                 step: if stored.knows_occupants { live.step } else { 0 },
@@ -266,11 +268,12 @@ impl Task {
             .get(&full.to_jid())
             .filter(|handle| handle.mailbox.home().is_some());
         let local = sessions.find(&full).filter(|handle| {
-            // If the room has moved here from another cluster member, a session that has recorded its place in the room rejoins
-            // by itself (see `rejoin.rs`).
+            // `sessions_to_readmit` is empty unless this task is reloading the room. Otherwise, a session that has recorded its
+            // place in the room (its seat) rejoins by itself, for example after the room has moved here (see `rejoin.rs`).
             let will_report = self.sessions_to_readmit.is_empty() && handle.is_seated(room);
             (handle.has_directed(room) || leaver == Some(handle.key)) && !will_report
         });
+        // An entry that was stored without presence is not meant to be readmitted.
         let may_rejoin = sessions.peers.is_member() && !stored.presence.is_empty();
         let absent = || may_rejoin.then(|| Arc::new(placeholder_session(full.to_jid())));
         // In order of preference: a session on another member that was kept over a reload, a local session, a placeholder.
@@ -411,6 +414,7 @@ impl Task {
             .await
             .map_err(|error| storage_error(&error))?;
         if let RoomState::Room(room) = &mut self.state {
+            // The creator's join gets status 201 (room created). A subscriber does not join.
             room.is_new = subscriber.is_none();
         }
         Ok(())

@@ -97,7 +97,9 @@ impl Room {
         message.strip(&is_forged).append(&speaker.id).build()
     }
 
-    /// Whether messages may be added to the archive. If the host disables archives, the existing rows stay (see `Task::trim`).
+    /// Whether messages may be written to the database. A room whose own archive is disabled still writes them for the history on
+    /// joining, and later deletes them (`Task::trim`). Only a room whose archive is enabled on a host that disables archives
+    /// writes none; its existing rows stay.
     pub(crate) fn may_archive(&self) -> bool {
         self.limits.archives || !self.config.archived
     }
@@ -129,10 +131,12 @@ impl Room {
         }
         self.check_slow_mode(input, now)?;
         if message.has("body", ns::CLIENT) {
+            // Exempts the sender's next join from the rate limit, for bots that join for each message.
             self.limiter.note_message(&input.from.bare);
         }
         let to_archive = self.may_archive() && hints::is_kept(&message);
         if to_archive {
+            // If the room has begun to show real JIDs, store the position up to which senders stay anonymous in the archive.
             self.end_anonymous_period(out);
         }
         let real = input.from.full.clone();
@@ -221,6 +225,7 @@ impl Room {
         let message = message.rewrite().append(&x).build();
         let mut clients: SmallVec<[_; 1]> =
             target.clients.iter().map(|c| c.handle.clone()).collect();
+        // The message is delivered to one client, a connected one if possible. The others get copies.
         clients.sort_by_key(|handle| !handle.has_stream());
         for client in &clients {
             self.recent_private.note(client.key, &input.stanza);

@@ -70,6 +70,7 @@ pub struct Redaction {
 }
 
 impl Room {
+    /// Builds the tombstones for `versions`, which are a message and its corrections, each with its archive position.
     pub(crate) fn redaction_for(
         &self,
         versions: &[(Position, Stanza)],
@@ -132,6 +133,7 @@ impl Room {
         // The id is deterministic, so that a repeated request produces the same announcement.
         let id = format!("retracts-{target}");
         let retract = Fragment::new(&moderated.retract(target));
+        // The `older_` elements say the same in version 0.2 of XEP-0425, for clients that know only that.
         let older = Fragment::new(&moderated.older_retract(target));
         let empty = Stanza::empty(Kind::Message);
         let message = empty.rewrite().type_attr("groupchat").id(&id);
@@ -202,6 +204,7 @@ impl Task {
         };
         let from = retraction.input.from.full.clone();
         if retraction.is_moderated {
+            // The commit's outcome goes to `answer_moderator`, which replies to the IQ and then notifies the original `done`.
             let (committed, answer) = oneshot::channel();
             let handled = done.replace(committed);
             tasks::spawn(answer_moderator(retraction.input, answer, handled));
@@ -212,7 +215,7 @@ impl Task {
         out
     }
 
-    /// Updates the room after a commit has succeeded or failed.
+    /// Applies a stored retraction to the history. If the commit failed, lets the sender retry without waiting for slow mode.
     pub(crate) fn after_commit(&mut self, committing: &Committing, is_stored: bool) {
         match self.room() {
             Some(room) if is_stored => room.replace_in_history(&committing.redaction),

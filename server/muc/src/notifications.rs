@@ -84,7 +84,7 @@ async fn send_queued(shared: Arc<Shared>, mut posts: mpsc::UnboundedReceiver<Pos
     }
 }
 
-/// Delivers a message to its recipient, unless a policy or a list stops it.
+/// Delivers a message to its recipient, unless a contact policy, a block list or a privacy list stops it.
 async fn deliver(shared: &Shared, notification: &Notification) -> Result<(), StanzaError> {
     if let Some(parties) = &notification.parties
         && !shared.is_accepted(parties, Traffic::Message).await?
@@ -123,6 +123,7 @@ async fn post(shared: &Shared, notification: Notification) {
     let Some(by) = &notification.by else {
         return;
     };
+    // Only a private message has a copy for its sender.
     let is_invitation = notification.own.is_none();
     let is_unknown_user = error.condition == StanzaCondition::ServiceUnavailable;
     // §7.8.2: an invitation to an unknown user fails with `item-not-found`.
@@ -162,6 +163,7 @@ async fn copy_for(shared: &Shared, client: &SessionHandle, message: &Stanza) -> 
         let theirs = stored.children().map(|child| child.bytes);
         stored.id() == copy.id() && theirs.eq(copy.children().map(|child| child.bytes))
     };
+    // Only the newest incoming row is considered. If it is not this message, the copy gets no stanza-id.
     let row = rows.iter().rfind(|row| !row.flags.outgoing);
     let Some(row) = row.filter(|row| Stanza::parse_stored(row.bytes.clone()).is_ok_and(is_same))
     else {

@@ -81,7 +81,7 @@ pub struct Occupant {
     pub clients: SmallVec<[Client; 1]>,
     /// The cached presence in the form that most occupants get. See [`Occupant::shown`].
     pub cached_presence: OnceLock<Stanza>,
-    /// Whether most of the others see its real JID.
+    /// Whether the room shows real JIDs to everybody, and not only to moderators. This selects the form that is cached.
     pub shows_jid: bool,
     /// The number of the room's broadcast (its "step") that first announced this occupant, or 0 if there was none yet.
     pub joined_step: u64,
@@ -269,13 +269,14 @@ impl Occupants {
         self.by_nick.iter().map(|(key, boxed)| (key, &**boxed))
     }
 
-    /// All who have a granted role, and possibly others, in the order of nicks.
+    /// All whose role does not follow from their affiliation, and possibly others, ordered by nickname.
     pub fn notable(&self) -> impl Iterator<Item = &Occupant> {
         self.notable.iter().filter_map(|key| self.get(key))
     }
 
     /// The occupants whose presence is broadcast, ordered by nickname.
     pub fn shown<'a>(&'a self, config: &'a RoomConfig) -> impl Iterator<Item = &'a Occupant> {
+        // If most occupants are hidden, the `notable` index contains all that are shown.
         let few = hides_most(config).then(|| self.notable());
         let all = few.is_none().then(|| self.iter().map(|(_, o)| o));
         let candidates = few.into_iter().flatten().chain(all.into_iter().flatten());

@@ -47,7 +47,7 @@ impl Room {
                 self.destroy(Some(input), Some(gone), destroy, out);
                 Ok(())
             }
-            // §10.1.3: cancelling the initial configuration destroys the room.
+            // §10.1.3: cancelling the initial configuration destroys the room. `is_open` is false until it has been configured.
             Request::Cancel if !self.config.is_open => {
                 self.destroy(Some(input), None, Destroy::default(), out);
                 Ok(())
@@ -88,6 +88,7 @@ impl Room {
             form.fields
                 .retain(|field| field.var.as_deref() != Some(ALLOW_SUBSCRIPTION));
         }
+        // Declares that the slow mode field accepts only integers of at least 0 (XEP-0122).
         data_validate::integer(&owner::form(&form), slow_mode::FIELD, 0)
     }
 
@@ -123,6 +124,7 @@ impl Room {
                 refuse(StanzaCondition::Conflict).text("a room must keep at least one owner")
             );
         }
+        // A new password ends the subscriptions (MUC/Sub) of everybody but the owners.
         self.affiliations
             .end_for_password(&self.config, &submitted.config, &mut affiliations);
         if submitted.config == self.config && affiliations.is_empty() {

@@ -102,6 +102,7 @@ impl Room {
         if let Some((own, own_key)) = enforced.filter(|(own, _)| own != wanted) {
             (nick, key) = (own, own_key);
         }
+        // The occupant that this client already belongs to, if any.
         let before = self.occupants.of(input.from.key).cloned();
         // Some clients mark every presence as a join, so only a new nickname is checked.
         let is_new_nick = self.occupants.key_of(input.from.key) != Some(&key);
@@ -114,6 +115,7 @@ impl Room {
         if before.is_none() && self.occupants.get(&key).is_none() {
             self.check_capacity(affiliation)?;
         }
+        // An occupant keeps its role. A user who returns after a crash of the server gets back a role that was granted before.
         let role = before.as_ref().map(|before| before.role);
         let role = role.or_else(|| self.take_granted(&input.from.bare));
         let before = before.filter(|_| is_new_nick);
@@ -277,6 +279,7 @@ impl Room {
         let Some(before) = self.occupants.of(input.from.key).cloned() else {
             return Ok(());
         };
+        // `add_client` below replaces the client with one that counts as up to date, so its state is restored afterwards.
         let delivery_state = self.delivery_state(input.from.key).unwrap_or_default();
         let (mut role, mut codes, mut old_key) = (None, &[][..], None);
         let is_shared = before.clients.len() > 1;
@@ -375,6 +378,7 @@ impl Room {
                     handle,
                     occupant.self_presence(&unavailable, &handle.full, &details),
                 );
+                // The announcement needs the client's real JID, and the occupant has no client left.
                 occupant.clients.push(client);
                 self.announce_departure(&occupant, &unavailable, &details, out);
             }

@@ -66,6 +66,7 @@ impl Task {
             return Vec::new();
         };
         let is_current = room.wakeable.built_for == versions(shared, room);
+        // Nothing to do if nobody has push, or if the message has no content that a notification could show or withdraw.
         if (is_current && room.wakeable.accounts.is_empty())
             || (visible(message).is_none()
                 && !is_retraction(message)
@@ -86,6 +87,7 @@ async fn prepare(shared: &Shared, room: &mut Room) {
     let may_wait = timed_out_at.is_none_or(|at| at.elapsed() >= TIMEOUT_PAUSE);
     if room.wakeable.built_for != versions(shared, room) {
         if may_wait {
+            // Waits until the set of registered accounts has been read from the database.
             let _ = timeout_at(deadline, cache.registered.complete()).await;
         }
         room.wakeable = list(shared, room);
@@ -117,8 +119,10 @@ fn list(shared: &Shared, room: &Room) -> Wakeable {
     // Read first, so that a concurrent registration makes the list outdated.
     let built_for = versions(shared, room);
     let may_have_push = |account: &str| shared.cache.registered.may_contain(account);
+    // Maps each account to its nickname and whether it is an occupant.
     let mut nicks = BTreeMap::new();
     for (account, entry) in room.affiliations.notified() {
+        // A non-member whose subscription (MUC/Sub) leaves out the messages wants no notifications of them.
         let is_muted = entry.affiliation < Affiliation::Member
             && entry.subscription.is_some()
             && !room.gets_messages(account);
@@ -218,6 +222,7 @@ async fn select(shared: &Shared, push: &Arc<Push>, room: &Room, message: &Stanza
         };
         match shared.cache.cached(account.as_str()) {
             Some(Some(cached)) => {
+                // The real sender and the recipient, to which the account's policy and block list are applied, if it has any.
                 let parties = cached
                     .has_rules()
                     .then(|| room.parties_of_mention(message, account))

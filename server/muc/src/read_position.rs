@@ -58,6 +58,7 @@ struct Note {
 /// The recent broadcasts that are not archived, kept for clients that catch up.
 #[derive(Default)]
 pub struct Notes {
+    /// The room's newest archive position and step.
     now: ReadPosition,
     /// The step of the newest note that was dropped.
     dropped_step: u64,
@@ -128,6 +129,7 @@ impl Room {
 
     /// Adds notes with the subject and the room's anonymity, for clients that were behind when the room was loaded.
     pub fn note_room_state(&mut self) {
+        // Status codes: 104 (configuration changed), 172 (real JIDs are visible), 173 (only moderators see them).
         let code = if self.config.shows_jids { 172 } else { 173 };
         let message = Stanza::empty(Kind::Message);
         let message = message.rewrite().type_attr("groupchat");
@@ -157,6 +159,8 @@ impl Room {
             return before;
         }
         let stanza = &frame.forms.with_jid;
+        // An available presence is recorded in its occupant. Departures, the room's own messages and subjects become notes. Other
+        // messages that are not archived, such as chat states, are never replayed.
         let speaker = stanza.from().and_then(Jid::resource);
         if stanza.kind() == Kind::Presence && !is_unavailable_presence(stanza) {
             let key = speaker.and_then(nick::key).unwrap_or_default();

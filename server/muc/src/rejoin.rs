@@ -31,7 +31,7 @@ use crate::task::{Job, RoomState, Task, Work};
 const GRACE_PERIOD: Duration = Duration::from_secs(15);
 /// Timers for the grace period are combined within this interval, which extends the period by up to twice as much.
 const TIMER_SLACK: Duration = Duration::from_secs(1);
-/// For this long after a room is loaded on a new home, a session that it does not know can rejoin. The report may be delayed.
+/// For this long after a room is loaded on a new home, a session that it does not know can rejoin, because reports can be late.
 const REJOIN_WINDOW: Duration = Duration::from_secs(120);
 /// A room with this many queued reports is loaded without waiting for its turn at the database.
 const REPORTS_MAX: usize = 1_024;
@@ -52,6 +52,7 @@ impl Room {
         }
         let nick = address.resource().unwrap_or_default();
         let key = nick::key(nick).unwrap_or_default();
+        // Contact policies were not checked for an occupant without a session.
         self.policies_checked = None;
         // The client's previous delivery state, or `None` if the room has no record of it.
         let previous_state = self.occupants.replace(&key, session);
@@ -93,6 +94,7 @@ impl Room {
         out: &mut Effects,
     ) -> bool {
         let is_taken = (self.occupants.get(key)).is_some_and(|other| other.account != session.bare);
+        // `true`: a former occupant need not give the room's password again.
         if is_taken || self.access().enter(&session.bare, true).is_err() {
             return false;
         }
@@ -103,6 +105,7 @@ impl Room {
         };
         let role = self.take_granted(&session.bare);
         self.add_client(&input, address.resource().unwrap_or_default(), key, role);
+        // Marks the new client as having rejoined.
         self.occupants.replace(key, session);
         if let Some(role) = self.occupants.get(key).map(|other| other.role) {
             self.announce_presence(key, role, None, out);
@@ -191,6 +194,7 @@ impl Task {
         let RoomState::Room(room) = &self.state else {
             return false;
         };
+        // The epoch is the revision of the slot table at which a session's home opened its slot. A newer home has a higher one.
         let epoch = |session: &SessionHandle| self.shared.sessions.epoch(session);
         let key = address.resource().and_then(nick::key).unwrap_or_default();
         let clients = room

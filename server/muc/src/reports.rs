@@ -23,7 +23,7 @@ use crate::service::{Rooms, Shared};
 struct ReportedRoom {
     id: AccountId,
     affiliations: Affiliations,
-    /// The position after which she may read, if she may.
+    /// The archive position after which she may read, if she may. `i64::MIN` stands for the whole archive.
     reads_after: Option<i64>,
     /// The position after which she may see real senders, if she may.
     sees_senders_after: Option<i64>,
@@ -83,6 +83,7 @@ impl Shared {
             History::Hidden => is_inside.then_some(i64::MIN),
         };
         let is_moderator = affiliations.of(user) >= Affiliation::Admin;
+        // Messages up to `anonymous_up_to` were sent while the room may have hidden real JIDs. It is 0 if there are none.
         let shown_after = if is_moderator || config.anonymous_up_to == 0 {
             i64::MIN
         } else {
@@ -152,6 +153,7 @@ impl Shared {
                 continue;
             };
             let writer = room.writer(&row);
+            // The report names the sender's occupant JID, the room or the service, rather than a real JID.
             let is_by_nick =
                 [from.as_str(), from.bare_str(), from.domain()].contains(&report.jid.as_str());
             // Somebody who has left or was banned can still report to the room's own administrators.
@@ -160,6 +162,7 @@ impl Shared {
                     .as_ref()
                     .is_some_and(|writer| writer.as_str() == report.jid.as_str())
             {
+                // The writer counts only if the report names exactly the occupant JID that sent this message.
                 writers.push(writer.filter(|_| *from == report.jid));
                 report.messages.push(id);
             }

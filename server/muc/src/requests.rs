@@ -99,6 +99,7 @@ impl Room {
         if !new.pending {
             self.check_nick(input, &key)?;
         }
+        // Requests for membership, and reservations by non-members, each have a limit. It applies only to a new entry.
         let is_full = if new.pending {
             !old.is_some_and(|old| old.pending)
                 && self.affiliations.pending().count() >= REQUESTS_MAX
@@ -257,6 +258,7 @@ impl Room {
                 by: Some(input.clone()),
                 ..RankChanges::default()
             };
+            // The status code is only for ended memberships, and this change ends none.
             self.apply_ranks(ranks, NO_LONGER_MEMBER, out);
         }
         Ok(())
@@ -283,7 +285,7 @@ impl Room {
         let (jid, waiting) = found
             .filter(|(_, entry)| entry.pending)
             .ok_or_else(|| refuse(StanzaCondition::ItemNotFound))?;
-        // Version 0.2 accepted requests with nicknames of any length.
+        // The nickname is dropped if it is taken or invalid. Requests stored by Eider 0.2 can have nicknames of any length.
         let is_usable = |nick: &String| {
             self.jid.with_resource(nick).is_ok()
                 && nick::key(nick).is_some_and(|key| self.is_nick_free(jid, &key))

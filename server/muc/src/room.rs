@@ -83,7 +83,7 @@ pub struct Frame {
     pub position: i64,
     /// For a presence, the number of the broadcast that first announced its occupant ([`Occupant::joined_step`]); otherwise 0.
     pub joined_step: u64,
-    /// The keys of the sessions that do not get it.
+    /// The keys (numeric ids) of the sessions that do not get it.
     pub except: SmallVec<[u64; 2]>,
 }
 
@@ -97,7 +97,8 @@ pub struct Notification {
     pub by: Option<Incoming>,
     /// The copy for the sender's own archive and carbons, used if the delivery succeeds.
     pub own: Option<Box<Message>>,
-    /// The people whose policies and lists apply, unless the message comes from the room alone.
+    /// The real sender and recipient, whose contact policies, block lists and privacy lists apply. `None` if the message comes
+    /// from the room alone.
     pub parties: Option<Parties>,
 }
 
@@ -249,7 +250,7 @@ pub struct Room {
     pub(crate) occupants: Occupants,
     /// Caches who can get push notifications for the room's messages.
     pub(crate) wakeable: Wakeable,
-    /// The granted roles of users who have not rejoined since the room was loaded.
+    /// The roles that moderators had granted to users who have not rejoined since the room was loaded, for example after a crash.
     pub(crate) granted: GrantedRoles,
     pub(crate) history: History,
     /// The recent broadcasts that are not archived, kept for clients that catch up.
@@ -268,7 +269,7 @@ pub struct Room {
     caches_dropped_at: Timestamp,
     /// `None` if the occupants' contact policies must be checked before the next stanza.
     pub(crate) policies_checked: Option<PolicyCheck>,
-    /// False if the rights of the subscribers' sessions must be checked before the next event.
+    /// False if the rights of the subscribers' sessions ("followers") must be checked before the next event.
     pub(crate) followers_checked: bool,
     pub(crate) limiter: RateLimiter,
     pub(crate) limits: HostLimits,
@@ -322,6 +323,7 @@ impl Room {
         let clients = self.occupants.clients_len();
         match event {
             Event::Received(input, own) => {
+                // `changes` counts the rate-limited actions in the stanza, such as joins, subject changes and invitations.
                 let (account, changes) = (&input.from.bare, self.changes(&input));
                 let max = self.limits.changes;
                 let within_limit = match changes {
@@ -371,7 +373,7 @@ impl Room {
             self.granted.drop_if_expired(now);
             self.occupants.clear_cached_presences();
             self.limiter.forget_messages();
-            // A checkpoint: after a failover, the notes since the last checkpoint but one are sent again.
+            // A session that rejoins after a failover is resent the notes since the older of the last two checkpoints.
             self.notes.checkpoint();
         }
         out
@@ -385,6 +387,7 @@ impl Room {
             let id = stanza_id::fragment(self.jid.as_str(), &id);
             stanza = stanza.rewrite().append(&id).build();
         }
+        // Whether the message is of a kind that is archived. Its position is still 0 if the host disables archives.
         let to_archive = hints::is_kept(&stanza);
         if to_archive {
             let max = self.history_max();

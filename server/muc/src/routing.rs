@@ -1,4 +1,5 @@
-//! Routes presence and operator commands to a room. If the room runs on another cluster member, they are forwarded there.
+//! Routes presence and operator commands to a room. If the room runs on another cluster member, they are forwarded there. A *slot
+//! guard* keeps the room's slot from moving to another member until the job is in the room's queue.
 
 use std::sync::{Arc, Weak};
 
@@ -109,6 +110,8 @@ impl RoomPresence for WeakRooms {
                         let _ = answer.await;
                     }
                 }
+                // The room is on another member, or earlier peer messages to its slot must not be overtaken. Only a join gets an
+                // error if no answer comes; other presence is awaited briefly.
                 Err(slot) => {
                     let peer_message = messages::SessionStanza {
                         who: sessions.describe(from),
@@ -144,6 +147,7 @@ impl RoomPresence for WeakRooms {
                         who: sessions.describe(client),
                         room: room.clone(),
                     };
+                    // The answer is not needed.
                     sessions.peers.send(slot, &awake, drop);
                 }
                 None => rooms.awake_locally(client, room).await,
@@ -170,6 +174,7 @@ impl RoomPresence for WeakRooms {
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             if let Some(rooms) = self.0.upgrade().map(Rooms) {
+                // 0: the change was not made by a session.
                 rooms.subscriptions_changed(room, accounts, 0).await;
             }
         })

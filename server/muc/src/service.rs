@@ -52,6 +52,7 @@ const JOBS_MAX: usize = 64;
 /// Maximum number of rooms on one page of the room list.
 const PAGE_ROOMS: u32 = 100;
 
+/// The dependencies from which the group chat service is built.
 pub struct RoomsParts {
     pub config: ConfigWatch,
     pub storage: Arc<dyn Storage>,
@@ -249,8 +250,8 @@ impl Rooms {
         self.0.enqueue(&room, Job { work, done }).await;
     }
 
-    /// Reconnects subscribers, and starts the periodic removal of abandoned temporary rooms. Call it after the saved sessions
-    /// have been restored.
+    /// Makes the sessions of subscribers (MUC/Sub) report to their rooms, and starts the periodic removal of abandoned temporary
+    /// rooms. Call it after the saved sessions have been restored.
     pub fn start_background_work(&self) {
         for session in self.0.sessions.all() {
             self.follow(&session, Follow::Restored);
@@ -265,7 +266,8 @@ impl Rooms {
         self.0.tasks.wait().await;
     }
 
-    /// The IQ handlers of the service itself: discovery, search and subscriptions.
+    /// The IQ handlers of the service itself: discovery, search, subscriptions, and a subscriber's request to skip the replay of
+    /// missed messages.
     pub fn routes(&self) -> Vec<Route> {
         let discovery = [ns::DISCO_INFO, ns::DISCO_ITEMS].map(|namespace| Route {
             target: Target::Component(Component::Rooms),

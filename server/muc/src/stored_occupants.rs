@@ -40,7 +40,8 @@ pub(crate) enum StoreSchedule {
 }
 
 impl StoreSchedule {
-    /// Waits until the list must be stored. Dropping this future keeps the room's place in the queue.
+    /// Waits until the list must be stored. Returns the permit to use the database, which `Now` does without. Dropping this
+    /// future keeps the room's place in the queue.
     pub(crate) async fn due(&mut self) -> Turn {
         match self {
             StoreSchedule::Done => std::future::pending().await,
@@ -94,7 +95,8 @@ impl Task {
         }));
     }
 
-    /// Schedules a write if the granted roles have changed. `at_once` is for explicit changes, as opposed to joins and leaves.
+    /// Schedules a write if the granted roles (those that do not follow from an affiliation) have changed. `at_once` is for
+    /// explicit changes, as opposed to joins and leaves.
     pub(crate) fn roles_changed(&mut self, at_once: bool) {
         if !matches!(&self.state, RoomState::Room(room) if room.granted() != self.stored_roles) {
             return;
@@ -131,7 +133,8 @@ impl Task {
         }
     }
 
-    /// Sends a reply. A local session always accepts it, but the queue for a remote server may be full.
+    /// Sends a reply. A local session always accepts it, but the queue for a remote server may be full. A presence for the client
+    /// may mean that it has joined or left, so here and in `send` it schedules a write of the list.
     pub(crate) fn answer(&mut self, to: &Arc<SessionHandle>, stanza: Stanza) {
         if stanza.kind() == Kind::Presence && self.must_be_stored(to) {
             self.schedule_store();

@@ -46,6 +46,7 @@ impl Task {
         let RoomState::Room(room) = &self.state else {
             return;
         };
+        // One row in the room's archive. It is no delivery debt, because occupants who miss the message read it from there.
         let row = Row {
             owner: room.id(),
             outgoing: false,
@@ -62,6 +63,7 @@ impl Task {
             tombstones: std::mem::take(&mut redaction.tombstones),
             ..Message::new(stanza.clone(), from, self.jid.to_jid())
         };
+        // The weight is the message's priority in an overloaded writer. Rooms have that of an ordinary client.
         let answer = self.shared.post.writer.submit(message, SERVICE_WEIGHT);
         self.committing.push_back(Committing {
             answer,
@@ -74,12 +76,14 @@ impl Task {
     /// Broadcasts a message at once. Used if it is not archived and no earlier message is waiting for its commit.
     pub(crate) fn broadcast_unstored(&mut self, stanza: Stanza, from: &Jid) -> Effects {
         let hooks = &self.shared.sessions.hooks;
+        // Sends the webhook events. Both `false` say that nothing was stored: neither the message nor its events.
         hooks.delivered(&hooks.room_message(&self.jid, from, &stanza, false), false);
+        // Archive position 0 means that the message is not archived, so it gets no stanza-id.
         self.apply(Event::Committed(stanza, 0))
     }
 
-    /// Checks a user's change against the block lists and policies of the affected accounts, which the state machine cannot
-    /// read.
+    /// Runs the checks of a change that the state machine cannot, because they read accounts: whether the requester may add these
+    /// members, subscribe, register, and reserve these nicknames.
     async fn check_change(&self, room: &Room, update: &mut Update) -> Result<(), StanzaError> {
         if let Update::RankChanges(ranks) | Update::Config(_, ranks) = update {
             self.shared.check_new_members(room, ranks).await?;
@@ -90,12 +94,15 @@ impl Task {
         Ok(())
     }
 
-    /// Checks a user's request for membership, or her reservation of a nickname without one.
+    /// Checks a registration (XEP-0045 §7.10), with which a non-member requests membership (`pending`) or only reserves a
+    /// nickname. Refuses anonymous users, and refuses a mere reservation while a cluster member may still run Eider 0.2. All
+    /// other changes pass.
     async fn check_registration(
         &self,
         room: &Room,
         ranks: &RankChanges,
     ) -> Result<(), StanzaError> {
+        // A registration changes one row, the requester's own, to a nickname without an affiliation or a subscription.
         let (Some(by), [row]) = (&ranks.by, &ranks.affiliations[..]) else {
             return Ok(());
         };
@@ -108,13 +115,14 @@ impl Task {
         }
         let user = &by.from.bare;
         let account = self.shared.cache.load_local(user).await;
+        // A user of a local host who has no account has logged in anonymously.
         if account.map_err(|error| storage_error(&error))?.is_none()
             && self.shared.config.borrow().host(user.domain()).is_some()
         {
             let text = format!("anonymous users cannot register with {}", room.jid);
             return Err(refuse(StanzaCondition::NotAllowed).text(text));
         }
-        // Version 0.2 does not know a row with only a nickname.
+        // A cluster member with Eider 0.2 could take over the room, and does not understand a row with only a nickname.
         if !new.pending && !self.shared.sessions.peers.all_support(FeatureLevel::V0_3) {
             let text = "the server is being upgraded; try again later";
             return Err(refuse(StanzaCondition::ResourceConstraint)
@@ -160,6 +168,7 @@ impl Task {
             }
             return out;
         }
+        // Also ends the subscriptions that the change rules out, and records the archive position at which memberships begin.
         room.complete(&mut change, &mut update);
         let stored = self.write(room.id(), &change).await;
         let Err(error) = stored else {
@@ -187,6 +196,7 @@ impl Task {
         }
         let keep = ArchiveRetention {
             not_before: None,
+            // The history can span more rows than it has messages, because receipts and reactions are stored between them.
             rows_max: Some(room.history.rows().max(room.history_max() as u64)),
         };
         let storage = &self.shared.storage;

@@ -106,6 +106,7 @@ impl Affiliations {
         let changed: HashMap<&str, &RoomAffiliation> =
             rows.iter().map(|row| (row.jid.as_str(), row)).collect();
         let has_lapsed = |jid: &&String| {
+            // The user has no affiliation of her own, so that of her domain after the change decides.
             let domain = jid.rsplit('@').next().unwrap_or_default();
             let affiliation = changed
                 .get(domain)
@@ -267,6 +268,7 @@ impl Room {
                 let message = self.affiliation_message(&row.jid, new.affiliation);
                 let event = sub::wrap(&self.jid, Node::Affiliations, &random_id(), &message);
                 effects.push(Effect::Publish(Box::new(Publication {
+                    // Subscribers who may not see real JIDs do not get this event.
                     without_jid: None,
                     ..Publication::new(Node::Affiliations, event)
                 })));
