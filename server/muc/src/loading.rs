@@ -268,8 +268,8 @@ impl Task {
             .get(&full.to_jid())
             .filter(|handle| handle.mailbox.home().is_some());
         let local = sessions.find(&full).filter(|handle| {
-            // `sessions_to_readmit` is empty unless this task is reloading the room. Otherwise, a session that has recorded its
-            // place in the room (its seat) rejoins by itself, for example after the room has moved here (see `rejoin.rs`).
+            // `sessions_to_readmit` is empty unless this task is reloading the room. On a first load, a session that has recorded
+            // its place in the room (its seat) rejoins by itself, for example after the room has moved here (see `rejoin.rs`).
             let will_report = self.sessions_to_readmit.is_empty() && handle.is_seated(room);
             (handle.has_directed(room) || leaver == Some(handle.key)) && !will_report
         });
