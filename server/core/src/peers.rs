@@ -133,6 +133,7 @@ impl Shared {
         Some(self.peers.read().get(&run)?.as_ref()?.channel.clone())
     }
 
+    /// The slot of the message's author: the account or room on whose behalf it is sent.
     fn slot_of_author(&self, route: &Route<'_>) -> Option<Slot> {
         route.author.map(|name| self.slot(name))
     }
@@ -210,8 +211,9 @@ pub async fn handled<K>(answers: impl IntoIterator<Item = Answer<K>>) {
 pub struct Mailboxes(Arc<Channel>);
 
 impl Mailboxes {
-    /// Queues a stanza for the session `key`. `origin` is the stanza's encoded `Origin`, and `is_requested` says whether it
-    /// answers the session's own request. Returns false if the backlog is too large.
+    /// Queues a stanza for the session `key`. `origin` is the stanza's encoded `Origin`, `is_requested` says whether it answers
+    /// the session's own request, and `position` is its place in a room's archive, or 0. Returns false if the backlog is too
+    /// large.
     pub fn put(
         &self,
         key: u64,
@@ -373,6 +375,8 @@ impl Peers {
         shared.is_none_or(|shared| shared.local_slots.of(slot).is_at_least(state))
     }
 
+    /// Whether a slot is served here. That includes a `Leaving` slot, which is about to move and accepts work but no new
+    /// sessions.
     pub fn serves(&self, slot: Slot) -> bool {
         self.is_at_least(slot, State::Leaving)
     }
@@ -473,6 +477,7 @@ impl Peers {
     /// Sends a message to a run without waiting for an answer. It is dropped if the run is dead.
     pub fn notify_run(&self, run: Run, message: &dyn Encode) {
         if let Some(channel) = self.channel(run) {
+            // The number 0 requests no answer.
             channel.send(&Frame::Tell(0, message.encode()));
         }
     }

@@ -3,7 +3,8 @@
 //! A resource's presence is changed, and read for sending to others, under the lock of its account's entry in `sessions/`. A
 //! recipient therefore gets a resource's presence stanzas in order.
 //!
-//! A session's `priority()` is `None` while it is unavailable. A *seat* is its record of a room that it is in or subscribed to.
+//! A session's `priority()` is `None` while it is unavailable. A *seat* is its record of a room that it is in or subscribed to. A
+//! contact's `state.from()` means that the contact is subscribed to the account's presence.
 
 mod backlog;
 mod blocked;
@@ -258,6 +259,7 @@ impl Presence {
         from.set_hides_avatar(vcard::parse_update(update.as_ref()) == vcard::Update::NoPhoto);
         let stamped = self.stamped(config, from, stanza).await;
         let stamped = with_caps(from, stamped.rewrite().no_to().build());
+        // Store the session record first, if one is needed. Until the presence is set, `is_arriving` prevents its removal.
         let has_record = from.priority().is_none() && self.record_arrival(from, &preloaded).await;
         let is_initial = self.sessions.with(from.bare.as_str(), |_| {
             let is_initial = from.priority().is_none();
@@ -266,6 +268,7 @@ impl Presence {
         });
         from.set_arriving(false);
         self.sessions.hooks.presence(&from.full, &stamped);
+        // Remember the change, to send it again if a contact's cluster member fails.
         self.note_change(from);
         // Read the roster again. A contact that was approved meanwhile has either been sent the new presence, or is in this copy.
         let own = self.load_account(&from.bare).await;
@@ -356,7 +359,8 @@ impl Presence {
             .await;
     }
 
-    /// Marks a session as unavailable, and notifies everyone who saw it. `stanza` is the unavailable presence, without `to`.
+    /// Marks a session as unavailable, and notifies everyone who saw it. `stanza` is the unavailable presence, without `to`. If
+    /// no other session is visible, this is also recorded as the account's last activity (XEP-0012).
     async fn set_unavailable(&self, from: &Arc<SessionHandle>, stanza: &Stanza) {
         let (was_shown, was_available, is_last) = self.sessions.with(from.bare.as_str(), |entry| {
             let was_available = from.priority().is_some();
@@ -401,6 +405,7 @@ impl Presence {
     pub fn asleep(&self, client: &Arc<SessionHandle>) {
         let seats = client.with_seats(|seats| seats.0.clone());
         for seat in seats.iter().filter(|seat| seat.subscription.is_none()) {
+            // `Awake` reports both changes. The session's description says which one it is.
             let asleep = || messages::Awake {
                 who: self.sessions.describe(client),
                 room: seat.address.bare(),

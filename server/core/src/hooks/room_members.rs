@@ -149,6 +149,7 @@ pub(crate) async fn account_removed(
 ) -> Result<Vec<HookEvent>, Error> {
     let hooks = hooks(storage, config).await?;
     let mut events = Vec::new();
+    // `next` is the room address after which the next page starts. `false` lists all rooms, not only the subscribed ones.
     let mut next = (!hooks.is_empty()).then(String::new);
     while let Some(after) = next {
         let page = storage

@@ -51,6 +51,7 @@ impl Definition {
         });
         let grants = Grants::new(config);
         let added = added.iter().filter_map(|added| {
+            // A name that was already taken is stored as `NAME@HOST`, or as `NAME@` for the whole server.
             let (mut hook, name) = (added.hook(), added.name.trim_end_matches('@'));
             if config.hooks.iter().any(|other| other.name == name) {
                 // Metrics and the log need unique names.
@@ -128,6 +129,8 @@ pub struct Running {
 }
 
 impl Running {
+    /// Starts the hook, and its send loops unless it is paused. `before` is the instance that it replaces, whose `State` it
+    /// keeps.
     pub(super) fn start(
         shared: &Arc<Shared>,
         definition: Definition,

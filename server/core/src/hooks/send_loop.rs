@@ -127,7 +127,8 @@ struct Progress {
     cursor: HookCursor,
     /// Whether the queue may have events that the schedule lacks.
     has_unread: bool,
-    /// Whether the last page was full. Even if the cursor could not advance, removing events then uncovers more.
+    /// Whether the last page was full. The database cursor stays below numbers that a late commit may still add, so it can list
+    /// the same page again. Removing accepted events then brings new ones onto that page.
     is_page_full: bool,
     /// Batches whose events have not been read yet.
     starting: Vec<Batch>,

@@ -38,7 +38,8 @@ pub(super) struct Webhook {
 }
 
 impl Webhook {
-    /// Creates the client for a URL. If `networks` is given, it connects only to addresses in them.
+    /// Creates the client for an HTTPS or plain HTTP URL. `key` is the decoded signing secret, or `None` if that is invalid. If
+    /// `networks` is given, it connects only to addresses in them.
     pub(super) fn new(
         url: &str,
         key: Option<Vec<u8>>,
@@ -141,7 +142,7 @@ pub fn is_address_outside(url: &str, networks: &[IpNet]) -> bool {
         .is_ok_and(|ip| !is_within(&SocketAddr::new(ip, 0), networks))
 }
 
-/// The rule of [`Connector::PublicOr`].
+/// The rule of [`Connector::PublicOr`]. With an empty list, `is_allowed` accepts only public addresses.
 pub(crate) fn is_public_or_within(ip: IpAddr, is_https: bool, networks: &[IpNet]) -> bool {
     (is_https && eider_base::networks::is_allowed(ip, &[]))
         || is_within(&SocketAddr::new(ip, 0), networks)

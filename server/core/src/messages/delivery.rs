@@ -224,6 +224,7 @@ impl LocalDelivery {
                 let copy = carbons::sent(inner, &handle.bare, &handle.full);
                 let _ = handle.mailbox.push(Delivery::copy(copy));
             }
+            // Remember the message, so that an error reply to it is copied too (XEP-0280 §6.1).
             if wrapped.is_some() {
                 entry.copied.note(stanza);
             }
@@ -292,6 +293,7 @@ impl LocalDelivery {
                 return;
             };
             let _ = handle.mailbox.push(Delivery::answer(reply.clone()));
+            // If the failed message was copied to other resources, they get its error too (XEP-0280 §6.1).
             if entry.copied.is_answered_by(reply) {
                 received_carbons(entry, &[handle], reply, None);
             }
@@ -327,6 +329,7 @@ impl LocalDelivery {
 
 impl Deliver for LocalDelivery {
     fn committed(&self, message: &Message, positions: &[i64]) {
+        // For the offline limit, the message now counts as stored instead of submitted.
         if let Some(owed) = &message.owed {
             owed.stored();
         }
@@ -352,6 +355,7 @@ impl Deliver for LocalDelivery {
 
     fn acknowledged(&self, bare: &str, account: AccountId) -> i64 {
         self.sessions.with(bare, |entry| {
+            // After an account is removed and its name registered again, the ledger may belong to the other account.
             let entry = entry.filter(|entry| {
                 let session = entry.sessions.first();
                 session.is_some_and(|session| session.account == Some(account))
@@ -385,6 +389,7 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
     let mut accepted = false;
     let (mut holders, mut overflowed) = (Holders::new(), Holders::new());
     for handle in &targets {
+        // The session has already read the message from storage, between the commit and this delivery.
         if debt.is_some_and(|position| entry.ledger.can_skip_live(position, handle.key)) {
             accepted = true;
             continue;
@@ -408,7 +413,8 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
                     handle.mailbox.add_gap(Gap::State);
                 }
             }
-            // An error would make a remote room remove the occupant. This client will read the room's archive instead.
+            // The client is disconnected or has push notifications. A group chat message counts as accepted, because an error
+            // would make a remote room remove the occupant. The client will read the room's archive instead.
             Err(Refused::Full) if !handle.has_stream() || handle.can_hibernate() => {
                 accepted |= is_groupchat(stanza);
             }
@@ -421,7 +427,8 @@ fn deliver_to_entry(entry: &mut Entry, incoming: &Incoming<'_>, stanza: &Stanza)
     if let Some(position) = debt {
         entry.ledger.add(position, holders);
         for handle in targets.iter().filter(|one| overflowed.contains(&one.key)) {
-            // Without this record, the debt is gone as soon as another session has acknowledged it.
+            // Keep the debt unpaid until this session has read it too. If the ledger cannot record that, another session's
+            // acknowledgement may clear the debt first, which leaves a gap.
             let is_recorded = entry.ledger.leave(position, handle.key);
             if !is_recorded && (entry.sessions.len() > 1 || handle.can_hibernate()) {
                 handle.mailbox.add_gap(Gap::State);

@@ -31,6 +31,7 @@ use crate::sessions::federation::{Outbound, OutboundRoute};
 use crate::sessions::mailbox::Refused;
 use crate::spam::remote_strangers::Strangers;
 
+/// The most remote contacts whose available clients are remembered.
 const AVAILABLE_CONTACTS_MAX: usize = 100_000;
 /// The most clients that are remembered for one remote contact.
 const CLIENTS_MAX: usize = 20;
@@ -141,7 +142,8 @@ impl RemoteDomains {
         *last = reached.max(*last);
     }
 
-    /// Assigns the outbox sequence number for the next message to this domain.
+    /// Assigns the outbox sequence number for the next message to this domain. In a cluster, each slot uses its own subset of the
+    /// numbers, because all homes write to one outbox.
     pub fn number(&self, domain: &str) -> i64 {
         let slot = self.peers.slot_of_domain(domain);
         let mut last = self.last_sequence_number.lock();
@@ -298,6 +300,7 @@ impl RemoteDomains {
     ) -> Option<oneshot::Receiver<Stored>> {
         let (from, to) = (stanza.from()?.clone(), stanza.to()?.clone());
         let message = Message {
+            // The writer replaces the 0 with the sequence number.
             outward: Some(RemoteDelivery::Kept(0)),
             receipt,
             ..Message::new(stanza, from, to)
@@ -325,7 +328,8 @@ impl RemoteDomains {
         visitor
     }
 
-    /// Records whether a remote client is available. Returns true if that has changed.
+    /// Records whether a remote client is available. Returns true if that differs from the record. A client beyond the limits is
+    /// not recorded, so it counts as newly available each time.
     pub fn note(&self, visitor: &Arc<SessionHandle>, is_available: bool) -> bool {
         let mut visitors = self.visitors.lock();
         let available_clients = &mut visitors.available_clients;

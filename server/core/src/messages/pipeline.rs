@@ -183,7 +183,7 @@ impl Pipeline {
     }
 
     /// The sender's side of a message to a remote server. A message that would be stored for an offline user goes through the
-    /// outbox, so that it survives an outage of that server.
+    /// outbox, so that it survives an outage of that server. The writer replaces the 0 in `Kept(0)` with its sequence number.
     fn to_remote_domain(&self, out: &Outgoing<'_>, stanza: Stanza) -> Next {
         let sender = Destination::of(out.config, out.from).host();
         let Some(host) = sender else {
@@ -269,7 +269,9 @@ impl Pipeline {
         }
     }
 
-    /// The recipient's side for a local account: existence, blocking, RFC 6121 §8.5, archiving and the offline limits.
+    /// The recipient's side for a local account: existence, blocking, RFC 6121 §8.5, archiving and the offline limits. `to` is
+    /// `None` for an unknown address, and for an anonymous user, who has sessions but no account. An account without full trust
+    /// remembers the sender in `correspondents`, so that the spam limits let it reply.
     fn incoming(&self, host: &Host, out: &Outgoing<'_>, to: MaybeAccount, stanza: Stanza) -> Next {
         let kind = stanza.message_type();
         let is_anonymous = to.is_none() && self.sessions.with(out.to.bare_str(), |e| e.is_some());
@@ -339,8 +341,8 @@ impl Pipeline {
         }
     }
 
-    /// The rows to commit: the sender's before the recipient's, and only one for a message to oneself. The error names the
-    /// account whose contacts must be loaded first.
+    /// The rows to commit: the sender's before the recipient's, and only one for a message to oneself. `store_offline` makes the
+    /// recipient's row a debt. The error names the account whose contacts must be loaded first.
     fn rows(
         &self,
         host: &Host,
@@ -413,6 +415,7 @@ impl Pipeline {
 fn copies(host: &Host, out: &Outgoing<'_>, stanza: &Stanza) -> Copies {
     let sender_host = out.config.host(out.from.domain());
     let sender_host = sender_host.filter(|_| out.sides != Sides::Recipient);
+    // A privileged component can send a carbon from an account's bare JID. Such a message is not copied again.
     let is_copy = || stanza.has("sent", ns::CARBONS) || stanza.has("received", ns::CARBONS);
     let copies = if out.from.is_bare() && is_copy() {
         Copies::default()

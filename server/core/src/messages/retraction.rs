@@ -144,6 +144,7 @@ async fn versions(
             corrections.push((corrected, position, message));
         }
     }
+    // The loop above went back to the original. Now add the other corrections of any version, oldest first.
     let mut ids = HashSet::from([target]);
     for (_, message) in &found {
         ids.extend(ids_of(message));

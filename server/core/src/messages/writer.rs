@@ -104,7 +104,8 @@ impl Submission {
         self.is_retried && !self.done.is_closed()
     }
 
-    /// Whether its recipient is waiting for it. Receipts come in bursts, which do not show that the server is busy.
+    /// Whether it counts towards the load that makes a cluster member pause between commits. A sender's copy does not, because no
+    /// recipient waits for it. Delivery receipts and read markers do not, because they come in bursts even on an idle server.
     fn is_urgent(&self) -> bool {
         !self.is_retried && !is_only_marker(&self.message.stanza)
     }
@@ -158,7 +159,8 @@ pub struct WriterTask {
     /// Acknowledgements from a failed commit. They are older than those in the ledgers.
     paid: Vec<(AccountId, Acknowledged)>,
     ledger_period: Duration,
-    /// Decides [`Commit::is_compact`] for each commit.
+    /// Decides [`Commit::is_compact`] for each commit: whether PostgreSQL uses the compressed rows that older versions cannot
+    /// read.
     pub is_compact: Box<dyn Fn() -> bool + Send + Sync>,
     /// Whether other members write to the same database, so that commits are spaced out under load.
     pub is_member: bool,

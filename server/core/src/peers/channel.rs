@@ -41,7 +41,8 @@ struct Outgoing {
     written: VecDeque<Bytes>,
     written_bytes: usize,
     confirmed_bytes: u64,
-    /// The last `Frame::Push`. Holding its bytes keeps their address from being reused, so a repeat can be detected by pointer.
+    /// The origin, position and stanza of the last `Frame::Push`. Holding the bytes keeps their address from being reused, so a
+    /// repeat can be detected by pointer.
     last_push: Option<(u8, i64, Bytes)>,
 }
 
@@ -116,7 +117,7 @@ pub struct Channel {
     out: Mutex<Outgoing>,
     wake_writer: Notify,
     is_connected: AtomicBool,
-    /// An answer is overdue.
+    /// Set when a mirror update is not answered in time, and cleared by the next answer from that run.
     pub is_slow: AtomicBool,
     /// Cancelled when the other run is dead.
     pub closed: CancellationToken,
@@ -163,8 +164,9 @@ impl Channel {
         self.out.lock().bytes() > BACKLOG_BYTES
     }
 
-    /// Queues a stanza for a session on the other run. It is sent with the next frame or [`Channel::flush`]. Returns false if the
-    /// backlog is too large.
+    /// Queues a stanza for the session `key` on the other run. It is sent with the next frame or [`Channel::flush`]. `origin`
+    /// encodes why the session gets it, `is_requested` is true for an answer to the session's own request, and `position` is its
+    /// place in a room's archive, or 0. Returns false if the backlog is too large.
     pub fn put(
         &self,
         key: u64,

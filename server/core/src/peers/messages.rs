@@ -28,10 +28,13 @@ pub struct SessionDescriptor {
     /// client, the one with the higher epoch is current.
     pub epoch: u64,
     pub full: Jid,
+    /// The account's id. `None` if the session has no account, for example that of an anonymous user.
     pub account: Option<i64>,
     /// The weight of its traffic class.
     pub weight: u32,
+    /// Whether its client is connected and has not reported that it is inactive (XEP-0352).
     pub is_awake: bool,
+    /// The client's IP address.
     pub peer: Option<IpAddr>,
 }
 
@@ -68,18 +71,21 @@ pub struct SenderCopy {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct MirrorUpdate {
     pub key: u64,
-    /// The rarely changing state, if it has changed: slot, id, account, and the saved session without its queue.
+    /// The rarely changing state, if it has changed: slot, resumption id, account id, and the saved session (JSON) without its
+    /// queue.
     pub state: Option<(Slot, String, i64, String)>,
     /// Whether this update replaces everything that the mirror has.
     pub is_whole: bool,
     /// Whether the client is inactive (XEP-0352).
     pub is_inactive: bool,
+    /// The number of stanzas from the client that the server has handled (XEP-0198).
     pub handled: u32,
+    /// The number of stanzas to the client that it has acknowledged.
     pub acknowledged: u32,
     /// The stanzas sent to the client since the last update. Each has its archive position if it is a stored message that awaits an
     /// acknowledgement (a delivery debt), and a flag that is true if the server generated it.
     pub sent: Vec<(String, Option<i64>, bool)>,
-    /// The session's read position in its rooms, each identified by its index in `state`.
+    /// For each room with a change: its index among the rooms in `state`, and the position of the last message received from it.
     pub heard: Vec<(u32, i64)>,
     /// The archive positions that the account has acknowledged: all up to a position, and ranges above it.
     pub paid: (i64, Vec<(i64, i64)>),
@@ -228,7 +234,7 @@ protocol::messages! {
     /// A command has added or removed components.
     28 => ComponentsChanged {} -> ();
 
-    /// A ban list has gained and lost entries.
+    /// A ban list has gained and lost entries. `added` and `gone` are their hashes, concatenated.
     29 => BanList {
         /// The address that subscribes to the list.
         reader: String,

@@ -37,11 +37,11 @@ pub type SenderEffects = (Option<Request>, Presence);
 /// What an administrator does to a room.
 #[derive(Serialize, Deserialize)]
 pub enum Order {
-    /// Destroys it: until when its name is reserved, the alternative address, and the reason.
+    /// Destroys it: until when its name is reserved (in Unix microseconds), the alternative address, and the reason.
     End(i64, Option<String>, Option<String>),
-    /// Changes it: configuration fields, and affiliations.
+    /// Changes it. The first list has configuration fields, as name and value. The second has JIDs with their new affiliations.
     Set(Vec<(String, String)>, Vec<(String, String)>),
-    /// Like `Set`, with subscriptions.
+    /// Like `Set`, and also changes MUC/Sub subscriptions. Each is an account with its nickname, or `None` to unsubscribe.
     Subscribe {
         fields: Vec<(String, String)>,
         affiliations: Vec<(String, String)>,
@@ -62,8 +62,9 @@ pub enum Change {
     Enable(bool),
     /// Creates it with a source, a trust level or a display name.
     Create(NewAccount),
-    /// Changes its status. `DisabledBySource` is conditional, and may do nothing. `Subject` fails with `Exists` if the account is
-    /// already bound to another one.
+    /// Changes one field of its status, such as its source or trust. `DisabledBySource` does nothing if it would disable a
+    /// disabled account, or enable one that its source did not disable. `Subject` sets the account's id in its source, and fails
+    /// with `Exists` if the account already has a different id.
     Update(StatusUpdate),
 }
 
@@ -78,14 +79,20 @@ pub struct NewAccount {
     pub display_name: Option<String>,
 }
 
-/// The error of a [`Change`], in the form that is sent between members. See `account::changes::Error` for the variants.
+/// The error of a [`Change`], in the form that is sent between members.
 #[derive(Serialize, Deserialize)]
 pub enum ChangeError {
+    /// The account with this JID already exists.
     Exists(String),
+    /// There is no account with this JID.
     Missing(String),
+    /// Why the password is refused: it is invalid, or is not managed by this server.
     Password(String),
+    /// The text of any other error, including that the host has reached `max_accounts`.
     Failed(String),
+    /// Why the database is unavailable.
     Unavailable(String),
+    /// Why the outcome is unknown. The change may have taken effect.
     Unknown(String),
 }
 
@@ -196,7 +203,8 @@ pub(super) mod json {
     }
 }
 
-/// A client of an account: one that has logged in with SASL2, or the session of any other.
+/// An entry in the list of an account's clients. A client that has logged in with SASL2 has a stored record. Any other is listed
+/// while it has a session or a push registration. Each device password has an entry too.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Client {
     /// Identifies it within the account.

@@ -51,7 +51,9 @@ pub trait MessageHandler: Send + Sync {
 /// A stanza that another run has pushed to a session's mailbox.
 pub struct Push {
     pub stanza: Stanza,
+    /// The encoded `Origin`: why the session gets it, which decides what happens if its mailbox is full.
     pub origin: u8,
+    /// Its position in a room's archive, or 0 if it has none.
     pub position: i64,
     /// Whether this is the first of the sessions that get the stanza.
     pub is_first: bool,
@@ -317,7 +319,8 @@ impl Shared {
         if guard.is_none() && !is_view_current && !is_stopping {
             return Some(request);
         }
-        // Refuse a request whose sender's view predates the latest opening of the slot here.
+        // Refuse a request whose sender's view predates the latest opening of the slot here. The slot may have been closed when
+        // the sender's earlier requests arrived, and this one must not overtake them.
         let is_sender_current =
             self.local_slots.of(address.slot).opened_revision() <= address.revision;
         match guard.filter(|_| is_sender_current && !is_stopping) {
@@ -333,7 +336,8 @@ impl Shared {
         None
     }
 
-    /// Decodes a message and starts its handler in the sender's lane. `pending` is described at [`RawReceipt`].
+    /// Decodes a message and starts its handler in the sender's lane. `pending` is described at [`RawReceipt`]. `is_repeated`
+    /// means that the message was sent before, to a home that has since failed.
     fn dispatch(
         &self,
         run: Run,
@@ -355,6 +359,7 @@ impl Shared {
             Ok(decoded) => decoded,
             Err(error) => return self.rejections.lock().log(run, &error),
         };
+        // The recipient of a message stanza gets it here. The reply only lets the sender's side finish.
         receipt.may_wait = matches!(decoded, AnyMessage::Message(_));
         let lane = self.lanes.of(&decoded.message().route());
         let repeated =

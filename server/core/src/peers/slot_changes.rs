@@ -1,7 +1,8 @@
 //! Applies changes of the view, the table of which run (process of a cluster member) is the home of each slot. It opens and
 //! closes slots, connects to new runs, and drops dead ones.
 //!
-//! A slot's *successor*, or heir, takes it over if its home fails. Its *gate* is the queue of outgoing messages for it.
+//! A slot's *successor*, or heir, takes it over if its home fails. Its *gate* is the queue of outgoing messages for it. A
+//! message's *author* is the account or room on whose behalf it is sent.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
@@ -30,6 +31,13 @@ const LOOPBACK_BYTES: usize = 64 * 1024;
 impl Peers {
     /// Switches to a new view, in which the slots `opened` have moved to this run. It connects to new runs, fails or requeues the
     /// messages that were sent to dead runs, opens the slots, and sends the messages that were waiting for a home.
+    ///
+    /// `priority_messages` ask rooms to continue sending to local sessions after the room or the session has moved. They are
+    /// queued ahead of all others (`Waiting::First`), so that a room knows a session again before it gets that session's stanzas.
+    /// Their slots are marked busy before any slot opens, which makes local work queue behind them too.
+    ///
+    /// Each opened slot records the view's revision, and refuses requests that were routed by an older view. Those could overtake
+    /// requests that were refused while the slot was closed.
     pub fn follow(&self, view: View, opened: &Slots) {
         let Some(shared) = &self.0 else { return };
         let before = shared.view.borrow().clone();
@@ -144,9 +152,9 @@ impl Peers {
         self.flush_from(|_| true, time_limit).await;
     }
 
-    /// Like [`Peers::flush`], but only for messages from names in these slots, so that their next home cannot overtake them.
-    /// Returns the slots that still have messages waiting. Messages from other names are not awaited, because they may be for the
-    /// closed slots of a member that is waiting for this one.
+    /// Like [`Peers::flush`], but only for messages whose authors are in these slots, so that the authors' next home cannot
+    /// overtake them. Returns the slots that still have messages waiting. Messages of other authors are not awaited, because they
+    /// may be for the closed slots of a member that is waiting for this one.
     pub async fn flush_slots(&self, slots: &Slots, time_limit: Duration) -> Slots {
         let is_from_slots = |from: &Option<Slot>| from.is_some_and(|from| slots.contains(&from));
         let remaining = self.flush_from(is_from_slots, time_limit).await;
@@ -176,6 +184,8 @@ impl Peers {
                     .collect::<Vec<_>>()
             })
         };
+        // Pushed stanzas and notifications get no answer, so wait until each channel has passed them to its connection. Channels
+        // that are disconnected or slow are not awaited.
         let is_written = |peer: &Arc<Peer>| peer.channel.is_written() || !peer.channel.is_prompt();
         let are_written = || shared.peers.read().values().flatten().all(is_written);
         until(time_limit, || are_written() && remaining().is_empty()).await;
@@ -259,6 +269,7 @@ pub(super) async fn sweep(shared: Weak<Shared>) {
         let Some(shared) = shared.upgrade() else {
             return;
         };
+        // The traffic statistics share this timer, to start their next counting period when it is due.
         shared.traffic.lock().rotate(Instant::now());
         let timed_out = shared.with_gates(|gates, view| gates.sweep(view, &*shared));
         if !timed_out.is_empty() {

@@ -71,7 +71,7 @@ struct Gate {
 /// The I/O that the gates need. The owner of the gates implements it.
 pub trait GateOutput {
     fn send(&self, run: Run, frame: &Frame);
-    /// Reports whether a slot has waiting messages.
+    /// Reports whether a slot has waiting messages. While it has, local work for the slot must queue behind them.
     fn is_busy(&self, slot: Slot, is_busy: bool);
 }
 

@@ -6,6 +6,9 @@
 //! A *viewer* is a session that is sent somebody's presence. A session's `priority()` is `None` while it is unavailable. In a
 //! cluster, each account belongs to a *slot*, which one member (its *home*) serves. `peers.enter` returns either a guard
 //! that keeps the account on this member, or the slot to which the work must be sent.
+//!
+//! A contact with `state.from()` is subscribed to the account's presence. With `state.to()`, the account is subscribed to the
+//! contact's. `handled` waits briefly until other members have handled the messages sent to them.
 
 use std::sync::Arc;
 
@@ -178,6 +181,7 @@ impl Presence {
             let Some(cached) = self.cache.cached(to.as_str()) else {
                 return Some(false);
             };
+            // Older presence that has waited for the block list goes first.
             self.backlog
                 .release(to.as_str(), Some(entry), cached.as_deref());
             if refuses(cached.as_deref(), from) || !while_current.is_none_or(is_current) {
@@ -208,6 +212,7 @@ impl Presence {
         own: &AccountData,
     ) {
         self.show_other_resources(viewer);
+        // An invisible session can choose not to request its contacts' presence (XEP-0186).
         if !viewer.probes() {
             return;
         }
@@ -308,6 +313,7 @@ impl Presence {
         let (this, to) = (self.clone(), viewer.clone());
         viewer.presence_resend.start(viewer.ended(), async move {
             to.mailbox.half_empty().await;
+            // `from` lists the senders whose unavailable presence was dropped. `unlisted` counts those that did not fit.
             let departed = to.mailbox.take_departed();
             for jid in &departed.from {
                 show_unavailable(jid, &to);
@@ -350,6 +356,7 @@ impl Presence {
             if self.try_show_contact(contact, viewer, own, prelude) {
                 return;
             }
+            // The failed attempt has already sent the unavailable presence that comes first.
             if prelude != Prelude::Withdrawn {
                 prelude = Prelude::Nothing;
             }

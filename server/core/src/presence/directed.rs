@@ -24,6 +24,10 @@ use crate::sessions::{Entry, SessionHandle};
 
 impl Presence {
     /// Handles a presence with a `to` address, other than those that manage subscriptions.
+    ///
+    /// A recipient of available presence is remembered for the session's unavailable presence, unless the broadcast reaches it.
+    /// If it may outlive a crash of this process, it is also stored in the session's record (`records.rs`). The push service sees
+    /// the presence first, because notifications for a room depend on whether the user has left it on purpose.
     pub(super) async fn directed(
         self: &Arc<Self>,
         config: &Arc<Config>,
@@ -203,6 +207,8 @@ impl Presence {
         Ok(())
     }
 
+    /// Decides the answer to a probe. `state` is the subscription in the probed account's roster, or `None` if there is no such
+    /// account. An anonymous user has sessions but no account, and counts as having no subscription.
     fn probe_answer(&self, from: &SessionHandle, to: &Jid, state: Option<State>) -> ProbeAnswer {
         self.sessions.with(to.bare_str(), |entry| {
             let sessions = entry.map(|entry| entry.sessions.as_slice());
@@ -288,6 +294,7 @@ pub(super) fn enqueue(entry: &Entry, cache: Option<&CachedAccount>, delivery: &D
                 })
         };
         if is_recipient && !is_denied() {
+            // The sender has gone, or is a room that has removed or refused this session. It needs no unavailable presence.
             if delivery.origin == Origin::Direct
                 && (kind == Ok(PresenceType::Unavailable) || is_nick_conflict(stanza))
             {

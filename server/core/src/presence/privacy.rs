@@ -99,6 +99,8 @@ impl Presence {
 
     /// XEP-0016 §2.2, rule 9: applies a roster push to the lists that refer to the roster. Called under the roster's lock.
     pub(super) fn apply_roster_push(self: &Arc<Self>, account: &BareJid, query: &Element) {
+        // Cached lists that refer to the roster hold a copy of its entries. An account that is not cached may have such lists
+        // too.
         let is_stale = self.cache.cached(account.as_str()).is_none_or(|known| {
             known.is_some_and(|cached| cached.privacy.as_ref().is_some_and(|all| all.has_roster()))
         });
@@ -127,6 +129,7 @@ impl Presence {
             tasks::spawn(async move {
                 let own = this.load_account_retrying(&session.bare).await;
                 this.record_privacy_change(&session, &transition);
+                // The last two arguments are the pending requests, which do not matter here.
                 let old_state = State::new(to, from, false, false);
                 this.correct_contact(&session, &own, &transition, &contact, old_state)
                     .await;
@@ -269,6 +272,8 @@ impl Presence {
         }
         let (saw, sees) = (before.shows(owner, &to), after.shows(owner, &to));
         let is_subscribed = own.contacts.state(contact.as_str()).from();
+        // A subscriber needs a correction if the session has become hidden from it, or visible to it while it is still
+        // subscribed.
         if old_state.from() && saw != sees && (saw || is_subscribed) {
             let current =
                 || (session.presence()).filter(|_| is_subscribed && session.shows_to(&to));

@@ -91,6 +91,7 @@ impl Presence {
     /// then clear [`SessionHandle::is_arriving`] once the presence is set.
     pub(super) async fn record_arrival(&self, session: &SessionHandle, own: &AccountData) -> bool {
         let mut subscribers = own.contacts.iter().filter(|contact| contact.state.from());
+        // In a cluster, the account's other sessions can resume on another member, so they outlive this home too.
         let has_siblings = || self.sessions.of(session.bare.as_str()).len() > 1;
         let is_needed = subscribers.any(|contact| self.may_outlive(&contact.jid.to_jid()))
             || (self.sessions.peers.is_member() && has_siblings());
@@ -159,6 +160,7 @@ impl Presence {
                 leftover.iter().map(|record| record.bare.clone()).collect();
             this.announce_lost_sessions(leftover, deadline).await;
             if !is_handover {
+                // Subscription requests may have been lost with the failed member.
                 this.repeat_requests(&taken, &lost_accounts, taken_at).await;
             }
         }
@@ -217,7 +219,8 @@ impl Presence {
                     match self.record_of(jid, *account) {
                         (record, true) => updated.push(record),
                         // A record stays until the unavailable presence has arrived, so that the next home sends it if this
-                        // process dies.
+                        // process dies. That presence may still be on its way to another member, wait for the database, or be too
+                        // recent to have reached the recipients' mirrors.
                         _ if unflushed_slots.contains(&slot(jid))
                             || self.backlog.is_deferred(jid)
                             || self.recent.is_unmirrored(jid) =>
@@ -315,9 +318,12 @@ impl Presence {
                 let contacts = contacts.filter(|(to, _)| privacy.shows(&jid, to));
                 let directed = record.directed.iter().filter_map(|to| Jid::parse(to).ok());
                 let contacts = contacts.chain([(jid.bare().to_jid(), true)]);
+                // The flag is true for those who got its broadcasts: subscribers and its own account. It is false for directed
+                // presence.
                 for (to, is_contact) in contacts.chain(directed.map(|to| (to, false))) {
                     if self.may_outlive(&to) && !own.blocks(&to) {
                         if self.remote_domains.has(&to) || self.sessions.peers.is_busy() {
+                            // Limit the rate, so that the queues to remote servers and other members do not overflow.
                             self.outages.pace().await;
                         }
                         self.send_unavailable_if_gone(&jid, to, is_contact);

@@ -16,13 +16,15 @@ use crate::messages::message::Message;
 
 /// What would happen to a message without its rules, as far as this server knows.
 struct Outcome {
+    /// How it would be delivered. `None` if only a remote server knows, whereas `Deliver::None` means not at all.
     deliver: Option<Deliver>,
     /// Whether the address that it is sent to would get it. `None` if only a remote server knows.
     is_exact: Option<bool>,
 }
 
 impl Outcome {
-    /// The outcome for a local recipient.
+    /// The outcome for a local recipient. Sessions that hide their presence from the sender count as offline (`seems_offline`),
+    /// so that the rules do not reveal them.
     fn of_local(out: &Outgoing<'_>, next: &Next, seems_offline: SeemsOffline) -> Outcome {
         let message = match next {
             Next::Deliver(message) | Next::Commit(message) if !message.over_offline_limit => {
@@ -97,6 +99,8 @@ impl Pipeline {
         };
         let (outcome, host) = match Destination::of(out.config, out.to) {
             Destination::Account(_) => {
+                // §9: a rule that replies would reveal whether the recipient is online, so the sender must be allowed to see
+                // that.
                 if let Some(error) = rules.presence_error() {
                     match self.sees_presence(out, recipient) {
                         Some(true) => {}

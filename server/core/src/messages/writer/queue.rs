@@ -35,6 +35,7 @@ struct State {
     closed: bool,
 }
 
+/// A caller of `Writer::settled`, which waits for the messages submitted before `since`. It is unrelated to a host's barrier.
 struct Barrier {
     since: Instant,
     settled: oneshot::Sender<()>,
@@ -58,6 +59,7 @@ impl State {
     fn pop_front(&mut self, weight: u32) -> Option<Submission> {
         let class = self.by_weight.get_mut(&Reverse(weight))?;
         let first = class.pop_front()?;
+        // Free the memory that a backlog has allocated.
         if class.is_empty() && class.capacity() > BATCH_MESSAGES {
             *class = VecDeque::new();
         }
