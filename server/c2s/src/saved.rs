@@ -34,10 +34,14 @@ pub struct Saved {
     version: u32,
     /// Its full JID.
     pub jid: String,
+    /// The SASL mechanism of its login.
     mechanism: String,
+    /// When the session began, in Unix microseconds.
     since_micros: i64,
     resume_seconds: u64,
+    /// Stream management's count of the client's stanzas that the server has handled.
     pub(crate) handled: u32,
+    /// Its count of stanzas that the client has acknowledged. `queue` holds those that were sent after them.
     pub(crate) acknowledged: u32,
     presence: Option<SavedPresence>,
     carbons: bool,
@@ -47,9 +51,10 @@ pub struct Saved {
     blocking_interest: bool,
     /// The recipients of its directed presence.
     directed: Vec<String>,
+    /// Whether the client put an empty `<photo/>` into its presence, which the server must not replace (XEP-0398 §4).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     hides_avatar: bool,
-    /// Fingerprints of the legacy bookmarks that the client last saw ([`SessionHandle::bookmarks_seen`]).
+    /// The legacy bookmarks that the client last saw, as (hash of the room, hash of the bookmark).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     bookmarks_seen: Vec<(u64, u64)>,
     /// Bytes and stanzas its client has sent.
@@ -133,6 +138,7 @@ struct SavedPresence {
 pub(crate) struct SavedDelivery {
     pub stanza: String,
     pub debt: Option<i64>,
+    /// Whether its origin is anything but `Origin::Direct`. All those origins are restored as `Origin::Copy`.
     pub copy: bool,
     /// When it was queued, in microseconds. Older versions do not save it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -164,7 +170,7 @@ pub struct Restored {
 /// The state of a session whose home has failed. It is needed when the client resumes.
 #[derive(Debug, Clone, Copy)]
 pub struct Orphaned {
-    /// The most stanzas that the client can have received, unless the failed home continued without its mirror.
+    /// The count of stanzas sent, as restored. The client's count is higher only if the failed home continued without its mirror.
     pub sent: u32,
     /// Whether the failed home held presence back for the client.
     pub has_missed: bool,
@@ -195,6 +201,7 @@ impl Saved {
         let presence = handle.presence().zip(handle.priority());
         let privacy = handle.privacy.get().map(Arc::unwrap_or_clone);
         let is_private = |state: &Privacy| state.is_invisible || !state.items.is_empty();
+        // The fallback for `acknowledged_to`, which is zero until the client's first acknowledgement to this process.
         let earlier = sm
             .restored_acknowledged_to
             .unwrap_or(Timestamp::from_system(handle.since));
@@ -240,7 +247,7 @@ impl Saved {
         saved
     }
 
-    /// Records a gap, if there is one.
+    /// Records a gap, unless one that is at least as severe is recorded already.
     pub(crate) fn add_gap(&mut self, gap: Option<Gap>) {
         if gap > self.gap {
             (self.gap, self.version) = (gap, VERSION_WITH_GAP);
@@ -263,7 +270,7 @@ impl Saved {
     }
 }
 
-/// Parses a saved session. `None` if its format is unknown.
+/// Parses a saved session. `None` if its format is unknown. `id` is its resumption id, and `limit_bytes` limits its mailbox.
 pub fn restore(
     id: &str,
     account: Option<AccountId>,
@@ -337,6 +344,7 @@ fn handle(
     handle.with_seats(|seats| *seats = state.seats.clone());
     if let Some(presence) = &state.presence {
         handle.set_presence(Some((stanza(&presence.stanza)?, presence.priority)));
+        // The privacy list was loaded before this presence was accepted, so the saved one is complete.
         handle.privacy.set_loaded();
     }
     Some(Arc::new(handle))

@@ -119,6 +119,7 @@ pub struct Session {
     acks_due: u8,
     /// A new stream that waits to resume this session.
     pending_resume: Option<Box<(ClientStream, Resume)>>,
+    /// Whether the write buffer holds an `<a/>`. Only used to inject faults in tests.
     has_unwritten_ack: bool,
     /// Whether the session must finish its inbox and stop, for a shutdown or a slot move.
     draining: bool,
@@ -140,11 +141,12 @@ pub struct Session {
     paused_until: Option<Instant>,
     /// When to send the next `<r/>`.
     next_ack_request_at: Option<Instant>,
-    /// Set from the login until the session is known to be more than a short visit.
+    /// Set for the first seconds after the login, in which the client is asked at once to acknowledge owed messages.
     is_recent_login: bool,
     /// When the unanswered `<r/>` was sent.
     ack_requested_at: Option<Instant>,
-    /// Stanzas started since the client's last acknowledgement, while its unacknowledged answers exceeded the limit.
+    /// Stanzas started since the client's last acknowledgement, while its unacknowledged answers exceeded `queue_bytes`. If there
+    /// are more than `inbox_stanzas`, the session ends.
     started_over_limit: usize,
     /// When the unanswered keepalive ping was sent.
     ping_sent_at: Option<Instant>,
@@ -162,6 +164,7 @@ struct SessionLimits {
     inbox_stanzas: usize,
     inbox_bytes: usize,
     queue_bytes: usize,
+    /// The server sends `<r/>` after this many stanzas, or after `request_bytes` bytes.
     request_stanzas: u32,
     request_bytes: usize,
 }
@@ -209,6 +212,7 @@ impl Session {
         session.sm = Some(Box::new(restored.sm));
         session.orphaned = restored.orphaned;
         session.prior_wait = restored.waited;
+        // Push notifications need to know how far the client has acknowledged.
         session.note_progress();
         let mut meter = Meter::new(session.traffic_class(None), std::time::Instant::now());
         meter.add_totals(restored.sent);
@@ -218,6 +222,7 @@ impl Session {
         about.resumable.store(true, Ordering::Relaxed);
         session.start_waiting();
         if restored.mirrored.is_some() {
+            // The failed home may have accepted messages that never reached the mirror.
             session.check_failover();
         }
         session.begin_mirror();
@@ -256,6 +261,7 @@ impl Session {
         let config = parts.config.borrow().clone();
         let limits = SessionLimits::new(&config);
         let host = config.host(handle.bare.domain());
+        // On a host without presence, no client can make itself available, so every resource starts that way.
         if host.is_some_and(|host| !host.has(Feature::Presence)) {
             handle.set_available();
         }
@@ -324,11 +330,14 @@ impl Session {
 
     /// Repeats all steps until none makes progress, then polls the timer.
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<SessionEnd> {
+        // While this task runs, senders need not wake it.
         self.handle.mailbox.awake();
         if let Some(stream) = self.stream.as_mut() {
             stream.read_later = false;
         }
         loop {
+            // The whole session pauses while it waits for its mirror. The output that waited is then written before more is
+            // added.
             if std::task::ready!(self.poll_mirror(cx))
                 && let Progress::End(end) = self.write(cx)
             {
@@ -412,6 +421,7 @@ impl Session {
         let metrics = &self.parts.metrics;
         metrics.refused_times("session_queue_bytes", mail.refused);
         self.request_acknowledgement();
+        // The full mailbox dropped presence or pubsub events. That counted as a gap in the mirror, which `changed` now updates.
         if mail.missed.any() {
             self.parts.presence.resend_missed(&self.handle, mail.missed);
             self.handle.changed();
@@ -447,6 +457,7 @@ impl Session {
             Control::Kick(kick) => return Progress::End(SessionEnd::Kicked(kick)),
             Control::Overflow => return Progress::End(SessionEnd::Overflow),
             Control::Resume(resume) => {
+                // `resume` is (new stream, request). The session's subscribed rooms must be able to replay what it has missed.
                 self.check_replay(&resume.1);
                 if let Some(earlier) = self.pending_resume.replace(resume) {
                     tasks::spawn(bind::superseded(earlier.0));

@@ -97,12 +97,15 @@ pub struct StreamManagement {
     pub acknowledged: u32,
     /// When the newest acknowledged stanza was queued.
     pub acknowledged_to: Timestamp,
-    /// The value of `acknowledged_to` before the session was restored, if known. After a failover it can be slightly too late.
+    /// The value of `acknowledged_to` before the session was restored, if known. After a failover it can be slightly later than
+    /// the true time.
     pub restored_acknowledged_to: Option<Timestamp>,
     /// When the client last resumed.
     pub resumed_at: Timestamp,
     queue: VecDeque<Sent>,
     queue_bytes: usize,
+    /// The size of the queued answers to the client's own requests. `queue_bytes` counts all other stanzas, so that neither kind
+    /// can crowd out the other.
     answer_bytes: usize,
     /// Sent since the last request for an acknowledgement.
     unrequested: u32,
@@ -196,6 +199,7 @@ impl StreamManagement {
             paid.extend(sent.debt);
         }
         if self.queue.is_empty() {
+            // Free the buffer, so that an idle session holds no memory for it.
             self.queue = VecDeque::new();
         }
         Ok(paid)
@@ -228,7 +232,8 @@ impl StreamManagement {
         self.is_urgent = true;
     }
 
-    /// Whether to send `<r/>` now: none is pending, and it is urgent, or `stanzas` stanzas or `bytes` bytes followed the last.
+    /// Whether to send `<r/>` now. None may be pending. Also, the request must be urgent, or at least this many stanzas or bytes
+    /// must have been sent since the last one.
     pub(crate) fn request_due(&self, stanzas: u32, bytes: usize) -> bool {
         !self.is_request_pending
             && (self.is_urgent || self.unrequested >= stanzas || self.unrequested_bytes >= bytes)

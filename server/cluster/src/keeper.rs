@@ -43,8 +43,8 @@ pub(crate) const STORE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The delay before a failed operation is retried.
 pub(crate) const RETRY: Duration = Duration::from_millis(200);
 
-/// The callbacks through which the election controls its own member, whether or not that is a slot's home. `member/` implements
-/// them.
+/// The callbacks through which the election controls its own member. Despite the name, that member need not be the home of any
+/// slot. `src/member/` implements them.
 pub trait Home: Send + Sync {
     /// Starts to act as the keeper. The previous keeper is already fenced.
     fn begin(self: Arc<Self>) -> BoxFuture<'static, ()>;
@@ -217,13 +217,15 @@ impl KeeperElection {
     pub(crate) fn live(&self) -> Option<BTreeMap<MemberId, Incarnation>> {
         let members = self.store.status().ok()?.members.into_iter();
         let live = members.filter_map(|member| match member.run {
+            // The member's latest run, and whether that run is live.
             Some((run, true)) => Some((member.member, run)),
             _ => None,
         });
         Some(live.collect())
     }
 
-    /// The keeper record and its revision. `None` if the store cannot answer, or if a newer version wrote the record.
+    /// The keeper record and its revision; the inner `None` means that there has never been a keeper. `None` if the store cannot
+    /// answer, or if a newer version wrote the record.
     pub(crate) fn record(&self) -> Option<(Option<Record>, Revision)> {
         let (entry, _) = self.store.get(KEY).ok()?;
         let Some(entry) = entry else {
@@ -251,7 +253,7 @@ impl KeeperElection {
             tokio::select! {
                 biased;
                 event = timeout(recheck, watch.next()) => match event {
-                    // The next iteration reads the record again, so no change is missed.
+                    // The watch has lost events. The next iteration reads the record again, so no change is missed.
                     Ok(Some(Event::Resync { at })) => watch.resume(at),
                     Ok(None) => return,
                     _ => {}
@@ -320,6 +322,7 @@ impl KeeperElection {
         if self.is_keeper.load(Ordering::SeqCst) && !leaving {
             home.end("other members declared it dead and elected a new keeper");
         }
+        // A keeper that still has its lease is replaced only once it has certainly exited or lost the database.
         let member = up.iter().find(|(_, run)| Some(**run) == keeper);
         if let Some((member, run)) = member {
             let link = self.links.borrow().get(member).cloned();
@@ -347,9 +350,11 @@ impl KeeperElection {
         let since = *vacant_since.get_or_insert_with(Instant::now);
         let others = up.into_iter().filter(|(_, run)| Some(*run) != keeper);
         let others = others.map(|(member, run)| (home.version(member), run));
+        // Each run that comes earlier in the order gets one turn first.
         let delay = TURN * order::before(self.own_run, &others.collect::<Vec<_>>());
         let delay = delay.saturating_sub(since.elapsed());
         if delay.is_zero() && self.take_over(record, revision).await {
+            // Check again at once: the next call finds this run in the record, and starts it as the keeper.
             return (KeeperLocation::Nowhere, Duration::ZERO);
         }
         (KeeperLocation::Nowhere, delay.max(RETRY))

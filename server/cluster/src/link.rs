@@ -86,6 +86,7 @@ pub struct Link {
     /// The run at the other end.
     pub peer: Incarnation,
     send_queue: SendQueue,
+    /// The number for the next wire that this end opens.
     last_number: AtomicU32,
 }
 
@@ -145,6 +146,7 @@ fn arrived(frame: Frame, send_queue: &SendQueue, opened: &dyn Fn(Bytes, WireEnd)
                 send_queue.send(Frame::Break(id));
             }
         }
+        // Flow control: the peer has room for this many more bytes.
         Frame::Credit(id, bytes) => {
             if let Some(wire) = find(&id) {
                 wire.on_credit(bytes as usize);
@@ -155,12 +157,14 @@ fn arrived(frame: Frame, send_queue: &SendQueue, opened: &dyn Fn(Bytes, WireEnd)
                 wire.on_end(Ending::Closed);
             }
         }
+        // The client's session is moving to another member. The wire's remaining data is the stream's state, not output.
         Frame::Back(id) => {
             if let Some(wire) = find(&id) {
                 wire.on_give_back();
             }
         }
         Frame::Break(id) => send_queue.lose(id),
+        // A relaxed peer does not wait for flushes, so credit can be returned to it in large portions. `Hurry` cancels that.
         Frame::Relax(id) | Frame::Hurry(id) => {
             if let Some(wire) = find(&id) {
                 wire.set_peer_relaxed(matches!(frame, Frame::Relax(_)));

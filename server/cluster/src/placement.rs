@@ -117,6 +117,7 @@ pub struct Candidates<'a> {
 struct Rank {
     /// Whether it reaches all other members. This outranks an operator's pin, because any member must be able to forward clients.
     is_connected: bool,
+    /// Whether an operator has pinned the slot to this run's member.
     is_pinned: bool,
     is_ready: bool,
     hash: u64,
@@ -124,6 +125,7 @@ struct Rank {
 }
 
 impl Candidates<'_> {
+    /// The rank of each candidate for a slot, leaving out the run `except`.
     fn ranks(&self, slot: Slot, except: Run) -> impl Iterator<Item = Rank> {
         let pinned = self
             .snapshot
@@ -174,7 +176,8 @@ impl Candidates<'_> {
         best.map_or(table.entry(slot), |best| best.run)
     }
 
-    /// The run that takes over a slot if its home fails.
+    /// The run that takes over a slot if its home fails. A slot with the entry `KEEPERS` follows the keeper's role. Any other
+    /// goes to the best remaining candidate or, if slots are not spread, to the keeper.
     fn successor(&self, slot: Slot, next_keeper: Run) -> Run {
         let home = self.snapshot.table.entry(slot);
         match (home == KEEPERS, self.is_spread) {

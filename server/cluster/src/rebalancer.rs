@@ -88,6 +88,7 @@ impl Rebalancer {
     /// A consistent snapshot, with the revision of its slot table. `None` if the store cannot answer.
     fn read_snapshot(&self) -> Option<(ClusterSnapshot, Revision)> {
         let store = &self.election.store;
+        // `read_at` is the revision of the whole store. Repeat until nothing has changed between the reads.
         let (entry, (record, record_revision), up) = loop {
             let (entry, read_at) = store.get(KEY).ok()?;
             let (record, up) = (self.election.record()?, self.election.live()?);
@@ -106,6 +107,7 @@ impl Rebalancer {
         if let Some(record) = record.filter(|record| keepers.last() != Some(&record.run.0)) {
             keepers.push(record.run.0);
         }
+        // A former keeper is fenced, so it counts as dead even while its lease lasts.
         let former = keepers.split_last().map_or(&[][..], |(_, former)| former);
         let is_alive = |run: &Run| !table.fenced.contains(run) && !former.contains(run);
         let live_runs = up.into_iter().filter(|(_, run)| is_alive(&run.0));
@@ -450,17 +452,20 @@ impl Rebalancer {
         }
     }
 
-    /// Gives away one batch of slots.
+    /// Gives away one batch of slots: closes them, so that their sessions are saved, and then writes their new homes to the
+    /// table.
     async fn give_batch(&self) -> BatchOutcome {
         let HandoverState {
             time_limit,
             settled,
             busy,
         } = &mut *self.handover.lock().await;
+        // `settled` is the last snapshot in which there was nothing to give away.
         let Some(snapshot) = self.snapshot().filter(|new| settled.as_ref() != Some(new)) else {
             return BatchOutcome::NothingToMove;
         };
         let mut misplaced = self.misplaced(&snapshot);
+        // Slots that were too busy to close earlier go last, or every batch would wait for them again.
         misplaced.sort_by_key(|(slot, _)| busy.contains(slot));
         *settled = misplaced.is_empty().then(|| snapshot.clone());
         let (kept_here, moving) =
@@ -532,6 +537,7 @@ impl Rebalancer {
     ) -> (Slots, Slots) {
         let (mut kept_here, mut moving) = (Slots::new(), Slots::new());
         for (slot, entry) in wanted.into_iter().filter(|(slot, _)| served.contains(slot)) {
+            // Slots of remote domains are closed differently from those of accounts and rooms, so a batch has only one kind.
             let is_same_kind = |other: &Slot| other.is_of_domains() == slot.is_of_domains();
             match self.target(snapshot, entry) {
                 Some(target) if target == self.run => _ = kept_here.insert(slot),

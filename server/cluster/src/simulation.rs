@@ -65,7 +65,9 @@ enum Plan {
 #[allow(dead_code)] // Read by people.
 struct Report {
     keepers: usize,
+    /// How often a run opened slots.
     opened: u64,
+    /// The number of database writes by keepers.
     writes: u64,
     steps: u64,
     convergence_time: Duration,
@@ -189,7 +191,7 @@ impl World {
     }
 }
 
-/// The ways in which a keeper fails: the fault, its duration, and the time limit for the takeover, both in seconds.
+/// The ways in which a keeper fails, as (fault, its duration in seconds, time limit for the takeover in seconds).
 const KEEPER_FAILURES: [(Fault, u64, u64); 6] = [
     (Fault::Kill, 0, 3),
     (Fault::Kill, 20, 3),

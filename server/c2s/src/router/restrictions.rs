@@ -24,7 +24,8 @@ use smallvec::SmallVec;
 
 use super::{Router, read_with_retry};
 
-/// Whether the account's contact policy stops a stanza. An occupant can always leave a room.
+/// Whether the account's contact policy stops a stanza. An occupant can always leave a room. Privacy lists are skipped, because
+/// each session applies its own.
 fn is_excluded(account: &CachedAccount, stanza: &Stanza, to: &Jid) -> bool {
     account.check(to, PrivacyList::Skip) == Err(Refusal::ContactPolicy)
         && !is_unavailable_presence(stanza)
@@ -36,7 +37,8 @@ fn is_contact(contacts: &Contacts, jid: &str) -> bool {
     state.to() || state.from()
 }
 
-/// The addressees of a stanza who are strangers as far as memory shows. The database may show that they have written before.
+/// The addressees of a stanza for whom `count_stranger_attempt` must decide: those who are not contacts, unless memory shows that
+/// the stanza is allowed and changes no count (`is_free`). The database may still show that they have written before.
 fn strangers(
     config: &Config,
     cache: &AccountCache,
@@ -58,7 +60,8 @@ fn strangers(
 }
 
 impl Router {
-    /// Returns a future that checks the stanza, or `None` if cached data already shows that it is allowed.
+    /// Returns a future that checks the stanza, or `None` if cached data already shows that it is allowed. Stanzas to the
+    /// sender's own account or host are always allowed.
     pub(super) fn restrictions(
         &self,
         from: &Arc<SessionHandle>,
@@ -77,6 +80,7 @@ impl Router {
             let account = match read_with_retry(&from, &stanza, || cache.load(&from.bare)).await {
                 Ok(Some(account)) => account,
                 Ok(None) => return Ok(()),
+                // Leaving a room must work even while the database is down.
                 Err(_) if is_unavailable_presence(&stanza) => return Ok(()),
                 Err(error) => return Err(storage_error(&error)),
             };
@@ -127,7 +131,7 @@ impl Router {
         let Some(contacts) = self.post.rosters.cached_contacts(account.id) else {
             return false;
         };
-        // The common case, without an allocation.
+        // The common case, without an allocation. A MUC `<x/>` may hold invitations, which reach other people than `to`.
         if stanza.kind() == Kind::Message
             && is_contact(&contacts, to.bare_str())
             && !stanza.has("x", ns::MUC_USER)

@@ -41,12 +41,14 @@ impl Session {
         self.unwritten() >= WRITE_HIGH_BYTES
     }
 
-    /// Sends a stanza from the mailbox to the client, or queues it behind the owed messages.
+    /// Sends a stanza from the mailbox to the client, or queues it behind the owed messages. It is dropped if the session's
+    /// privacy list denies it, or if it is a subscribed room's chat state for a disconnected client.
     pub(super) fn deliver(&mut self, delivery: Delivery) {
         if self.handle.drops(&delivery) || self.is_needless_event(&delivery) {
             return;
         }
         if delivery.origin == Origin::Answer {
+            // A Bind 2 client is fetching its owed messages from the archive, so the catch-up gives it more time (`fetch.rs`).
             if delivery.debt.is_some() {
                 self.note_fetch();
             }
@@ -83,7 +85,7 @@ impl Session {
         }
     }
 
-    /// Sends a stanza, unless client state indication holds it back.
+    /// Sends a stanza, unless client state indication holds it back. An urgent stanza first releases all that were held.
     pub(super) fn send_or_hold(&mut self, delivery: Delivery) {
         if self.client_state.is_urgent(&delivery.stanza, &self.handle) {
             for held in self.client_state.release() {
@@ -101,7 +103,8 @@ impl Session {
 
     /// Adds a stanza to the write buffer and to the queue of unacknowledged stanzas. A room's duplicate is dropped.
     pub(super) fn queue_output(&mut self, mut delivery: Delivery) {
-        // A *seat* records the position of the last message that the session received from a room.
+        // `position` is 0 unless the stanza is in a room's archive. The session's *seat* in that room records the last position
+        // received, which reveals the duplicates that a room can send after moving to another member.
         if let Some(room) = delivery.stanza.from().filter(|_| delivery.position > 0)
             && !(self.handle).with_seats(|seats| {
                 seats.record_received(
@@ -127,6 +130,7 @@ impl Session {
             .stanzas_out
             .fetch_add(1, Ordering::Relaxed);
         self.trace(Direction::Out, &delivery.stanza);
+        // For a device with push notifications, track the remote rooms in which only mentions wake it.
         if delivery.stanza.kind() == Kind::Presence && self.handle.push.resume_seconds() > 0 {
             let push = &self.parts.presence.push;
             push.note_presence(&self.handle, &delivery.stanza);
@@ -151,7 +155,8 @@ impl Session {
         self.note_progress();
     }
 
-    /// Whether a stanza that has been held back since this time needs a `<delay/>`.
+    /// Whether a stanza that has been held back since this time needs a `<delay/>`: it predates the last resumption, or has
+    /// waited for `LATE_SECONDS`. If the client is disconnected, one second is enough.
     fn is_late(&self, since: Timestamp) -> bool {
         // A session that is moving to another member has no stream for a moment, but its client is still connected.
         let is_disconnected = self.stream.is_none() && self.pending_move.is_none();
@@ -162,8 +167,10 @@ impl Session {
 
     /// Pays a debt as soon as the output that is queued now has reached the client's socket.
     fn pay_when_written(&mut self, debt: i64) {
+        // Without a stream, the offset is never reached and the message stays owed.
         let mut end = u64::MAX;
         if let Some(stream) = &self.stream {
+            // If the socket is on another member, that member must now confirm each write.
             stream.confirm_writes(true);
             end = stream.sent();
         }
@@ -233,6 +240,8 @@ impl Session {
                     .count();
                 self.parts.metrics.debts_cleared.inc_by(cleared as u64);
                 fault::reached(Point::DebtCleared);
+                // Payments are normally stored with the account's next archive row. That of the last offline message is stored
+                // now.
                 entry.ledger.take_paid_backlog()
             });
         self.write_paid(paid);

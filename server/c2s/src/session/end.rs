@@ -118,6 +118,8 @@ impl Session {
         }
         (self.parts.sessions.hooks).logout(&self.handle.full, end.reason());
         self.end_mirror();
+        // After an unclean end, the client may resend messages, so duplicate detection must know how the session ended. A
+        // resumption id decodes to a list of sessions, of which the first is this one.
         if let Some(account) = self.account() {
             let id = self.sm.as_ref().and_then(|sm| sm.id.as_deref());
             let session = id.and_then(|id| self.parts.resumables.read(id).first().copied());
@@ -137,6 +139,7 @@ impl Session {
         }
         // A forwarded client's closing tag can arrive together with the confirmation of the last output.
         self.pay_confirmed();
+        // Stores how far the client has received the messages of its subscribed rooms. This needs the queue, so it comes first.
         let saving = self.save_delivered();
         let stream = self.stream.take();
         self.unregister().await;
@@ -169,6 +172,7 @@ impl Session {
         if let Some(detached) = detached {
             self.transfer_stream(detached);
         }
+        // The server is not shutting down, so this is a slot move.
         if !self.parts.draining.is_cancelled() {
             self.move_away().await;
         }
@@ -199,6 +203,7 @@ impl Session {
             self.queue_output(delivery);
         }
         let behind_catch_up = std::mem::take(&mut self.behind_catch_up);
+        // The check for messages lost in a failover has not finished, so the session must not be resumed.
         if self.gaps.check.is_some() {
             self.handle.mailbox.add_gap(Gap::State);
         }
@@ -242,6 +247,7 @@ impl Session {
                 return false;
             };
             let name = self.handle.bare.as_str();
+            // If two homes report the same session, the one with the higher epoch is current.
             let (slot, epoch) = (peers.slot(name), peers.epoch(name));
             let moving = MovingSession {
                 slot,
@@ -277,9 +283,11 @@ impl Session {
         }
         (parts.sessions).remove_moved(handle, write_paid(parts, handle));
         handle.ended().cancel();
+        // Stop the events of its subscribed rooms (MUC/Sub).
         parts.router.rooms().unfollow(handle);
         let peers = &parts.sessions.peers;
         let slot = peers.slot(handle.bare.as_str());
+        // Wait until the slot has another home, or is open here again because it did not move.
         let moved = peers.until(|view| peers.admits(slot) || !peers.is_own(view.home(slot)));
         let _ = tokio::time::timeout(MOVE_TIMEOUT, moved).await;
     }
@@ -358,7 +366,8 @@ async fn unregister_handle(
     let metrics = &parts.metrics;
     metrics.refused_times("session_queue_bytes", refused);
     undelivered.extend(stanzas.into_iter().filter_map(Queued::into_stanza));
-    // Unacknowledged messages become offline messages again. Without stream management, these are the unwritten ones.
+    // Unacknowledged messages become offline messages again. Without stream management, these are the unwritten ones. If `remove`
+    // returns true, this was the account's last session and nothing is owed, which `settled` caches.
     if parts.sessions.remove(handle, write_paid(parts, handle)) {
         parts.catch_up.settled(handle.bare.as_str());
     }

@@ -259,11 +259,12 @@ impl Session {
         if self.host_has(Feature::ClientState) {
             self.client_state.deactivate();
             self.handle.about.inactive.store(true, Ordering::Relaxed);
+            // Rooms on other members cannot see that flag, so they are notified.
             self.parts.presence.asleep(&self.handle);
         }
     }
 
-    /// XEP-0352 §4: marks the client as active, and sends the stanzas that were held back.
+    /// XEP-0352 §4: marks the client as active, and sends the stanzas that this session and its rooms have held back.
     pub(super) fn activate(&mut self) {
         if self.handle.about.inactive.swap(false, Ordering::Relaxed) {
             self.parts.presence.awake(&self.handle);
@@ -304,8 +305,8 @@ impl Session {
         self.end_with_error(StreamError::new(StreamCondition::UnsupportedStanzaType))
     }
 
-    /// Sends `<a/>`, but not ahead of the error for a message that it counts. A client that disconnects after the `<a/>` would
-    /// take that message for stored.
+    /// Sends `<a/>`, but only after any error for a message that it counts. Otherwise, a client that disconnects right after the
+    /// `<a/>` would believe that the failed message was stored.
     pub(super) fn send_acknowledgement(&mut self) {
         self.ack_deadline = None;
         self.is_ack_urgent = false;
@@ -373,6 +374,7 @@ impl Session {
             resumables.register(&self.handle, now, watch.failed())
         });
         if id.is_some() {
+            // If the device has push notifications, its session waits longer for a resumption.
             (self.parts.presence.push).extend_resumption_soon(&self.handle);
         }
         self.handle
@@ -400,7 +402,8 @@ impl Session {
         enabled
     }
 
-    /// XEP-0386 §3.2: enables what the client requested with Bind 2, and sends `<success/>` and the stream features.
+    /// XEP-0386 §3.2: enables what the client requested with Bind 2, and sends `<success/>` and the stream features. `inline`
+    /// holds the requests that came with the SASL2 login, and `bound` is the `<bound/>` element of the answer.
     pub fn complete_login(&mut self, inline: &Inline, mut bound: Element) {
         let request = inline.bind.as_ref();
         if let Some(sm) = request.and_then(|request| request.sm) {

@@ -28,7 +28,7 @@ pub(super) struct Mirrored {
     slot: Slot,
     /// The process that holds the mirror; [`NOBODY`] while there is no mirror.
     run: Run,
-    /// The version of the session's handle.
+    /// The handle's counter of changes to presence, flags and rooms. When it differs, that state is sent again.
     version: u32,
     /// The count of stanzas sent to the client.
     sent: u32,
@@ -87,8 +87,11 @@ impl Session {
             return;
         };
         let (parts, now) = (&self.parts, eider_base::clock::timestamp());
+        // The sessions that the resumption id names: this one, and earlier ones that its client failed to resume.
         let lineage = parts.resumables.read(id);
         let mut watch = parts.resends.watch(account, lineage, Instant::now(), now);
+        // A mirror's count lags by at most this many stanzas. If the session has handled that many, only its own latest messages
+        // can be resent, so older ones need no comparison.
         let uncounted = parts.config.borrow().limits.uncounted();
         if (self.sm.as_ref()).is_some_and(|sm| sm.handled as usize >= uncounted) {
             watch.limit_to_latest(uncounted);
@@ -134,6 +137,9 @@ impl Session {
     }
 
     /// Sends changes to the mirror. Returns whether the session must wait for the confirmation before it writes.
+    ///
+    /// Without output, a higher count of handled stanzas causes an update only once the mirror is `inbox_stanzas` behind. That
+    /// limits how many stored messages a client resends after a failover.
     pub(super) fn send_mirror_update(&mut self) -> bool {
         let (Some(mirrored), Some(sm)) = (self.mirrored.as_mut(), self.sm.as_ref()) else {
             return false;
@@ -202,6 +208,7 @@ impl Session {
         let is_counted = mirrored.handled == sm.handled;
         let update = self.build_mirror_update(false)?;
         let mirrored = self.mirrored.as_mut()?;
+        // Building an update resets `is_confirmed`. It still holds if the client's acknowledgement is the only change.
         mirrored.is_confirmed = was_confirmed && is_counted && mirrored.version == version;
         let peers = &self.parts.sessions.peers;
         peers.update_mirror(successor_run, update, MirrorUrgency::Soon);
@@ -245,6 +252,7 @@ impl Session {
             saved.add_gap(self.gaps.is_mirror_incomplete.then_some(Gap::State));
             let json = serde_json::to_string(&saved).ok()?;
             state = Some((mirrored.slot, sm.id.clone()?, handle.account?.0, json));
+            // The state includes these positions.
             heard.clear();
         }
         let sessions = &self.parts.sessions;

@@ -31,6 +31,7 @@ impl Session {
                 self.was_taking_messages = true;
                 // A catch-up that is still running lacks the messages from the time in which the resource was unavailable.
                 self.restart_catch_up();
+                // A Bind 2 client first gets time to fetch the messages from the archive itself (`fetch.rs`).
                 self.await_fetch();
                 self.parts
                     .router
@@ -45,6 +46,7 @@ impl Session {
     /// Starts to read owed messages from the beginning, unless that is in progress. Returns whether a catch-up is running.
     pub(super) fn start_catch_up(&mut self) -> bool {
         if self.catch_up.is_none() && self.account().is_some() && self.handle.takes_messages() {
+            // How often the ledger has overflowed and forgotten debts. If that happens again meanwhile, the catch-up is repeated.
             let drops = |entry: Option<&mut Entry>| entry.map_or(0, |entry| entry.ledger.drops());
             self.catch_up = Some(Box::new(CatchUp {
                 drops: self.parts.sessions.with(self.handle.bare.as_str(), drops),
@@ -121,7 +123,8 @@ impl Session {
                 about.waits_since.store(since, Ordering::Relaxed);
                 about.waits_until.store(until, Ordering::Relaxed);
                 let reader = entry.and_then(|entry| entry.reader());
-                // Restart the catch-up: debts that it skipped because others held them may now have only disconnected holders.
+                // A catch-up that has begun must restart: debts that it skipped because others held them may now have only
+                // disconnected holders. The command is needless only if this session is the reader and has not begun.
                 let reads_already = |reader: &SessionHandle| {
                     let catch_up = self.catch_up.as_ref();
                     reader.key == self.handle.key
@@ -139,7 +142,8 @@ impl Session {
     /// Starts a catch-up for the message at `position`, which did not fit into the mailbox, and marks its place among live stanzas.
     pub(super) fn on_left_in_storage(&mut self, position: i64) {
         if !self.start_catch_up() {
-            // This resource does not take its account's messages, so the message stays owed to the account.
+            // This resource does not take its account's messages, so the message stays owed to the account. An empty read makes
+            // the mailbox queue new messages normally again.
             self.handle.mailbox.begin_owed_read();
             self.handle.mailbox.finish_owed_read();
         } else if !matches!(self.behind_catch_up.back(), Some(Queued::Owed(_))) {
@@ -174,6 +178,7 @@ impl Session {
             return Progress::None;
         }
         if let Some(page) = catch_up.page.take() {
+            // The page waits while a Bind 2 client may still fetch its messages from the archive.
             return match self.hold_for_fetch(page) {
                 Some(page) => self.on_page(page),
                 None => Progress::None,
@@ -214,7 +219,8 @@ impl Session {
         Progress::Some
     }
 
-    /// Delivers a page of owed messages, except those that are paid, held by a connected session, expired or denied.
+    /// Delivers a page of owed messages, except those that are paid, held by a connected session, expired (XEP-0079) or denied by
+    /// a privacy list. Copies of room messages that have since been retracted or deleted (*withdrawn*) are skipped too.
     fn deliver_owed(&mut self, mut owed: Vec<Owed>) {
         let (has_active_list, mut has_denied) = (self.handle.active_list().is_some(), false);
         let claimed: Vec<Owed> = self
@@ -247,6 +253,7 @@ impl Session {
         // Withdrawn and expired messages, and those that the default list now denies, are paid without being delivered.
         self.pay(expired.iter().map(|owed| owed.position));
         self.drain_mailbox();
+        // The messages that the client has already been sent as results of its archive queries.
         let fetched = self.fetched();
         for owed in claimed {
             self.send_waiting_before(owed.position);

@@ -29,6 +29,7 @@ impl Session {
                 return Progress::End(SessionEnd::Overflow);
             }
             match self.poll_head(cx) {
+                // While the oldest item waits, a later message can get the verdict of the external stanza filters.
                 Progress::None
                     if self.parts.sessions.hooks.filters_stanzas()
                         && self.inbox.poll_filter(cx) =>
@@ -75,7 +76,7 @@ impl Session {
             && (self.is_answer_queue_full() || self.held_bytes() >= self.limits.queue_bytes / 2)
     }
 
-    /// Whether the answers that the client has not taken have reached the session's queue limit.
+    /// Whether the answers to the client's requests that it has not read or acknowledged have reached the session's queue limit.
     fn is_answer_queue_full(&self) -> bool {
         self.answer_bytes() >= self.limits.queue_bytes
     }
@@ -95,13 +96,15 @@ impl Session {
             || self.stream.is_none()
     }
 
-    /// Routes every item that may start. While unread answers exceed the limit, all stanzas except messages are refused.
+    /// Routes every item that may start, and returns whether there was one. While unread answers exceed the limit, all stanzas
+    /// except messages are refused with `resource-constraint`.
     fn start_items(&mut self) -> bool {
         let mut has_started = false;
         if !self.may_start_items() {
             return has_started;
         }
         let is_over_limit = self.is_answer_queue_full();
+        // `turn` says whether earlier messages are still waiting for their commit.
         while let Some((entry, turn)) = self.inbox.startable() {
             has_started = true;
             self.started_over_limit += usize::from(is_over_limit);
@@ -111,6 +114,7 @@ impl Session {
                 continue;
             }
             let (router, stanza) = (&self.parts.router, &entry.stanza);
+            // A stanza can be routed several times, but the external filters see it only once.
             let is_new = !std::mem::replace(&mut entry.is_filtered, true);
             if is_new && let Some(filter) = router.filter(&self.handle, stanza) {
                 entry.state = State::Filtering(filter);
@@ -201,7 +205,7 @@ fn poll_entry(entry: &mut Entry, cx: &mut Context<'_>) -> Poll<Completion> {
     match &mut entry.state {
         State::Unrouted | State::Held => Poll::Pending,
         State::Finished => Poll::Ready(Completion::Handled),
-        // Without an answer, another member may have stored the message.
+        // The outer error means that no answer came. Another member may then have stored the message.
         State::Committing(answer) => Pin::new(answer).poll(cx).map(|answer| match answer {
             Ok(Ok(_)) => Completion::Handled,
             Ok(Err(_)) => Completion::NotStored,

@@ -63,6 +63,7 @@ impl Session {
         };
         self.end_hibernation();
         match *resume {
+            // In these two cases the stream is put back, so that `finish` tells it that the resumption failed.
             (_, Resume::Asked { h, .. }) if self.has_passed_mirror(h) => {
                 self.pending_resume = Some(resume);
                 return Progress::End(SessionEnd::Lost("mirror behind its client"));
@@ -86,7 +87,8 @@ impl Session {
     }
 
     /// Resumes the session on `stream`: applies the client's count `h`, sends `<resumed/>`, and resends the unacknowledged
-    /// stanzas.
+    /// stanzas. `inline` is set if the request is part of a SASL2 login. `failed` returns the stream to the login, which can then
+    /// bind a resource instead.
     fn resume(
         &mut self,
         mut stream: ClientStream,
@@ -136,6 +138,7 @@ impl Session {
         self.pay(paid.into_iter());
         self.reattach(stream, &previd);
         self.request_ack_now();
+        // Rooms now send what they held back while the client was away.
         self.parts.presence.awake(&self.handle);
         tracing::info!(jid = %self.handle.full, "session resumed");
     }
@@ -155,10 +158,12 @@ impl Session {
         self.acks_due = 0;
         self.parts.metrics.sessions_waiting.dec();
         self.prior_wait = Duration::ZERO;
+        // End the hibernation and clear the waiting times. Then update the mirror, and the state that push notifications use.
         self.watch_sleep();
         self.set_waiting(0, 0);
         self.note_waiting_changed();
         self.note_progress();
+        // A restored session must rediscover its client's pubsub interests, and reconnect to its subscribed rooms.
         self.parts.presence.resumed(&self.handle);
         self.parts
             .router

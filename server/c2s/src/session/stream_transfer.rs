@@ -58,6 +58,7 @@ impl Session {
     /// Detaches a stream that can be carried, and prepares the session for saving.
     pub(super) async fn detach_for_move(&mut self) -> Option<DetachedStream> {
         let onward = self.onward()?;
+        // `can_give_back` means that the client's socket is on another member, which forwards the stream.
         let time_limit = if self.stream.as_ref()?.can_give_back() {
             FORWARDED_FLUSH_TIMEOUT
         } else {
@@ -66,6 +67,8 @@ impl Session {
         self.flush_and_pay(time_limit).await;
         let mut stream = self.stream.take()?;
         self.meter = Some(Box::new(stream.meter().clone()));
+        // The next home finds the session by its resumption id. A session without one gets a temporary id, and these two flags
+        // tell the next home whether the client really has stream management and resumption.
         let (is_managed, is_resumable) = (self.sm.is_some(), self.is_resumable());
         let sm = (self.sm)
             .get_or_insert_with(|| Box::new(StreamManagement::new(None, TRANSFER_TIMEOUT)));
@@ -114,6 +117,7 @@ impl Session {
         let Some(sm) = self.sm.as_mut().filter(|_| self.stream.is_none()) else {
             return refuse(stream, None);
         };
+        // The number of queued stanzas that the previous home has written to this stream.
         let already_sent = transfer.sent.wrapping_sub(sm.acknowledged) as usize;
         if already_sent > sm.unacknowledged().len() {
             return refuse(stream, None);

@@ -41,6 +41,9 @@ impl Session {
     }
 
     /// Handles the deadlines that have passed at `now`.
+    ///
+    /// A disconnected session can expire, start to appear offline, or *hibernate*: it then holds back presence and stops the
+    /// events of subscribed rooms. A connected client may leave an `<r/>` unanswered, unless that blocks further output to it.
     fn handle_deadlines(&mut self, now: Instant) -> Progress {
         // Receipts and read markers that were held back for a tick can start now.
         self.inbox.release();
@@ -144,6 +147,7 @@ impl Session {
                 });
             }
         }
+        // A deadline that has passed must not make the task spin.
         next.max(now + Duration::from_millis(10))
     }
 

@@ -113,6 +113,7 @@ impl KeeperElection {
         let runtime = home.runtime();
         let opened = Arc::new(move |purpose, end| home.clone().opened(purpose, end));
         let mut previous: Option<Carrier> = None;
+        // `number` identifies this end of a link, if the connection starts a new one.
         for number in 1.. {
             self.unlinked.lock().insert(run, (member, Instant::now()));
             let mut connecting = pin!(self.connect(member, run, &runtime));
@@ -120,6 +121,7 @@ impl KeeperElection {
                 biased;
                 channel = &mut connecting => channel,
                 () = self.wait_until_given_up(run), if previous.is_some() => {
+                    // Dropping the carrier breaks its wires. The next connection starts a new link.
                     previous = None;
                     connecting.await
                 }

@@ -115,6 +115,7 @@ impl Carrier {
                 tracing::info!(run = %self.link.peer, "resumed the link to a member after a disconnect");
                 return self;
             }
+            // The peer has given up the old link, and this hello already starts the new one.
             Some(ControlFrame::Hello { own, peer: 0, .. }) => Some(own),
             // The peer sees the same mismatch, and sends the hello of a new link next.
             _ => None,
@@ -178,7 +179,8 @@ impl Connection<'_> {
         }
         let mut pace = Pace::default();
         loop {
-            // `try_recv` is exempt from tokio's budget, which would allow only 128 frames for each turn of all sessions.
+            // `try_recv` is exempt from tokio's cooperative budget. With `recv`, this task would have to yield after 128 frames,
+            // and wait until all ready sessions have run.
             let queued = match outgoing.try_recv() {
                 Ok(queued) => Some(queued),
                 Err(_) => self.flush_and_wait(&mut pace, outgoing).await,
@@ -279,7 +281,7 @@ impl Connection<'_> {
         }
     }
 
-    /// Counts a received frame. Returns the total if the peer expects confirmations.
+    /// Counts a received frame. Returns the total if the peer expects confirmations, which its hello shows.
     fn count_received(&self) -> Option<u64> {
         let mut state = self.state.lock();
         state.received += 1;

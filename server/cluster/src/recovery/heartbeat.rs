@@ -19,10 +19,13 @@ const REPLACED_MAX: usize = 100;
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Heartbeat {
     pub(super) cluster: [u8; 16],
+    /// Counts up, so that each renewal changes the record.
     renewals: u64,
     /// Whether all members support automatic recovery.
     is_supported: bool,
+    /// The PostgreSQL database that the cluster uses. A recovery compares it with its own, to detect a copy.
     database: DatabaseIdentity,
+    /// A digest of `cluster.join_secret`.
     secret_digest: Vec<u8>,
     pub(super) origin: Origin,
     /// The clusters that were replaced automatically, the latest first.
@@ -37,7 +40,9 @@ pub(super) enum Origin {
     Ordinary,
     /// It is replacing a lost cluster, and has not served yet.
     Recovering {
+        /// The last cluster that served.
         lost: [u8; 16],
+        /// False while the new cluster waits for a member with an empty directory to start it.
         has_founder: bool,
     },
     Recovered(Recovered),
@@ -180,6 +185,7 @@ impl Renewer {
             return Ok(Renewal::Replaced(ClusterId(owner.cluster)));
         }
         let before = Heartbeat::decode(&owner.heartbeat).unwrap_or_default();
+        // After an operator has replaced the cluster, the stored heartbeat can still be that of the previous one.
         let is_own = before.cluster == owner.cluster;
         let heartbeat = Heartbeat {
             cluster: owner.cluster,

@@ -19,7 +19,8 @@ use super::heartbeat::{Heartbeat, Origin, RecoveryObstacle, was_replaced};
 
 /// A shorter silence is normal, and is not reported.
 const REPORT_AFTER: Duration = Duration::from_secs(6);
-/// A member that has a certificate, but has found no cluster for this long, requests a new certificate.
+/// A member that has a certificate, but has found no cluster for this long, starts over to get a new certificate. The cluster
+/// that issued the old one may have been replaced.
 const CERTIFIED_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How far a starting member has come.
@@ -27,11 +28,11 @@ const CERTIFIED_TIMEOUT: Duration = Duration::from_secs(20);
 pub enum LocalState {
     /// Its directory has nothing from any cluster.
     Empty,
-    /// It has no log, but a certificate for the cluster port. No other cluster than the issuer would accept it.
+    /// It has a certificate for the cluster port, but no Raft log yet. Only the cluster that issued the certificate accepts it.
     Certified,
     /// It waits for a majority of this cluster.
     Waiting(ClusterId),
-    /// A majority has registered its run.
+    /// It has joined: a majority has registered its run.
     Registered,
 }
 
@@ -45,7 +46,8 @@ pub enum Progress {
     Silent(Duration),
     /// The cluster seems lost, but only an operator may replace it.
     Blocked(RecoveryObstacle),
-    /// The member's state is obsolete. It must restart with an empty directory.
+    /// The member's cluster was replaced, or its certificate leads to no cluster. The caller moves the member's cluster state
+    /// aside and exits, so that it restarts with an empty directory and joins as a new member.
     StartOver,
 }
 
@@ -53,13 +55,16 @@ pub enum Progress {
 pub struct Watch {
     database: Arc<dyn Ownership>,
     member: MemberId,
+    /// A digest of this member's join secret, which must match the one in the heartbeat.
     secret_digest: Vec<u8>,
     /// The silence after which the cluster is replaced.
     timeout: Duration,
-    /// The result of the previous poll, unless it failed.
+    /// The cluster that owned the database at the previous poll, with its heartbeat. `None` if that poll failed or ended early.
     seen: Option<OwningCluster>,
-    /// Counted in polls and not by a clock, so that a pause of this process or of the database adds nothing.
+    /// How long `seen` has not changed. Counted in polls and not by a clock, so that a pause of this process or of the database
+    /// adds nothing.
     silence: Duration,
+    /// How long the member has been `Certified`, also counted in polls.
     certified_for: Duration,
 }
 
@@ -96,6 +101,7 @@ impl Watch {
         };
         match local {
             LocalState::Registered => return Ok(Progress::Idle),
+            // Another cluster owns the database. Unless an automatic recovery caused that, an operator must decide.
             LocalState::Waiting(own) if own.0 != owner.cluster => {
                 let is_obsolete = was_replaced(&*self.database, own).await?;
                 return Ok(if is_obsolete {
@@ -124,6 +130,8 @@ impl Watch {
         Ok(progress)
     }
 
+    /// Replaces the `owner` cluster if its silence has reached the timeout, or if it needs a founder and this member can be one
+    /// (`can_found`: its directory is empty). This only changes the database; the founder starts the new cluster afterwards.
     async fn replace_if_due(
         &mut self,
         owner: &OwningCluster,
@@ -159,12 +167,14 @@ impl Watch {
         if let Some(obstacle) = self.obstacle(&heartbeat).await? {
             return Ok(Progress::Blocked(obstacle));
         }
+        // A new random cluster id.
         let cluster = raft_store::mint(random);
         let founder = if can_found { self.member } else { NOBODY };
         let new = OwningCluster {
             cluster: cluster.0,
             heartbeat: heartbeat.successor(cluster, can_found).encode(),
         };
+        // A compare-and-set: it fails if the heartbeat has changed, or if another member was first.
         if self.database.replace_owner(owner, &new, founder.0).await? {
             let lost = ClusterId(owner.cluster);
             tracing::warn!(%cluster, %lost, "replacing a cluster that serves nobody (cluster.auto_recover)");
@@ -179,6 +189,8 @@ impl Watch {
         if let Some(obstacle) = heartbeat.obstacle_for(&identity, &self.secret_digest) {
             return Ok(Some(obstacle));
         }
+        // These hosts are PostgreSQL servers from the connection URL that do not answer, or that are another primary. The cluster
+        // could still be running on one of them.
         let hosts = self.database.unconfirmed_hosts(&identity).await;
         Ok((!hosts.is_empty()).then(|| RecoveryObstacle::UnconfirmedHosts(hosts.join(", "))))
     }

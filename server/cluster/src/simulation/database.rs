@@ -41,7 +41,8 @@ struct Shared {
 
 #[derive(Default)]
 struct State {
-    /// The owner of each connection. A run holds its lock while it has one.
+    /// The owner of each connection, as (member, run). Each connection holds the run's advisory lock, by which others see that
+    /// the run is connected.
     connections: BTreeMap<Connection, (MemberIndex, u64)>,
     last_connection: u64,
     fenced: BTreeSet<u64>,
@@ -63,6 +64,7 @@ struct State {
 }
 
 impl State {
+    /// A fenced run cannot connect again, but can still write on the connections that it has.
     fn can_write(&self, run: u64) -> bool {
         let is_connected = self.connections.values().any(|(_, owner)| *owner == run);
         is_connected || !self.fenced.contains(&run)
@@ -81,7 +83,7 @@ impl Database {
         }))
     }
 
-    /// Waits for a one-way network delay.
+    /// Waits for a one-way network delay. Fails after `CALL_TIMEOUT` if the member cannot reach the database.
     async fn network_delay(&self, from: MemberIndex) -> Result<(), Error> {
         let reaches = || {
             let state = self.0.state.lock();
@@ -164,6 +166,7 @@ impl Database {
                     .successors
                     .get(&previous_home)
                     .map(|successors| successors[slot.index()]);
+                // Only the slots before `Slot::KEEPER` hold accounts, and so have mirrors.
                 if let Some(successor) =
                     successor.filter(|successor| *successor != run && *slot < Slot::KEEPER)
                 {

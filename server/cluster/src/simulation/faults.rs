@@ -63,13 +63,13 @@ impl World {
         }
     }
 
-    /// A random duration for a fault.
+    /// A random duration for a fault. Its upper limit is random too, so that short faults are as common as long ones.
     pub fn random_duration(&self) -> Duration {
         let most_ms = [300, 3_000, 25_000][self.random.below(3) as usize];
         Duration::from_millis(self.random.below(most_ms))
     }
 
-    /// Injects the fault, and undoes it after `time`.
+    /// Injects the fault at member `number`, and undoes it after `time`. A fault between two members also hits a random `other`.
     pub async fn inject(self, fault: Fault, number: MemberIndex, time: Duration) {
         let count = self.count();
         let other = (number + 1 + self.random.below(count as u64 - 1) as usize) % count;

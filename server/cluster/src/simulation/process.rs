@@ -164,7 +164,7 @@ impl Process {
                 .live()
                 .is_some_and(|up| election.links().len() + 1 >= up.len());
             let is_ready = settled <= Instant::now() && is_linked_to_all;
-            // The index into `READINESS_BY_NUMBER`.
+            // The index into `READINESS_BY_NUMBER`: 0 if slots are not spread, otherwise 1 or 2.
             let number = u8::from(self.world.spreads) * (1 + u8::from(is_ready));
             if published != Some(number) {
                 let (key, value) = (key(own.member), Bytes::from(vec![number]));
@@ -219,6 +219,7 @@ impl Process {
     async fn drain(&self, election: &KeeperElection, rebalancer: &Rebalancer) {
         rebalancer.leave(GRACE).await;
         election.leave().await;
+        // Wait for a takeover that is in progress. The keeper then takes a random time to save its sessions.
         drop(self.takeover_lock.lock().await);
         if self.serves.load(Ordering::SeqCst) {
             let time = self.world.random.below(DRAIN_MS);
@@ -338,6 +339,7 @@ impl Serving for Process {
 
 #[async_trait]
 impl Runs for Process {
+    /// Idle connections are not simulated: a run counts as active for as long as it has a connection.
     async fn silence(&self, run: Run) -> Result<Option<Duration>, Error> {
         let database = &self.world.database;
         let connected = database.is_connected(self.number, run.incarnation);

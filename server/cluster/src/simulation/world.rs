@@ -166,7 +166,7 @@ impl World {
         let mut settings = Settings::new(DIR);
         settings.info.addresses = vec![address(number)];
         settings.may_found = number == 0;
-        // The third member sets no failure timeout and relies on its lease alone, like release 5b4d526.
+        // The third member sets no failure timeout and relies on its lease alone, like an older version in a mixed cluster.
         if number != 2 {
             let seconds = eider_config::Cluster::default().failure_timeout_seconds;
             settings.failure_timeout = Duration::from_secs(seconds.into());
@@ -357,6 +357,7 @@ impl World {
         self.trace
             .note(format_args!("{by} has run {run} declared dead"));
         let members = self.members.lock();
+        // A run counts as connected if its member has had no fault for `MARGIN`.
         let running = |member: &&Member| {
             let process = member.running.as_ref().filter(|running| !running.paused);
             let process = process.and_then(|running| running.process.as_ref());

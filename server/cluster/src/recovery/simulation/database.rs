@@ -32,6 +32,7 @@ pub struct Database {
 struct State {
     founding: Option<Founding>,
     heartbeat: Vec<u8>,
+    /// The runs that have asked to be admitted. Each admitted run first fences those of earlier clusters.
     registered: BTreeSet<Run>,
     fenced: BTreeSet<Run>,
     /// The clusters that have written, in order.
@@ -97,7 +98,7 @@ impl Connection {
         self.network_delay().await.map(|()| result)
     }
 
-    /// Stores a user's message, and checks the invariant.
+    /// Stores a user's message. Reports a violation if the run's cluster writes after a later cluster has written.
     pub async fn write(&self, run: Run) -> Result<(), Error> {
         let write = |state: &mut State| {
             if state.fenced.contains(&run) {
@@ -172,6 +173,7 @@ impl Ownership for Connection {
     }
 
     async fn identity(&self) -> Result<DatabaseIdentity, Error> {
+        // There is only one database. Its numbers must not be 0, which means unknown and prevents a recovery.
         let identity = DatabaseIdentity {
             system: 1,
             timeline: 1,

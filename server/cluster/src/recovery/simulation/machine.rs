@@ -139,6 +139,7 @@ impl World {
         Tasks::gated(machine.gate.clone()).spawn(process.run());
     }
 
+    /// Waits until `holds`, or until any violation. A timeout is reported as a violation, described by `what`.
     pub async fn wait(&self, what: &str, holds: impl Fn() -> bool) {
         let deadline = Instant::now() + CONVERGENCE_TIMEOUT;
         while !holds() && self.trace.violation().is_none() {
@@ -150,6 +151,7 @@ impl World {
         }
     }
 
+    /// Waits until all machines write for the cluster that owns the database, and have had time to become voters.
     pub async fn converge(&self) {
         let serves = |one: &Machine| one.serves.is_some() && one.serves == self.database.owner();
         let all_serve = || self.machines.lock().iter().all(serves);
@@ -186,6 +188,7 @@ impl Process {
         let joined = tokio::select! {
             biased;
             joined = self.join(&store) => joined,
+            // `watch` returns only if the member must start over, so the machine loses its disk.
             () = self.watch(&store) => return self.world.restart(self.number, true),
         };
         let mut is_obsolete = store.is_removed();
@@ -206,6 +209,7 @@ impl Process {
 
     fn parts(&self) -> Parts {
         let machine = &self.world.machines.lock()[self.number];
+        // Invalidates the previous process's open files. The data stays.
         machine.disk.kill();
         let seed = machine.first_seed.unwrap_or(self.world.random.u64());
         Parts {
@@ -220,6 +224,8 @@ impl Process {
         }
     }
 
+    /// Waits for a majority, and then for the database to admit this run. `None` if either fails, or if another cluster (`other`)
+    /// owns the database.
     async fn join(&self, store: &Store) -> Option<Run> {
         let incarnation = loop {
             match store.ready(Instant::now() + Duration::from_secs(5)).await {
@@ -254,6 +260,7 @@ impl Process {
         }
     }
 
+    /// Writes to the database until this run is fenced.
     async fn serve(&self, run: Run) {
         loop {
             match self.database.write(run).await {
@@ -266,6 +273,7 @@ impl Process {
         }
     }
 
+    /// Renews the heartbeat while this run holds its lease. Returns when its cluster has been replaced.
     async fn renew(&self, store: &Store, run: Run) {
         let renewer = Renewer {
             database: self.database.clone(),
