@@ -66,7 +66,8 @@ pub enum Error {
     /// A database query failed.
     #[error(transparent)]
     Database(#[from] eider_storage::Error),
-    /// A new cluster was created from another member, and this member still belongs to the old one.
+    /// A new cluster was created from another member, and this member still belongs to the old one. The fields are the new
+    /// cluster and this member's store directory.
     #[error(
         "the database belongs to another cluster ({0}). To join that cluster, move {1} out of the way and restart this member"
     )]
@@ -99,7 +100,7 @@ pub struct Joined {
     pub fatal: FatalWatch,
     /// The identity under which this process writes to the database.
     pub run: Run,
-    /// Whether this process started with an empty directory.
+    /// Whether this process started with an empty directory. Such a member may be the replacement for a failed one.
     pub is_new: bool,
     /// Raft has its own runtime, so that load from clients cannot delay heartbeats.
     pub runtime: BackgroundRuntime,
@@ -130,7 +131,7 @@ pub struct Opened {
     pub store: Store,
     /// This member's id.
     pub member: MemberId,
-    /// Remains usable while the member joins.
+    /// Lets automatic recovery watch this member's progress while `join` is waiting.
     pub local: LocalStateProbe,
     fatal: FatalWatch,
     members: Arc<Members>,
@@ -151,7 +152,8 @@ impl LocalStateProbe {
         self.port.member()
     }
 
-    /// The current state.
+    /// The furthest step that this member has reached. A joining member first gets a certificate for the cluster port, then the
+    /// cluster's log, and last an id for this run, which the store calls its *incarnation*.
     pub fn state(&self) -> LocalState {
         match self.store.founding_status().cluster {
             _ if self.store.incarnation().is_some() => LocalState::Registered,
@@ -299,6 +301,7 @@ pub fn address(config: &Config) -> Result<SocketAddr, Error> {
     Ok(SocketAddr::new(own_address(config)?, config.cluster.port))
 }
 
+/// Opens the cluster port and the store. The returned string is the address at which other members reach this one.
 async fn open_store(
     config: Config,
     members: Arc<Members>,
@@ -323,11 +326,12 @@ async fn open_store(
     let port = Arc::new(TcpTransport::bind(tcp, parts).await?);
     let started_empty = !port.has_certificate();
     let reachable = SocketAddr::new(address, port.local_address().port()).to_string();
+    // Refuse a data directory that was copied from a running member, before the others see two processes with one id.
     clone_detection::check_directory(&port, &members, &reachable).await?;
     let mut settings = Settings::new(dir);
     settings.segment_bytes = SEGMENT_BYTES;
-    // Wait at least a second. Otherwise a learner that is still catching up, and so has been steady for zero seconds, would qualify
-    // as a voter.
+    // A new member is a non-voting *learner* until it has been caught up for `promote_after`. With zero seconds, one that is
+    // still catching up would qualify as a voter.
     let settle = Duration::from_secs(cluster.settle_seconds.max(1).into());
     settings.rules.promote_after = settings.rules.promote_after.min(settle);
     settings.rules.remove_stopped = Duration::from_secs(cluster.remove_stopped_seconds.into());
@@ -380,6 +384,7 @@ fn own_address(config: &Config) -> Result<IpAddr, Error> {
         return Ok(address);
     }
     let databases = config.storage.hosts();
+    // These are the host names of the PostgreSQL servers. An empty one, or a path, means a Unix socket on this machine.
     let is_local = |database: &String| database.is_empty() || database.starts_with('/');
     if databases.iter().all(is_local) {
         return Ok(IpAddr::V4(Ipv4Addr::LOCALHOST));
@@ -475,6 +480,7 @@ impl Discovery for DatabaseDiscovery {
         })
     }
 
+    /// How long the store may cache the result of `find`.
     fn holds(&self) -> Duration {
         Duration::from_secs(1)
     }

@@ -15,7 +15,7 @@ pub struct WireId {
 /// A frame that concerns one wire.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Frame {
-    /// Opens a wire, with its purpose.
+    /// Opens a wire. The bytes tell the other member what the wire is for.
     Open(WireId, Bytes),
     /// Data.
     Bytes(WireId, Bytes),
@@ -37,7 +37,8 @@ pub enum Frame {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ControlFrame {
     /// The first frame on each connection. `own` is the sender's number for its end of the link, `peer` is the number of the
-    /// other end (0 for a new link), and `received` is the number of frames that the sender has received.
+    /// other end (0 for a new link), and `received` is the number of frames that the sender has received. If the numbers of the
+    /// ends match after a reconnection, the link resumes with the frames that were not received.
     Hello { own: u64, peer: u64, received: u64 },
     /// Confirms that the sender has received this many frames.
     Received(u64),

@@ -37,7 +37,7 @@ struct List {
     banned: Hashes,
     /// Passes notifications to the task that follows the list. Dropping it ends that task.
     notices: mpsc::Sender<Element>,
-    /// Notified when a notification did not fit into `notices`.
+    /// Notified when a notification did not fit into `notices`. The task then reads the whole list again.
     missed: Arc<Notify>,
 }
 
@@ -126,7 +126,7 @@ impl Source {
         })
     }
 
-    /// The source for a list that a federation rule names.
+    /// The source for a list that a federation rule names. The first host subscribes for the whole server.
     pub fn of_rule(config: &Config, list: &str) -> Option<Source> {
         Source::new(&config.hosts.first()?.name, list)
     }
@@ -221,7 +221,7 @@ impl BanLists {
         }
     }
 
-    /// Applies an update to a list, and returns the entries that are new.
+    /// Applies an update to a list, and returns the entries that are new. Additions beyond `max` entries are dropped.
     pub fn change(&self, source: &Source, update: BanListUpdate, max: usize) -> Hashes {
         let mut lists = self.0.write();
         let Some(list) = lists.get_mut(source) else {

@@ -139,6 +139,7 @@ impl Conversations {
                     items.extend(entries.build(with, None, cache.covered.last, summary));
                 }
             }
+            // `place` is the pin and the time. The archive and the position only break ties.
             items.sort_unstable_by_key(|item| Reverse((item.place(), item.owner.0, item.latest)));
             Ok(Listed {
                 items,
@@ -147,6 +148,7 @@ impl Conversations {
         })
     }
 
+    /// The account's rooms whose archives it may read.
     async fn rooms(
         &self,
         config: &Config,
@@ -154,6 +156,7 @@ impl Conversations {
         states: &States,
     ) -> Result<Vec<Room>, Error> {
         let jid = account.bare();
+        // Read them from the first address on, whether or not the account has subscribed to them.
         let memberships = self
             .storage
             .room_memberships(jid.as_str(), false, "", ROOMS_MAX)

@@ -51,6 +51,7 @@ struct Shared {
     config: ConfigWatch,
     storage: Arc<dyn Storage>,
     peers: Peers,
+    /// Sends the chat messages for hooks whose target is a JID.
     courier: HostMessageSender,
     /// One bit for each event and filter that any hook uses. Without hooks, a stanza costs only this atomic read.
     wanted: AtomicU32,
@@ -67,6 +68,7 @@ const fn event_bit(kind: HookEventKind) -> u32 {
     1 << kind as u32
 }
 
+/// The bits of filters start at 16, above those of events.
 const fn filter_bit(kind: HookFilter) -> u32 {
     1 << (16 + kind as u32)
 }
@@ -181,6 +183,7 @@ impl Shared {
                 .filters
                 .iter()
                 .fold(wanted_bits, |bits, kind| bits | filter_bit(*kind));
+            // `queue`, the name under which a hook's events are stored, identifies it across changes.
             let old = before
                 .iter()
                 .find(|old| old.definition.queue == definition.queue);
@@ -208,6 +211,7 @@ impl Shared {
     async fn follow_database(self: &Arc<Self>) {
         loop {
             tokio::time::sleep(RELOAD_INTERVAL).await;
+            // A single server knows of all changes to the list. It reloads only if a hook's creator can lose its rights.
             let can_lapse = self.added.lock().iter().any(Added::can_lapse);
             if can_lapse || self.peers.is_member() {
                 // The health check reports a database outage, and the last list stays in force meanwhile.
@@ -232,6 +236,7 @@ impl Shared {
             metrics.hook_backlog_events.set(&labels, events as f64);
             metrics.hook_oldest_seconds.set(&labels, seconds as f64);
             let max = u64::from(hook.backlog_events);
+            // This compares the fractions `events / max` and `fullest.0 / fullest.1` without dividing.
             if events.saturating_mul(fullest.1) >= fullest.0.saturating_mul(max) {
                 fullest = (events, max);
             }

@@ -182,6 +182,7 @@ pub(crate) async fn without_taken_nick(
         .collect();
     match check_chosen(storage, sender, &names, &[]).await {
         Ok(()) => Ok(request.clone()),
+        // The database has failed, so it is unknown whether the names are allowed.
         Err(error) if error.kind == ErrorType::Wait => Err(error),
         Err(_) => Ok(request.rewrite().strip(&is_nick).build()),
     }
@@ -201,6 +202,7 @@ async fn classify_all(storage: &dyn Storage) -> Result<(), Error> {
     loop {
         let batch = storage.profile_unclassified(CLASSIFY_BATCH).await?;
         for old in &batch {
+            // Version 0.2 did not record who set a name. A user who created her own account has probably chosen it.
             let assigned = old.name.as_deref().filter(|_| !old.is_self_registered);
             let key = assigned.map(key_of).unwrap_or_default();
             storage.profile_classify(old, &key).await?;

@@ -68,6 +68,7 @@ impl Owed {
         let (total, submitted) = (total.of(limit.archived), count.submitted.of(limit.archived));
         let has_room = total.rows + submitted.rows < limit.rows_max
             && total.bytes + submitted.bytes + bytes <= limit.bytes_max;
+        // Acknowledgements are not subtracted, so the total can be too high. Only a recent one may refuse a message.
         (has_room || now < *read_at + FULL_BACKLOG_TTL).then_some(has_room)
     }
 
@@ -223,6 +224,7 @@ impl CachedAccount {
         Some(preferences.default)
     }
 
+    /// Whether a contact policy limits the domains with which the account may exchange stanzas.
     pub fn has_policy(&self) -> bool {
         !matches!(
             self.status.contact_policy,
@@ -230,7 +232,7 @@ impl CachedAccount {
         )
     }
 
-    /// Whether the account lacks trust or has a contact policy.
+    /// Whether the spam limits for messages to non-contacts apply to the account, or it has a contact policy.
     pub fn is_restricted(&self) -> bool {
         self.status.trust != Trust::Trusted || self.has_policy()
     }
@@ -252,7 +254,7 @@ pub struct AccountCache {
     pub barriers: Arc<Barriers>,
     /// The ban lists, which keep users out of rooms and other servers out of federation.
     pub ban_lists: Arc<BanLists>,
-    /// The addresses that have written to accounts without full trust.
+    /// The addresses that have written to accounts that are subject to spam limits.
     pub correspondents: Correspondents,
 }
 
@@ -285,7 +287,7 @@ impl AccountCache {
         &self.config
     }
 
-    /// A number that changes whenever an account does.
+    /// A number that changes whenever an account does. Rooms compare it to decide when to check contact policies again.
     pub fn version(&self) -> u64 {
         self.version.load(Ordering::Acquire)
     }
@@ -373,6 +375,7 @@ impl AccountCache {
             if cached.owed.is_fresh(Instant::now()) {
                 return Ok(());
             }
+            // Counting can stop once the two offline limits together are exceeded.
             let rows_max = {
                 let limits = &self.config.borrow().limits;
                 let both = limits
@@ -408,12 +411,14 @@ impl AccountCache {
     pub fn forget_locally(&self, account: &str) {
         self.cache.remove(account);
         self.version.fetch_add(1, Ordering::Release);
+        // The change may have been a new push registration.
         self.registered.add(account);
     }
 
     /// Invalidates all accounts on this member for which `is_stale` returns true.
     pub fn forget_where(&self, is_stale: impl Fn(&str) -> bool) {
         self.cache.retain(|account, _| !is_stale(account.as_str()));
+        // Changes may have been missed, so the set of accounts with push must be read again too.
         self.registered.invalidate();
     }
 

@@ -266,12 +266,11 @@ impl AccountChanges {
         &self.presence.push
     }
 
-    /// Ends sessions: one (full JID) or all of an account (bare JID), resumable ones too. The client
-    /// gets the stream error of the reason. Returns how many ended.
+    /// Closes one session (full JID) or all of an account (bare JID), resumable ones too, with `reason`. Returns their number.
     pub async fn kick(&self, jid: &str, reason: Kick) -> usize {
         let Ok(jid) = Jid::parse(jid) else { return 0 };
         let peers = &self.sessions.peers;
-        // Only an administrator's kick is forwarded to the account's home.
+        // Only an administrator's kick is forwarded. The others come from the account's own session, at its home.
         match peers
             .remote_slot(&jid)
             .filter(|_| reason == Kick::Administrator)
@@ -299,8 +298,7 @@ impl AccountChanges {
     /// `requester`, which the caller must first answer. Returns the number of closed sessions.
     ///
     /// # Errors
-    /// Fails if the account already exists or is missing, the password is unusable, or the database or the account's home
-    /// fails.
+    /// If the account already exists or is missing, the password is unusable, or the database or the account's home fails.
     pub async fn change(
         &self,
         config: Arc<Config>,
@@ -312,6 +310,7 @@ impl AccountChanges {
         let is_own = requester
             .as_ref()
             .is_some_and(|one| one.bare.as_str() == jid);
+        // Forward the change to the account's home, unless its own session asks: a peer message cannot name the session to spare.
         let other_account = BareJid::parse(&jid).ok().filter(|_| !is_own);
         let Some((slot, jid)) =
             other_account.and_then(|jid| Some((peers.remote_slot(&jid.to_jid())?, jid)))
@@ -362,8 +361,7 @@ impl AccountChanges {
     }
 
     /// Deletes a removed account's pubsub subscriptions and affiliations after its sessions have ended, so that the name's next
-    /// owner does not inherit them. If `requester` is set, this runs in the background: that session ends only once it is
-    /// answered.
+    /// owner does not inherit them. With a `requester` it runs in the background: that session ends only once it is answered.
     async fn delete_pubsub_data(&self, jid: String, requester: Option<Arc<SessionHandle>>) {
         let storage = self.storage.clone();
         let delete = async move {
@@ -380,7 +378,9 @@ impl AccountChanges {
         }
     }
 
-    /// Stores a change together with its hook events, invalidates the caches, and closes the affected sessions.
+    /// Stores a change with its hook events, invalidates the caches, and closes the affected sessions. It uses up `invitation`,
+    /// if there is one. A new contact policy is compared with the state `before`, to update the account's presence. A new
+    /// password, or `DisabledBySource(true)`, also removes the push registrations of all devices but the requester's.
     fn apply_change<'a>(
         &'a self,
         config: &'a Config,
@@ -403,7 +403,7 @@ impl AccountChanges {
             // Revoke the console sessions, API tokens and hooks that this change ends, before it is stored.
             self.end_grants(account, change).await?;
             if matches!(change, Change::Remove) {
-                // An address can have affiliations without having an account.
+                // Delete the rooms and nodes that the account abandons. An address that has no account keeps its own.
                 if storage
                     .account_id(&account.host, &account.localpart)
                     .await?
@@ -502,8 +502,7 @@ async fn change_stored(
         Change::Create(new) => return create(storage, config, account, new, events).await,
         Change::Update(update) => {
             let id = id(storage, account).await?;
-            // A password change in the source does not revoke login tokens. Delete them now, or they would be valid again when
-            // the account is enabled.
+            // Login tokens survive a password change in the source. Delete them, or they would work once the account is enabled.
             if *update == StatusUpdate::DisabledBySource(true) {
                 for client in storage.client_list(id).await? {
                     storage.client_remove(id, &client.id).await?;
@@ -512,6 +511,7 @@ async fn change_stored(
                     .await?;
             }
             let is_applied = storage.account_update(id, update, events).await?;
+            // The account is already bound to another person's id in its source.
             if !is_applied && matches!(update, StatusUpdate::Subject(_)) {
                 return Err(Error::Exists(account.jid()));
             }

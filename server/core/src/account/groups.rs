@@ -16,7 +16,7 @@ use crate::peers::messages;
 use crate::roster::group_cache::GroupCache;
 use crate::roster::legacy_shared_items::Cleanup;
 
-/// The maximum number of members in a group.
+/// The maximum number of accounts in a group.
 pub const MEMBERS_MAX: usize = 2_000;
 /// The maximum number of groups on a host.
 pub const GROUPS_MAX: usize = 1_000;
@@ -43,12 +43,13 @@ pub fn exempt_server_admin(config: &Config, account: &str, status: &mut AccountS
 }
 
 impl AccountChanges {
-    /// This member's copy of the shared groups.
+    /// This cluster member's copy of the shared groups.
     pub fn groups(&self) -> &GroupCache {
         &self.presence.rosters.groups
     }
 
-    /// Creates a group, or stores how it differs from `before`. If the names differ, the group is renamed.
+    /// Creates a group, or stores how it differs from `before`. If the names differ, the group is renamed. All cluster members
+    /// then read the groups again in the background.
     ///
     /// # Errors
     /// If the database fails.
@@ -63,7 +64,7 @@ impl AccountChanges {
         Ok(())
     }
 
-    /// Makes all members read a host's groups and default contact policies again, and waits for them.
+    /// Makes all cluster members read a host's groups and default contact policies again, and waits for them.
     ///
     /// # Errors
     /// If the database fails.
@@ -127,7 +128,8 @@ impl AccountChanges {
         Ok(())
     }
 
-    /// Waits a limited time until an account has been given its groups' rooms, and returns the first of them.
+    /// Returns the JID of the first room of an account's groups. A background task adds the account to those rooms, so this waits
+    /// a limited time until that work is no longer due.
     pub(super) async fn first_room(&self, id: AccountId) -> Result<Option<String>, Error> {
         let groups = self.storage.group_memberships(id).await?;
         let Some((room, _)) = groups.into_iter().find_map(|group| group.room) else {

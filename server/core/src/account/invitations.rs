@@ -192,7 +192,8 @@ impl Invitations {
         } else {
             self.config().invitations.per_account
         };
-        // Every invitation ends with its inviter's account. One that needed an administrator also ends with that right.
+        // Every invitation ends with its inviter's account. If only administrators may invite, the creator is stored with its
+        // account id, so that the invitation also ends when the inviter stops being one.
         let creator =
             if !is_admin || inviters(&self.config(), inviter.domain()) == Inviters::Accounts {
                 Creator::named(inviter.as_str())
@@ -245,6 +246,7 @@ impl Invitations {
         if let Some(named) = &named {
             Account::of(named).check_is_local(&config)?;
         }
+        // The owner is the account with which the invitation ends: the one that is reset, or else the inviter.
         let (owner, hours) = match new.kind {
             Kind::Reset => (named.as_ref(), config.invitations.reset_valid_hours),
             _ => (new.inviter, config.invitations.valid_hours),
@@ -267,6 +269,7 @@ impl Invitations {
             creator: Some(new.creator),
             terms,
             created_at: now,
+            // A reset link that an API token creates expires no later than that token.
             expires_at: expires_at.min(rights.links_expire_at(new.kind).unwrap_or(expires_at)),
         };
         let verdict = Grants::new(&config).check_link(&rights, &record, now);
@@ -422,6 +425,7 @@ impl Invitations {
             tracing::warn!(account = %jid, %error, "cannot let the first account invite; use `eider invite`");
         }
         if !terms.groups.is_empty() {
+            // The account has joined the invitation's groups, so all cluster members must read them again.
             self.changes.groups().changed(jid.domain());
         }
         let inviter = inviter.as_ref().map(BareJid::as_str);
@@ -453,7 +457,7 @@ impl Invitations {
         })
     }
 
-    /// Whether the account was created in the last minutes.
+    /// Whether the account was created in the last minutes. The sign-up page uses this to recognise a form that is sent twice.
     pub async fn is_recent(&self, jid: &BareJid) -> bool {
         let since = clock::timestamp().minus_seconds(RECENT_SECONDS);
         let found = self

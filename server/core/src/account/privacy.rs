@@ -94,8 +94,8 @@ impl Lists {
     }
 }
 
-/// For each item of a default list, the address that it blocks unconditionally, if any. An item yields `None` if an earlier item
-/// may allow some of the same stanzas, because the block list cannot express exceptions.
+/// For each item of a default list, the address that it blocks for all stanzas (`kinds` is empty), if any. An item yields `None`
+/// if an earlier item may allow some of the same stanzas, because the block list cannot express exceptions.
 fn blocks_in(owner: &BareJid, items: &[Item]) -> Vec<Option<Jid>> {
     let (mut allowed, mut blocks) = (Vec::<&Subject>::new(), Vec::new());
     for item in items {
@@ -143,6 +143,7 @@ impl CachedLists {
         record: &LoginRecord,
     ) -> Result<Box<CachedLists>, Error> {
         let mut lists = Lists::stored(record)?;
+        // Remove the block list's entries from the default list.
         lists.set_blocks(owner, BTreeSet::new());
         let mut roster = None;
         if lists.lists.values().any(|items| needs_roster(items)) {

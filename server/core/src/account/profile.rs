@@ -67,8 +67,8 @@ pub fn photo(profile: &Profile) -> Option<Photo> {
     Some(Photo::new(profile.photo.clone()?, "")).filter(|photo| !photo.media_type.is_empty())
 }
 
-/// Whether `reader` may see the profile of `owner`: as an account of the same host, or as an approved contact. Shared groups need
-/// no check, because they stay within a host.
+/// Whether `reader` may see the profile of `owner`: as an account of the same host, or as a contact who may see the owner's
+/// presence (subscription `from` or `both`). Shared groups need no check, because they stay within a host.
 ///
 /// # Errors
 /// If the database fails.
@@ -153,6 +153,7 @@ impl AccountChanges {
             self.remove_public_name(account, id).await?;
         }
         assigned_names::store_profile(&*self.storage, id, &new).await?;
+        // This starts the background work, which profiles have in common with shared groups.
         self.groups().changed(account.domain());
         Ok(())
     }

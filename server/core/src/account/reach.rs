@@ -130,7 +130,7 @@ impl CachedAccount {
         } else if traffic == Traffic::Message {
             deciding.retain(|session| session.takes_messages());
         } else {
-            // The server answers an IQ for the account.
+            // Presence goes to the available sessions, which have a priority. An IQ goes to none: the server answers it.
             deciding.retain(|session| traffic != Traffic::Iq && session.priority().is_some());
         }
         if deciding.is_empty() {

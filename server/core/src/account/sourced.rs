@@ -42,6 +42,7 @@ pub struct SourcedAccounts {
     config: ConfigWatch,
     changes: AccountChanges,
     cache: Arc<AccountCache>,
+    /// Looks up when an account was last erased. JWTs that were issued until then must not create it again.
     erased_at: ErasedAt,
 }
 
@@ -154,7 +155,7 @@ impl SourcedAccounts {
                 let error = StanzaError::new(StanzaCondition::ResourceConstraint);
                 error.kind(ErrorType::Wait).text(text)
             };
-            // Fail at once, or the sender's other stanzas would wait for each lookup to time out.
+            // The source's last query has timed out. Fail at once, or each lookup would delay the sender's other stanzas.
             if source.is_slow() {
                 return Err(temporary_error());
             }
@@ -171,7 +172,8 @@ impl SourcedAccounts {
         })
     }
 
-    /// Asks the source, and creates the account or remembers that there is none. `None` if the source cannot tell.
+    /// Asks the source, and creates the account or remembers that there is none. Returns whether it exists now, which is false
+    /// if the host is full. `None` if the source cannot tell.
     async fn discover(
         &self,
         source: &HostSource,
@@ -313,7 +315,7 @@ impl SourceAccounts for SourcedAccounts {
                 return Err(NoAccount::Alias(name));
             }
             let unavailable = |error: Error| NoAccount::Unavailable(error.to_string());
-            // Read the account first: if an erasure has removed it by now, that has also revoked its tokens.
+            // Read the account before checking the JWT: if an erasure has removed it by now, that has also revoked its JWTs.
             let login = self.read(account).await.map_err(unavailable)?;
             let is_revoked = self.is_revoked(account, person, login.is_some()).await;
             if is_revoked.map_err(unavailable)? {

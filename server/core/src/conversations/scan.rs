@@ -69,7 +69,7 @@ pub(super) struct Scan {
     pub read_up_to: i64,
     /// The ids in the account's markers.
     marked: HashSet<String>,
-    /// The ids of retracted messages that have not been reached yet, and whether the account itself retracted them.
+    /// The ids of retracted messages that have not been reached yet, each with the `is_own_side` of its retraction.
     retracted: HashSet<(String, bool)>,
     /// The position of the newest correction of each message that has not been reached yet, by its id and its author.
     edits: HashMap<(String, String), i64>,
@@ -151,7 +151,8 @@ impl Scan {
             return;
         }
         // The range is exhausted, or the limit reached. If a marker, retraction or correction may name a message that `earlier`
-        // covers, discard that summary and read its rows again. Otherwise append it.
+        // covers, discard that summary and read its rows again. Otherwise append it. A correction matters only if no newer unread
+        // message was found, because only the latest message and the newest unread one are shown.
         let needs_older_rows = !self.marked.is_empty()
             || !self.retracted.is_empty()
             || (!self.edits.is_empty() && self.found.unread.is_empty());
@@ -171,8 +172,10 @@ impl Scan {
             return;
         };
         let is_room = self.is_room();
+        // In a room's archive, `peer` is the author. In the account's, it is the contact, or the account for a note to self.
         let is_own = row.peer == account || (!is_room && row.flags.outgoing);
-        // A room checks who may retract a message, and leaves a tombstone. In a chat, each side can only retract its own.
+        // In a chat, each side can only retract its own messages, so a retraction must match the side as well as the id. A room
+        // checks that itself and replaces the row with a *tombstone* (`<retracted/>`), so its retractions hide nothing here.
         let is_own_side = is_own && !is_room;
         let (mut is_retracted, mut is_marked) = (false, false);
         for id in self.ids_of(row, &stanza, ids).into_iter().flatten() {
@@ -184,6 +187,7 @@ impl Scan {
         if is_own {
             self.marked.extend(marked_id(&stanza));
         }
+        // The user's own message shows that she has read the earlier ones, even if only its tombstone is left.
         let has_replied = is_own && (is_reply(&stanza) || stanza.has("retracted", ns::RETRACTION));
         if is_marked || has_replied {
             self.read_up_to = self.read_up_to.max(row.pos.0);

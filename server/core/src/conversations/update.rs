@@ -18,7 +18,7 @@ use super::{Conversations, WINDOWS_MAX};
 const CHATS_MAX: usize = 10_000;
 /// The most rows that one storage call reads.
 const BATCH_ROWS: u32 = 1_000;
-/// With more pages of new rows than this, all chats are checked instead.
+/// With this many pages of new rows or more, all chats are checked instead.
 const NEW_PAGES_MAX: usize = 4;
 /// Storing this many conversations costs about as much as reading one archive row again.
 const CONVERSATIONS_PER_ROW: usize = 32;
@@ -31,6 +31,7 @@ pub(super) struct Room {
     pub last: Position,
     /// The newest position that retention has deleted.
     pub floor: Position,
+    /// The account may not read the rows up to this position.
     pub hidden_up_to: Position,
     /// Messages up to this position were sent before the account took part, and are never unread.
     pub start: Position,
@@ -77,6 +78,7 @@ impl<'a> Update<'a> {
         let mut cached_rooms = std::mem::take(&mut self.cache.rooms);
         let mut owners = vec![self.account];
         for room in rooms {
+            // `is_current` misses imports. They can give a room without messages a latest one, so its head must be read.
             let is_unchanged = cached_rooms
                 .get(&room.id.0)
                 .is_some_and(|(old, summary)| summary.latest.is_some() && old.is_current(room));
@@ -126,6 +128,7 @@ impl<'a> Update<'a> {
         } else {
             self.cache.chats.clear();
         }
+        // List all chats if the changed ones are unknown, or if the cache has grown too large and must lose its oldest.
         let mut changed = match changed {
             Some(changed) if self.cache.chats.len() <= 2 * CHATS_MAX => changed,
             _ => {
@@ -187,6 +190,7 @@ impl<'a> Update<'a> {
                 }
                 page => page?,
             };
+            // Only a full page can have a next one, which starts after its last address.
             after = page
                 .get(BATCH_ROWS as usize - 1)
                 .map(|(with, _)| with.clone());
@@ -229,6 +233,7 @@ impl<'a> Update<'a> {
             let room = cached_rooms.get_mut(&owner.0).map(|(_, summary)| summary);
             if let Some(summary) = room.or(chats.get_mut(&item.id)) {
                 summary.mark_read(up_to);
+                // Once it is stored without unread messages, later updates need not look up its read position.
                 self.cost += usize::from(summary.unread.is_empty());
             }
             read_positions.insert(item.id, (owner, up_to));

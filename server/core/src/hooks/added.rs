@@ -16,11 +16,12 @@ const KEY: &str = "hooks";
 /// The most attempts to write the list while other members change it too.
 const ATTEMPTS: usize = 8;
 
-/// A stored hook. It has no field for a command, so not even a forged entry can start a program.
+/// A stored hook. The fields without a comment are the options of a configured `Hook`. There is none for a command, so not even a
+/// forged entry can start a program.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Added {
     pub name: String,
-    /// The name with a random suffix, so that a later hook of the same name cannot get this one's events.
+    /// The name under which its events are stored. It has a random suffix, so that a later hook of the same name cannot get them.
     pub queue: String,
     pub events: Vec<HookEventKind>,
     pub filters: Vec<HookFilter>,

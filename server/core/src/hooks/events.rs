@@ -138,6 +138,7 @@ impl Hooks {
             shared.config.borrow().clone(),
             chat_messages::is_copy(stanza),
         );
+        // The copies that this server sends are reported to no hook.
         let addresses = stanza.from().zip(stanza.to()).filter(|(from, _)| {
             is_reported(stanza, is_stored) && !(is_copy && config.host(from.domain()).is_some())
         });
@@ -151,6 +152,7 @@ impl Hooks {
             let hook = &own.hook;
             let is_wanted = hook.events.contains(&Message)
                 || (is_offline && hook.events.contains(&OfflineMessage));
+            // To prevent loops, a hook with a `jid` gets neither another server's copies nor the messages of a hook's JID.
             is_wanted
                 && hook.covers(&hosts)
                 && (hook.jid.is_none() || !(is_copy || may_loop(own, &running, &[from, to])))
@@ -212,6 +214,7 @@ impl Hooks {
                 .iter()
                 .find(|hook| hook.definition.queue == event.queue)
             {
+                // The event is in the database, so only wake the task that sends stored events.
                 Some(hook) if is_stored => hook.state.stored.notify_one(),
                 Some(hook) => hook.enqueue(event.clone()),
                 None => {}
@@ -279,7 +282,7 @@ impl Hooks {
         self.queue_in_memory(HookEventKind::Logout, &[jid.domain()], jid.bare_str(), data);
     }
 
-    /// Reports that an alert has begun or ended. Without a host, only hooks for the whole server get it.
+    /// Reports that an alert has begun or ended. Without a host, only hooks for the whole server get it. It has no subject.
     pub fn alert(&self, host: Option<&str>, data: Value) {
         self.queue_in_memory(HookEventKind::Alert, host.as_slice(), "", || data);
     }

@@ -159,7 +159,9 @@ impl Hooks {
             )
         };
         if self.wanting(filter_bit(HookFilter::RoomJoin)).is_some() && may_be_room() {
+            // One more than the limit is enough for `ask` to refuse the stanza.
             for Entrant { jid, nick } in entrants(stanza).into_iter().take(ENTRANTS_MAX + 1) {
+                // The user whom the sender adds or invites. `None` if the sender itself enters.
                 let added = jid.filter(|jid| jid.as_str() != from.bare_str());
                 // The stanza is left out, because it can contain the room's password.
                 question.add(shared, HookFilter::RoomJoin, &hosts, |hook| {

@@ -125,6 +125,7 @@ async fn run(
         .args(arguments)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped());
+    // Dropping `_group` when this function returns kills the program and its child processes.
     let (mut child, _group) = match programs::spawn(&mut command) {
         Ok(started) => started,
         Err(error) => return error,
@@ -159,6 +160,7 @@ async fn write(
     unanswered: &Mutex<VecDeque<Unanswered>>,
 ) -> String {
     while let Some((event, reply)) = requests.recv().await {
+        // The caller has stopped waiting, for example after its timeout.
         if reply.is_closed() {
             continue;
         }

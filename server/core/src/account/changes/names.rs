@@ -141,6 +141,7 @@ impl AccountChanges {
         let jid = account.jid();
         let tokens = storage.access_revoke(host, name).await?;
         if !tokens.is_empty() {
+            // Pause the hooks that were added with the revoked API tokens.
             self.sessions.hooks.recheck(|by| by.token.is_some()).await;
         }
         for token in tokens {
@@ -150,6 +151,7 @@ impl AccountChanges {
                 "API token revoked because its creator's account is removed"
             );
         }
+        // Remove the added hooks that send their events to this address.
         self.sessions.hooks.remove_target(storage, &jid).await?;
         Mark::FirstLink(account).clear(storage).await?;
         Mark::Disabled(account).clear(storage).await.map(drop)

@@ -45,7 +45,7 @@ pub enum Binding {
 }
 
 impl Binding {
-    /// Compares the ids.
+    /// Compares the account's subject with the id that the source reports for the person.
     ///
     /// # Errors
     /// If the source has stopped showing the id, for example because its service account has lost a right.
@@ -53,6 +53,9 @@ impl Binding {
         // An OpenID Connect account is disabled until its first sign-in, and may be bound nevertheless.
         let may_bind =
             status.disabled_by.is_none() || (kind == SourceKind::Oidc && status.subject.is_none());
+        // This decides about an unbound account that may not be bound. If its source disabled it, its owner may have left, and
+        // the person may only have the same name. OpenID Connect also refuses a disabled account that is bound to another kind
+        // of source.
         let is_owner_gone =
             status.disabled_by == Some(DisabledBy::Source) || kind == SourceKind::Oidc;
         match (own_subject(status, kind), subject(kind, person)) {
@@ -80,6 +83,7 @@ impl SourcedAccounts {
         let update = match Binding::of(status, kind, person)? {
             Binding::Unchanged => return Ok(true),
             Binding::Mismatch => return Ok(false),
+            // `Subject` fails if another person was bound meanwhile. `Rebind` replaces the id from another kind of source.
             Binding::New(subject) if status.subject.is_none() => StatusUpdate::Subject(subject),
             Binding::New(subject) => StatusUpdate::Rebind(Some(subject)),
         };

@@ -126,6 +126,7 @@ impl SourcedAccounts {
         // If the source recognised nobody, all users of a small host may have left. But a wrong LDAP base or filter looks the
         // same.
         let is_provider = source.oidc().is_some();
+        // A few missing accounts are believed if the source passes its test. A provider is not tested.
         let seems_broken = !pass.source_works
             && pass.deferred_disables > 0
             && (pass.deferred_disables >= IMPLAUSIBLE_MISSING_ACCOUNTS
