@@ -171,8 +171,8 @@ impl Push {
         let _ = self.conversations.set(conversations);
     }
 
-    /// Wakes the devices that need it, wherever the account's home is. It does not wait. `is_marked` is whether
-    /// its markers have been committed.
+    /// Wakes the devices that need it, wherever the account's home is. It does not wait. `is_marked` is whether the wake's
+    /// markers have been committed. If not, a later flush writes them.
     pub fn wake(self: &Arc<Self>, wake: &Wake, is_marked: bool) {
         // A device is *undecided* if only its app can tell whether to alert the user, for example for a custom payload or an
         // ambiguous mention. It gets a silent notification, which makes the app connect.
@@ -185,6 +185,7 @@ impl Push {
         // No markers are committed for an event that only clears an earlier notification.
         let is_marked = is_marked && !wake.summary.clears();
         if !self.forward(&wake.account, &wake.devices, &wake.summary, is_marked) {
+            // Crash tests can kill the process here. It does nothing in release builds.
             fault::reached(Point::PushDue);
             self.enqueue(wake, is_marked);
         }
@@ -206,6 +207,7 @@ impl Push {
     /// Wakes a device for an IQ that is about to be delivered to its session, if that starts a call or a file transfer.
     pub fn note_iq(self: &Arc<Self>, iq: &Stanza) {
         let to = iq.to().filter(|_| visible(iq).is_some());
+        // An IQ is not stored (`false`), so only a device that has a session is selected.
         if let Some(account) = to.and_then(|to| self.accounts.cached(to.bare_str()).flatten())
             && let Some(wake) = Wake::for_message(&account, &self.sessions, iq, false)
         {
@@ -281,7 +283,8 @@ impl Push {
             if summary.message.is_retraction {
                 self.queue.lock().forget_text(key, &summary.sender);
             }
-            // Clear a notification only if the device may be showing one.
+            // Clear a notification only if the device may be showing one. `set_cleared` records it as cleared, and returns
+            // whether it was shown until now.
             if summary.clears() && !self.shown.set_cleared(key, &summary.sender, true) {
                 continue;
             }

@@ -246,6 +246,8 @@ impl Rosters {
                 item.subscription = subscription;
                 item.ask = false;
             }
+            // Do not store the name and groups that the client only repeats from a shared group. `item.shared` is set only on
+            // items in which version 0.1 stored shared contacts.
             if let Some(view) = self.view(account).await?.filter(|_| item.shared.is_none()) {
                 keep_own_part(&view, before.clone(), &mut item);
             }
@@ -256,7 +258,8 @@ impl Rosters {
         Err(Error::Full)
     }
 
-    /// Replaces the item `before`. Returns `None` if it has changed since it was read.
+    /// Replaces the item `before`, and returns the `<query/>` of the push. Returns `None` if the item has changed since it was
+    /// read.
     async fn write(
         &self,
         account: AccountId,
@@ -305,6 +308,7 @@ impl Rosters {
         let version = version.ok_or(Error::NotFound)?;
         let mut removal = Removal {
             push: match self.groups.view(account) {
+                // An absent item is hidden, which `shared_push` sends as a removal.
                 Some(_) => shared_push(version, &merged_item(None, &item.jid, None)),
                 None => push(version, removed(&item.jid)),
             },
@@ -319,6 +323,7 @@ impl Rosters {
                 approved: item.approved,
             };
             (removal.cancellations, removal.presence) = subscription::removal(entry);
+            // A shared group still lets the contact see the account's presence.
             if shared.from() {
                 removal.presence = Presence::Nothing;
             }
@@ -553,6 +558,7 @@ impl Rosters {
     ) -> Result<Vec<PendingRequest>, eider_storage::Error> {
         let mut all = self.storage.pending_list(account).await?;
         if let Some(view) = self.view(account).await? {
+            // A contact who sees the account's presence through a shared group needs no answer.
             all.retain(|request| !view.state(&request.from).from());
         }
         Ok(all)

@@ -3,6 +3,8 @@
 //! When the server is reachable again, its contacts are probed, local presence is sent again, and its rooms are asked whether
 //! local users are still occupants (XEP-0410). The server is pinged for as long as a local session depends on it. Waiting until
 //! somebody writes to it would leave users looking at a room in which nothing seems to happen.
+//!
+//! A session joins a room by sending it directed presence, so `directed()` includes its occupant addresses in rooms.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Weak};
@@ -194,7 +196,10 @@ impl Presence {
         let sessions = outage.filter(|_| is_reachable).unwrap_or_default().sessions;
         let (mut probed, mut pings) = (HashSet::new(), JoinSet::new());
         for session in sessions.values().filter_map(Weak::upgrade) {
+            // Schedule an update of the session's stored record, which shows after a crash who must be sent its unavailable
+            // presence.
             self.records.note(&session);
+            // One available session probes for the whole account. `probes()` is false for an invisible session that wants none.
             let should_probe = session.priority().is_some()
                 && session.probes()
                 && probed.insert(session.bare.clone());
@@ -265,6 +270,7 @@ impl Presence {
             }
             // Read the roster again, because a subscription may have ended during the wait.
             let contacts = self.load_account_retrying(&session.bare).await.contacts;
+            // Read and send the presence under the account's lock, so that it cannot overtake a newer one.
             self.sessions.with(session.bare.as_str(), |_| {
                 let sees = contacts.state(contact.jid.as_str()).from()
                     && session.shows_to(&contact.jid.to_jid());
@@ -326,7 +332,8 @@ fn is_gone(error: &StanzaError) -> bool {
     )
 }
 
-/// XEP-0045 §7.2.18: the presence that tells a client that it was removed from a room.
+/// XEP-0045 §7.2.18: the presence that tells a client that it was removed from a room. Its status codes mean that it is about the
+/// client itself (110), which was kicked (307) because of a technical problem (333).
 fn removal_presence(occupant: &Jid, client: &Jid) -> Stanza {
     let item = Element::new("item", ns::MUC_USER)
         .with_attr("affiliation", "none")

@@ -1,6 +1,10 @@
 //! Follows the changes of shared groups, and sends the resulting roster pushes and presence to this member's sessions.
 //!
 //! Cluster members learn of a change in any order, so each user both sends its presence and requests that of the other.
+//!
+//! A `View` has the contacts that groups give one account, and `merged_item` combines it with a stored roster item. The result is
+//! *hidden* if clients do not see it. A *contact policy* limits whom an account can talk to; a group's `talks_to` is the default
+//! policy of its members.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -38,7 +42,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(300);
 struct Change {
     old: Arc<HostGroups>,
     new: Arc<HostGroups>,
-    /// The people whose name or groups have changed.
+    /// The bare JIDs of the accounts whose name or groups have changed, or that were disabled or enabled.
     people: BTreeSet<String>,
 }
 
@@ -207,6 +211,7 @@ impl Presence {
             }
         }
         self.cache.forget_matching(|cached| {
+            // Privacy lists that refer to the roster are cached with a copy of it, which includes the shared contacts.
             let has_roster = cached.privacy.as_ref().is_some_and(|all| all.has_roster());
             cached.bare().domain() == host
                 && (has_roster || change.affects_policy_of(cached.bare().as_str()))
@@ -214,6 +219,7 @@ impl Presence {
         let changes = AccountChanges::new(&self.sessions, &self.cache, self, &self.storage);
         for (account, before) in affected {
             self.cache.forget(account);
+            // Presence is withdrawn from those whom the policy now excludes, and sent to those whom it excluded `before`.
             changes.recheck_sessions(account, before).await;
         }
     }
@@ -264,6 +270,7 @@ impl Presence {
         // Otherwise each push would invalidate the account across the cluster, in case it has privacy lists.
         self.cache.load(account).await?;
         let (mut gained, mut lost) = (Vec::new(), Vec::new());
+        // No stored version changes, so numbers that count up from the current time make the pushes' versions and ids unique.
         for (jid, version) in contacts.iter().zip(clock::timestamp().0..) {
             let own = stored.remove(jid);
             let before = merged_item(old.as_ref(), jid, own.clone());
@@ -285,6 +292,7 @@ impl Presence {
     async fn show_shared(self: &Arc<Self>, account: &BareJid, gained: Contacts, lost: Contacts) {
         for session in self.sessions.of(account.as_str()) {
             let Ok(mut own) = self.load_account(account).await else {
+                // The database has failed. Broadcast the presence once it answers again.
                 self.backlog.defer(&session);
                 continue;
             };
@@ -293,14 +301,17 @@ impl Presence {
                 self.broadcast(&own, &session.privacy, &unavailable_of(&session.full), None)
                     .await;
                 own.contacts = gained.clone();
+                // The last argument stops the broadcast once the session has a newer presence.
                 self.broadcast(&own, &session.privacy, &presence, Some(&session))
                     .await;
             }
+            // `probes()` is false for an invisible session that does not ask for the presence of its contacts.
             if session.priority().is_some() && session.probes() && !gained.is_empty() {
                 own.contacts = gained.clone();
                 tasks::spawn(self.clone().show_new_contacts(session, own));
             }
         }
+        // PEP is such a watcher, and sends the account the last items of each new contact.
         for watcher in self.watchers() {
             for contact in gained.iter().filter(|contact| contact.state.to()) {
                 watcher.subscribed(&contact.jid, account);

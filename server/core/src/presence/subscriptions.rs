@@ -69,8 +69,9 @@ impl Effects {
         }
     }
 
-    /// Adds the effects of a stanza that `to` has received from `from`. A `subscribed` reply precedes the contact's presence, and
-    /// an `unsubscribed` reply follows the unavailable presence.
+    /// Adds the effects of a stanza that `to` has received from `from`: the automatic `reply` of `to`, and the `update` of its
+    /// presence. A `subscribed` reply precedes the current presence, and an `unsubscribed` reply follows the unavailable
+    /// presence.
     fn add_received(&mut self, from: &BareJid, to: &BareJid, (reply, update): SenderEffects) {
         if update == PresenceUpdate::Unavailable {
             self.add_presence(to, from, update);
@@ -141,10 +142,12 @@ impl Presence {
         if from.denies(&to.to_jid(), Traffic::Other) {
             return Err(denied());
         }
+        // Strip a nickname (XEP-0172) that the sender may not use, for example one that is assigned to another user.
         let stanza = without_taken_nick(self.cache.storage(), &from.bare, stanza).await?;
         let stamped = stanza.rewrite();
         let stanza = stamped.from(from.bare.clone()).to(to.clone()).build();
         let is_remote = matches!(destination, Destination::Remote);
+        // `NotAllowed` if the federation rules refuse the contact, and `RemoteServerNotFound` if there is no route to it.
         let forbidden = self.remote_domains.forbids(&from.full, &to.to_jid());
         let forbidden = forbidden.filter(|_| is_remote);
         // A subscription can always be cancelled locally, even if the contact cannot be notified.
@@ -159,6 +162,7 @@ impl Presence {
                 async move { this.send(&config, account, from, to, request, stanza).await },
             );
         let failed = |_| Err(StanzaError::new(StanzaCondition::InternalServerError));
+        // `forbidden` does not undo the roster change, and is reported only if the stanza was to be routed to the contact.
         match (task.await.unwrap_or_else(failed)?, forbidden) {
             (true, Some(condition)) => Err(StanzaError::new(condition)),
             _ => Ok(()),
@@ -269,6 +273,7 @@ impl Presence {
         while let Some(effect) = effects.0.pop_front() {
             match effect {
                 Effect::SendPresence { from, to, gone } => {
+                    // `true` marks a changed subscription, so that watchers such as PEP are notified too.
                     self.share_presence(&from, &to, gone, true).await
                 }
                 Effect::Send {
@@ -319,6 +324,7 @@ impl Presence {
         stanza: &Stanza,
     ) -> Result<Option<SenderEffects>, String> {
         let peers = &self.sessions.peers;
+        // The guard keeps the account on this member meanwhile. The error is its slot, if the stanza must go to its home.
         let slot = match peers.enter(&to.to_jid()) {
             Ok(_guard) => {
                 let received = self.receive(config, from, to, request, stanza).await;
@@ -337,8 +343,9 @@ impl Presence {
         answered.ok_or_else(|| "the recipient's home member failed before it answered".to_owned())
     }
 
-    /// Waits in the background for a late reply from the recipient's member, and runs its effects. The size limit of the queues
-    /// between members also limits the number of these tasks.
+    /// Waits in the background for a late reply from the recipient's member, and runs its effects. The outer `None` of `reply`
+    /// means that the member failed, and the inner one that the stanza was ignored. The size limit of the queues between members
+    /// also limits the number of these tasks.
     fn await_late_reply(
         self: &Arc<Self>,
         from: BareJid,
@@ -378,12 +385,14 @@ impl Presence {
             return Ok(None);
         };
         let own = to.to_jid();
+        // Ignore a sender whom the recipient's rules refuse, for example its block list or the privacy lists of its sessions.
         if !cache.allows(
             &from.to_jid(),
             PrivacyList::At(&self.sessions, &own, Traffic::Other),
         ) {
             return Ok(None);
         }
+        // A request with a valid token from the recipient's invitation (XEP-0379) is approved in the background instead.
         if request == Request::Subscribe
             && self.use_token(config, from, to, cache.id, stanza).await?
         {
@@ -393,6 +402,8 @@ impl Presence {
         let stored = stored_request(stanza, limits.pending_bytes);
         let now = clock::timestamp();
         let _lock = self.rosters.lock(cache.id).await;
+        // Store the pending push notifications first, so that a crash cannot leave a stored request without them. `end_request`
+        // then sends them if the request is new to the user, and otherwise removes them.
         let pending_push = self.push.begin_request(&cache, stanza, now).await;
         let applied = self
             .rosters
@@ -435,6 +446,7 @@ impl Presence {
     /// # Errors
     /// If the database fails.
     pub async fn leaving(self: &Arc<Self>, account: &BareJid) -> Result<(), eider_storage::Error> {
+        // Make the loaded rooms drop its affiliations.
         self.end_affiliations(account).await;
         let config = self.config.borrow().clone();
         let is_served = config.host(account.domain()).is_some();
@@ -474,6 +486,7 @@ impl Presence {
         Ok(())
     }
 
+    /// Invalidates the cached account, which has the number of its unanswered subscription requests.
     fn requests_changed(&self, account: &BareJid, change: PendingChange) {
         if change != PendingChange::Unchanged {
             self.cache.forget(account.as_str());
@@ -482,6 +495,7 @@ impl Presence {
 
     /// RFC 6121 §2.1.6: sends a push of `query` to every interested resource of the account. To be called under the roster's lock.
     pub fn push_roster(self: &Arc<Self>, account: &BareJid, query: &Element) {
+        // Privacy lists can refer to roster groups and subscriptions, so update their copy of the roster.
         self.apply_roster_push(account, query);
         for watcher in self.watchers() {
             watcher.roster_changed(account, query);

@@ -86,14 +86,15 @@ impl Push {
         });
     }
 
-    /// Handles the start or the end of an account's subscription to a room (MUC/Sub). A member who has none any more has left,
-    /// unless she is in the room.
+    /// Handles the start or the end of an account's subscription to a room (MUC/Sub). A user who still has a membership in the
+    /// room but no subscription counts as having left it, unless one of her sessions is in the room.
     pub async fn note_subscription(self: &Arc<Self>, account: &BareJid, room: &BareJid) {
         let sessions = self.sessions.of(account.as_str());
         if sessions.iter().any(|one| one.has_directed(room.as_str())) {
             return;
         }
         let recording = async {
+            // List all of the account's rooms from the start, and not only the subscribed ones.
             let all = self
                 .storage
                 .room_memberships(account.as_str(), false, "", ROOMS_MAX);

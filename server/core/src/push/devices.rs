@@ -24,6 +24,7 @@ pub(super) const PASSWORD_ATTRIBUTE: &str = "eider-device-password";
 #[derive(Debug)]
 pub struct Device {
     pub(super) id: i64,
+    /// The resource of the session that registered it, by which its later sessions are recognised.
     pub(super) resource: String,
     /// The id of the device password with which it registered. Revoking that removes the registration.
     pub(super) password: Option<i64>,
@@ -45,7 +46,7 @@ impl Device {
         self.direct.is_some() || self.settings.encryption.is_some()
     }
 
-    /// Whether it may only be notified of calls that are ringing.
+    /// Whether it may only be notified of calls that are ringing, because its token is one of Apple's PushKit.
     pub(super) fn is_for_calls(&self) -> bool {
         self.direct.as_deref().is_some_and(Target::is_for_calls)
     }
@@ -63,8 +64,9 @@ impl Device {
         }
     }
 
-    /// Whether every notification alerts the user. That is so in the apps that use Tigase's extensions, and in browsers, which
-    /// are recognised by a Web Push subscription (RFC 8291) in their publish options.
+    /// Whether every notification alerts the user. That is so in the apps that use any of Tigase's extensions (encryption,
+    /// priority, ringing, and rules for rooms or muted chats), and in browsers, which are recognised by a Web Push subscription
+    /// (RFC 8291) in their publish options.
     pub(super) fn always_alerts(&self) -> bool {
         if let Some(target) = &self.direct {
             return target.always_alerts();

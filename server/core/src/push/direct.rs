@@ -153,6 +153,8 @@ impl Push {
             }
             let content = self.content(&service, account, summary).await;
             let sent = service.send(account.0, target, &content).await;
+            // APNs reports since when a token is invalid. If the device may have registered after that, the token may be valid
+            // again, so its registration is not removed at once.
             if let Err(failure) = &sent
                 && let Some(at) = failure.invalid_at
                 && !self.was_registered_by(account.1, device, at).await
@@ -165,7 +167,8 @@ impl Push {
         })
     }
 
-    /// Whether a device is known not to have registered after `at`. Only the database has the time of a repeated registration.
+    /// Whether a device is known not to have registered after `at`. The database is read, because a repeated registration does
+    /// not update the cached time.
     async fn was_registered_by(&self, account: AccountId, device: i64, at: Timestamp) -> bool {
         let stored = self.storage.push_registrations(account).await;
         stored.is_ok_and(|all| {

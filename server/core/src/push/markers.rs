@@ -4,8 +4,8 @@
 //! A stored message's markers are written in the same commit as the message. The markers of other events are written here, if the
 //! event is still queued at the next periodic flush.
 //!
-//! A device has a marker for each chat. Its key is then a hash, and its summary names the device. Version 0.2 expects one marker
-//! whose key is the device's id, so that form is written until all members have been upgraded.
+//! A device has a marker for each chat. The marker's key is a hash, and its summary names the device. Version 0.2 expects one
+//! marker whose key is the device's id, so that form is written until all members have been upgraded.
 //!
 //! A `Wake` is an event (described by its `Summary`) with the devices of one account that want to be notified of it.
 
@@ -52,7 +52,7 @@ fn parse(marker: &PushDue) -> Option<(Key, PendingEvent)> {
     let stored: Value = serde_json::from_str(&marker.summary).ok()?;
     let device = stored["device"].as_i64().unwrap_or(marker.device);
     let mut summary: Summary = serde_json::from_str(&marker.summary).ok()?;
-    // A correction may have replaced the marker of a message that was never announced.
+    // A correction makes no sound, but it may have replaced the marker of a message that was never announced. Treat it as new.
     summary.message.is_edit = false;
     let event = PendingEvent {
         may_be_stale: true,
@@ -90,7 +90,8 @@ impl Push {
         i64::from_be_bytes(*hash.as_ref().first_chunk().expect("32 bytes"))
     }
 
-    /// Reads the accounts with push and writes changes to markers. When the server starts to shut down, it stops all sending.
+    /// Flushes markers periodically, and keeps the set of accounts with push registrations loaded, so that rooms can skip all
+    /// others. When the server starts to shut down, it stops all sending.
     pub fn run(self: Arc<Self>, draining: CancellationToken) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let (accounts, storage) = (self.accounts.clone(), self.storage.clone());
@@ -141,6 +142,7 @@ impl Push {
     /// slots that this member already had, because a room's member may have stored a marker and failed before sending the event
     /// here.
     pub fn recover(self: &Arc<Self>, slots: Slots) {
+        // The cached unread totals may lack events that were lost meanwhile.
         self.tallies.clear();
         let this = self.clone();
         let reading = async move {

@@ -25,7 +25,7 @@ use super::visible::Visible;
 const DEVICES_MAX: usize = 100_000;
 /// The most chats whose events wait for one device.
 const CHATS_MAX: usize = 500;
-/// The most events on one member, beyond [`CHATS_MIN`] for each device.
+/// While this many events wait on one member, a device keeps those of only [`CHATS_MIN`] chats.
 const EVENTS_MAX: usize = 200_000;
 const CHATS_MIN: usize = 8;
 /// The delay of a notification that only clears another one or changes the badge. A conversation often continues meanwhile, which
@@ -90,7 +90,8 @@ impl Events {
             }
         } else if event.summary.is_badge() {
             if let Some(old) = &self.badge {
-                // Only a change that may not be committed yet postpones the badge.
+                // Keep the earlier due time. Only a change without an archive row postpones the badge, because it may not be
+                // committed yet, and the count would miss it.
                 let is_committed = event.summary.message.archived.is_some();
                 let earliest = (!is_committed).then(|| event.since + COMMITTED_WITHIN);
                 event.due_at = earliest.map_or(old.due_at, |at| at.max(old.due_at));
@@ -186,8 +187,9 @@ pub(super) enum Added {
 pub(super) struct Queue {
     waiting: HashMap<Key, WaitingDevice>,
     event_count: usize,
+    /// The markers that must be written, each as its device and the marker's key.
     markers_to_write: HashSet<(Key, i64)>,
-    /// The markers of accounts that must be removed, with their times.
+    /// The markers that must be removed, by account and key, each with its time. A marker that is newer than that time stays.
     markers_to_delete: HashMap<(AccountId, i64), Timestamp>,
 }
 
@@ -333,6 +335,7 @@ impl Queue {
         let to_write = std::mem::take(&mut self.markers_to_write);
         let build = |(key, marker): (Key, i64)| {
             let events = self.waiting.get(&key)?.events.borrow();
+            // Events share a marker while version 0.2 is in the cluster. A visible event is preferred, and then the newest.
             let all = events.all().filter(|event| event.marker == marker);
             let newest = all
                 .map(|event| &event.summary)

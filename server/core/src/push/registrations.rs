@@ -17,7 +17,8 @@ use crate::account::cache::MaybeAccount;
 use crate::sessions::SessionHandle;
 use crate::sessions::control::Control;
 
-/// The most other accounts from which a new registration removes its token. There are several only if tokens used to be shared.
+/// The most other accounts from which a new registration removes its token. There are several only if the service has had
+/// `shared_tokens` set before.
 const OWNERS_MAX: u32 = 100;
 
 impl Push {
@@ -51,6 +52,7 @@ impl Push {
         let Some((id, resource)) = session.account.zip(session.full.resource()) else {
             return Ok(());
         };
+        // A session joins a room by sending directed presence to a full JID.
         let directed = session.directed();
         let occupants = directed.iter().filter(|to| !to.is_bare());
         let joined: Vec<String> = occupants.map(|to| to.bare_str().to_owned()).collect();
@@ -77,9 +79,11 @@ impl Push {
         // Most clients repeat their request at every login.
         let is_repeated = previous.is_some_and(is_same);
         let host = session.bare.domain();
+        // A repeated request is stored only for APNs. It reports since when a token is invalid, which is compared with this time.
         if is_repeated && !direct.is_some_and(|target| self.needs_latest_time(host, &target)) {
             return self.update_sessions(&session.bare).await;
         }
+        // Store which device password the session used, so that revoking it removes the registration. The client must not set it.
         let mut request = request.clone();
         match session.device_password() {
             Some(password) => request.set_attr(PASSWORD_ATTRIBUTE, password.to_string()),

@@ -98,6 +98,7 @@ impl Wake {
             stanza.from()?,
             stanza.message_type() == MessageType::Groupchat,
         );
+        // A room can send users their own messages, both group chat messages and private ones, which have a MUC `<x/>`.
         let is_own = if is_group {
             is_own_occupant(account, &bound, from)
         } else {
@@ -213,6 +214,7 @@ fn mention_in(stanza: &Stanza) -> Option<Stanza> {
         return None;
     }
     let message = Stanza::parse_stored(message.to_xml().into()).ok()?;
+    // Only the room itself may report a mention in it.
     (message.from()?.bare_str() == stanza.from()?.as_str()).then_some(message)
 }
 
@@ -226,6 +228,7 @@ fn select(
 ) -> Option<Wake> {
     let devices = account.push.as_deref().filter(|_| !account.disabled)?;
     let (sender, clears) = (stanza.from()?, is_retraction(stanza));
+    // `shown` is `None` if the server sees nothing to show. The app must then decide, if there is a custom payload.
     let shown = if clears {
         Some(Visible::Message)
     } else {
@@ -235,7 +238,8 @@ fn select(
     let is_own = sender.bare_str() == account.bare().as_str()
         || (kind == Visible::Invitation && is_invited_by(stanza, account.bare()));
     let (states, chat) = (account.states(), sender.bare_str());
-    // A user can still call one device from another.
+    // The user's own stanzas notify nobody, except for a call from one device to another. A room that the user has left notifies
+    // only subscribers.
     if (is_own && kind != Visible::Call)
         || (room.is_some_and(|room| !room.is_subscribed)
             && states.has_left(chat, devices.rooms.get(chat)))
@@ -244,6 +248,7 @@ fn select(
     }
     let (mut notified, mut undecided) = (Vec::new(), Vec::new());
     for device in devices.all.iter().filter(|device| is_recipient(device)) {
+        // Mutes do not stop a retraction. A call ignores the mute of its conversation, but does not ring on the calling device.
         let is_excluded = if clears {
             !device.accepts_retractions()
         } else {
@@ -268,6 +273,7 @@ fn select(
         Kind::Presence | Kind::Iq => Traffic::Other,
     };
     let is_wanted = !notified.is_empty() || !undecided.is_empty();
+    // `allows` applies the account's rules, such as its block list and its default privacy list.
     if !is_wanted || !account.allows(sender, PrivacyList::Default(traffic)) {
         return None;
     }

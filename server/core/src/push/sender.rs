@@ -67,6 +67,8 @@ impl Sender {
                 }
                 continue;
             };
+            // If the account has moved to another member, that member takes over the event and writes its marker (a database
+            // row).
             let has_moved =
                 self.push
                     .forward(&self.account, &[self.key.1], &pending.summary, false);
@@ -115,6 +117,7 @@ impl Sender {
         let Ok(account) = self.push.accounts.load(&self.account).await else {
             return Step::Failed;
         };
+        // The id differs if the account was removed and created again.
         let Some(account) = account.filter(|account| account.id == self.key.0 && !account.disabled)
         else {
             return Step::Settled;
@@ -135,7 +138,8 @@ impl Sender {
         }
         let current = self.push.session(&self.account, &device.resource);
         if pending.summary.is_badge() {
-            // A connected app sets its own badge, so only one that was sent from here is corrected.
+            // A connected app sets its own badge, so only one that was sent from here (and is in `badges`) is corrected. A device
+            // that alerts its user for every notification gets none that only has a badge.
             let is_in_use =
                 current.is_some_and(|session| session.is_awake() && session.takes_messages());
             let is_set_by_app = is_in_use && self.push.badges.get(&self.key).is_none();
@@ -147,6 +151,7 @@ impl Sender {
         match self.needs_notification(current, pending) {
             Some(true) => Step::Send(account, device),
             Some(false) => {
+                // The app has received the message and sets its own badge, so the one that was last sent is out of date.
                 if pending.summary.silent.is_none() {
                     self.push.badges.remove(&self.key);
                 }
@@ -163,6 +168,7 @@ impl Sender {
         current: Option<Arc<SessionHandle>>,
         pending: &PendingEvent,
     ) -> Option<bool> {
+        // A session that is not sent this stanza will never acknowledge it.
         if let Some(session) = current
             .as_ref()
             .filter(|session| !self.receives(session, &pending.summary))
@@ -197,6 +203,7 @@ impl Sender {
             return true;
         }
         if event.is_group {
+            // A room sends to its occupants, which have sent it directed presence, and to its subscribers (MUC/Sub).
             let is_subscribed = session.with_seats(|seats| {
                 let mut all = seats.subscribed();
                 all.any(|seat| seat.address.bare_str() == chat)
@@ -210,6 +217,7 @@ impl Sender {
         if let Some(resource) = &event.message.resource {
             return session.full.resource() == Some(resource.as_str());
         }
+        // A message to the bare JID goes to the sessions with the highest priority.
         let all = self.push.sessions.of(self.account.as_str());
         session.takes_messages() && all.iter().all(|one| one.priority() <= session.priority())
     }
@@ -229,17 +237,19 @@ impl Sender {
             self.push.queue.lock().settle(self.key, pending);
             return None;
         };
-        // The total could not be read, and this event has nothing else to say.
+        // The unread count could not be read, and this event has nothing else to say.
         if summary.is_badge() && summary.message.badge.is_none() {
             return Some(Duration::ZERO);
         }
         let mut covered = vec![pending.clone()];
-        // A notification that names no sender stands for all waiting events.
+        // A notification that names no sender stands for all waiting events but calls. A silent one stands only for silent
+        // events.
         if !device.names_chat() && pending.summary.kind != Visible::Call {
             covered.extend(self.events.borrow().others().cloned());
             covered
                 .retain(|event| pending.summary.silent.is_none() || event.summary.silent.is_some());
         }
+        // Record which chats the device shows a notification for, so that reading or retracting can clear it later.
         for event in covered.iter().map(|event| &event.summary).chain([&summary]) {
             if event.silent.is_none() && device.accepts_retractions() {
                 self.push.shown.add(self.key, event);
@@ -291,7 +301,8 @@ async fn other_call(mut events: watch::Receiver<Events>, pending: &PendingEvent)
 
 /// Whether the event's stanza may be among those that the client has not acknowledged.
 fn may_be_queued(session: &SessionHandle, pending: &PendingEvent) -> bool {
-    // The event's own time is too early, because its commit may have been slow.
+    // Estimate when the session queued the stanza at the latest. The event's own time is too early, because its commit may have
+    // been slow.
     let delivered = clock::now() - pending.since.elapsed();
     let latest = Timestamp::from_system(delivered + TAKEN_WITHIN);
     let since = session.push.unacknowledged_since();

@@ -23,7 +23,9 @@ pub(super) const RING_SECONDS: u64 = 60;
 pub struct Summary {
     /// When it happened, in microseconds. No session got its stanza before that.
     pub(super) at: i64,
+    /// What the user is shown: a message, a call, an invitation or a contact request. Silent events have `Message` here.
     pub(super) kind: Visible,
+    /// The sender of the stanza. Its bare JID identifies the chat, also for an event without a stanza.
     pub(super) sender: Jid,
     pub(super) is_group: bool,
     /// The start of the message. It is set only if a device wants encrypted or direct notifications.
@@ -57,7 +59,8 @@ pub(super) struct MessageDetails {
     /// Its archive row.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub archived: Option<Archived>,
-    /// The total of the conversation list. It is added for one attempt to notify a device.
+    /// The unread count for the app's icon, which is the total of the conversation list. It is added for each attempt to notify a
+    /// device.
     #[serde(skip)]
     pub badge: Option<u32>,
 }
@@ -65,6 +68,7 @@ pub(super) struct MessageDetails {
 /// The row of a stanza in the archive of its recipient or its room.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Archived {
+    /// The account or the room whose archive has the row.
     pub owner: AccountId,
     /// 0 before the commit.
     pub position: i64,

@@ -51,7 +51,7 @@ struct Counts {
 #[derive(Default)]
 pub(super) struct Tally {
     counts: Option<Counts>,
-    /// A list that was begun before this time may lack a change.
+    /// A conversation list whose reading began before this time may lack a change, so its counts are not kept.
     valid_from: Option<Instant>,
 }
 
@@ -88,6 +88,7 @@ impl Tally {
         }
         let lifetime = Timestamp(eider_base::clock::timestamp().0 + LIFETIME_MICROS);
         let mute_ends = list.iter().filter_map(|entry| entry.state.mute.end());
+        // Muted and left chats, and those that the user has marked as unread, get no count. A message there discards the total.
         let counted = list
             .iter()
             .filter(|entry| entry.state.is_counted() && !entry.state.is_marked_unread);
@@ -115,6 +116,7 @@ impl Tally {
         let mut all = counts.chats.iter_mut();
         match all.find(|count| count.chat == chat && count.owner == row.owner) {
             Some(count) if row.position > count.latest => {
+                // A chat's count stops at `UNREAD_MAX`, as it does in the conversation list.
                 let added = u32::from((count.unread as usize) < UNREAD_MAX);
                 count.latest = row.position;
                 count.unread += added;

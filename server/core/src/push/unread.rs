@@ -35,7 +35,8 @@ use crate::peers::FeatureLevel;
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Push {
-    /// Selects the devices whose badge a room's message changes, for a member whom it does not notify.
+    /// Selects the devices whose badge a room's message changes, for a user whom the message does not notify. `None` if it does
+    /// not count, for example because the room is muted or left.
     pub fn badge_for_room(
         &self,
         account: &CachedAccount,
@@ -53,7 +54,8 @@ impl Push {
         is_counted.then_some(wake)
     }
 
-    /// The event for a change of the list's total. Older members do not know it.
+    /// The event for a change of the list's total. `None` if no device gets badges, or if a cluster member still runs version
+    /// 0.2, which does not know this event.
     pub(super) fn badge_wake(&self, account: &CachedAccount, chat: &Jid) -> Option<Wake> {
         let all = account.push.as_ref()?.all.iter();
         let with_badge = all.filter(|device| self.has_badge(account, device));
@@ -96,7 +98,8 @@ impl Push {
             }
             _ => {}
         }
-        // These change the total, but their own notification may not carry it.
+        // Calls and requests to connect (`Resume`) are sent without waiting for the badge, so they need a separate event for it.
+        // A retraction, the only clearing event with an archive row, can lower the total.
         let is_urgent = summary.kind == Visible::Call || summary.silent == Some(Silent::Resume);
         if row.is_some_and(|row| summary.clears() || (row.is_message && is_urgent))
             && let Some(account) = self.cached_with_push(wake.account.as_str())
@@ -165,11 +168,14 @@ impl Push {
             return None;
         }
         let key = (account.id, device.id);
-        // A room can have thousands of devices, so its corrections must not cost a list for each.
+        // A room can have thousands of devices, so its corrections must not cost a list for each. `shown` decides instead: a
+        // device that is known not to show the corrected message is skipped.
         let is_room_edit = summary.message.is_edit && summary.is_group;
         if is_room_edit && self.shown.lacks_original(key, &summary) {
             return None;
         }
+        // The list shows what is still unread after a read marker, a retraction or a correction, and whether a message that has
+        // waited is still unread.
         let is_update = summary.clears() || (summary.message.is_edit && !is_room_edit);
         let needs_list =
             (is_update && device.direct.is_some()) || (is_alert && pending.may_be_stale);
@@ -272,8 +278,8 @@ impl Push {
     }
 }
 
-/// The author of an archived room message, if the room named the author of `event`, and this is the same person under the same
-/// nickname or somebody whose nickname is her user name.
+/// The account that wrote an archived room message (`peer`), if it may be revealed. The room must have named the author of
+/// `event`. The writer must also be that person under the same nickname, or somebody whose nickname is her user name.
 fn public_author(event: &Summary, message: &Stanza, peer: &str) -> Option<BareJid> {
     let named = event.message.author.as_ref()?;
     let author = BareJid::parse(peer).ok()?;

@@ -19,7 +19,8 @@ pub struct Contact {
     pub(super) groups: Arc<[Arc<str>]>,
 }
 
-/// The contacts of one account: its own in the order of their JIDs, and those from shared groups. A clone shares them.
+/// The contacts of one account: first its stored ones in the order of their JIDs, and then the view with those from shared
+/// groups. A clone shares them.
 #[derive(Debug, Clone, Default)]
 pub struct Contacts(Arc<[Contact]>, Option<View>);
 
@@ -29,6 +30,7 @@ impl Contacts {
         let mut names = HashSet::new();
         let mut contacts: Vec<Contact> = items
             .into_iter()
+            // Remove what version 0.1 stored in the items for shared groups.
             .filter_map(own_item)
             .filter_map(|item| contact(&item, &mut names))
             .collect();
@@ -47,6 +49,7 @@ impl Contacts {
             .or(own)
     }
 
+    /// A contact from shared groups, whose state also includes the stored subscriptions `own`.
     fn find_shared(&self, jid: &str, own: State) -> Option<&Contact> {
         self.1.as_ref()?.contact(jid, own)
     }
@@ -99,7 +102,7 @@ impl Contacts {
         self.0.is_empty()
     }
 
-    /// A copy with this item added or changed.
+    /// A copy of the stored contacts with this item added or changed. It has no view, which is added whenever the cache is read.
     pub fn with(&self, item: &RosterItem) -> Contacts {
         let Some(contact) = contact(item, &mut HashSet::new()) else {
             return self.clone();
@@ -119,6 +122,7 @@ impl Contacts {
     }
 }
 
+/// `None` unless the item has a normalised bare JID. `names` collects the group names, so that contacts share each one.
 fn contact(item: &RosterItem, names: &mut HashSet<Arc<str>>) -> Option<Contact> {
     let jid = BareJid::parse(&item.jid).ok()?;
     if jid.as_str() != item.jid {

@@ -1,6 +1,12 @@
 //! The shared groups of one host in memory, and the contacts that they give each account.
 //!
 //! These contacts are not stored in rosters, which would take a row for each pair. They are added whenever a roster is read.
+//!
+//! An account that sees a group has a `to` subscription with each person in it, who in turn has a `from` subscription. Only `to`
+//! lists a contact in the roster. An item that clients do not see is *hidden*.
+//!
+//! Version 0.1 did store shared contacts in rosters. `own_item` reduces such an item to the user's own part, or to `None` if
+//! nothing remains, and returns any other item unchanged.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -41,8 +47,11 @@ struct Person {
     name: Option<String>,
     /// A disabled account stays in its groups, but is nobody's shared contact.
     is_disabled: bool,
+    /// The index of the person's circle in `HostGroups::circles`.
     circle: usize,
-    /// The person as a [`Contact`] in each subscription state that a shared contact can have, so that all rosters can borrow them.
+    /// The person as a [`Contact`] in each subscription state that a shared contact can have, so that all rosters can borrow
+    /// them. Groups give `Both`, `To` or `From`. `From` becomes `FromPendingOut` while the account's own request to the person is
+    /// unanswered.
     contacts: [Contact; 4],
 }
 
@@ -112,6 +121,7 @@ impl GroupSet {
 /// Which groups the members of each group see.
 struct Visibility {
     for_everybody: GroupSet,
+    /// By the index of the group whose members are looking.
     for_members_of: Vec<GroupSet>,
 }
 
@@ -157,6 +167,7 @@ impl HostGroups {
     /// If the database fails.
     pub async fn load(storage: &dyn Storage, host: &str) -> Result<Arc<HostGroups>, Error> {
         let groups = storage.group_list(host, "", u32::MAX).await?;
+        // Accounts outside all groups are read only if they see a group.
         let others_max = if groups.iter().any(|group| group.everybody) {
             VIEWERS_MAX
         } else {
@@ -172,6 +183,7 @@ impl HostGroups {
     fn new(host: &str, mut groups: Vec<SharedGroup>, people: Vec<GroupPerson>) -> HostGroups {
         let mut memberships = HashMap::<String, Vec<usize>>::new();
         for (index, group) in groups.iter_mut().enumerate() {
+            // This count of members who still await a change must not make `differences` report the group as changed.
             group.pending = 0;
             for member in std::mem::take(&mut group.members) {
                 memberships.entry(member).or_default().push(index);
@@ -209,6 +221,7 @@ impl HostGroups {
             all.people.push(Person {
                 id,
                 jid,
+                // The name in the profile, or else the one in the account's entry in the user search (`card`).
                 name: name
                     .or_else(|| name_on_card(&card))
                     .map(without_bidi_controls),
@@ -305,6 +318,7 @@ impl HostGroups {
 #[derive(Debug, Clone)]
 pub struct View {
     host: Arc<HostGroups>,
+    /// The index of the account in `host.people`.
     person: usize,
 }
 
@@ -344,6 +358,7 @@ impl View {
         })
     }
 
+    /// `None` for the account itself. The list of contacts belongs to its whole circle, and so can include it.
     fn other_person(&self, &(index, state): &(u32, State)) -> Option<(&Person, State)> {
         (index as usize != self.person).then(|| (&self.host.people[index as usize], state))
     }
@@ -434,6 +449,7 @@ pub(crate) fn merged_item(
     };
     let state = union(state_of(&item, false), shared);
     (item.subscription, item.ask) = (stored_state(state), state.pending_out());
+    // A hidden item becomes visible if a group lets the account see the contact.
     item.hidden &= !shared.to();
     item.name = item.name.or_else(|| person.name.clone());
     let own_groups = item.groups.len();
@@ -493,6 +509,8 @@ pub(super) fn keep_own_part(view: &View, before: Option<RosterItem>, item: &mut 
         .retain(|name| own.groups.contains(name) || !shared.groups.contains(name));
     let is_empty =
         item.name.is_none() && item.groups.is_empty() && item.subscription == Subscription::None;
+    // If the user has added nothing of her own to a contact that only a group lists, the stored item stays hidden. The contact
+    // then leaves the roster with the group.
     item.hidden = is_empty && own.hidden && !shared.hidden;
 }
 

@@ -94,7 +94,8 @@ pub struct SessionHandle {
     version: AtomicU32,
     /// The state of duplicate detection, for a client that may resend messages.
     pub resends: Mutex<Watch>,
-    /// A retraction waits while its tombstones are read from the database, and is then routed again. They are kept here for that.
+    /// The retraction that this session is sending, with its tombstones. The stanza waits while they are read from the database,
+    /// and finds them here when it is routed again.
     pub retracting: Mutex<Option<Box<Retracting>>>,
     interests: Mutex<Option<Arc<Interests>>>,
     /// Resends presence that was dropped because the mailbox was full.
@@ -307,7 +308,7 @@ impl SessionHandle {
         self.has_stream() && !self.about.inactive.load(Ordering::Relaxed)
     }
 
-    /// The weight of the session's traffic class.
+    /// The weight of the session's traffic class. Under overload, messages with a higher weight are stored first.
     pub fn weight(&self) -> u32 {
         self.weight.load(Ordering::Relaxed)
     }
@@ -366,7 +367,8 @@ impl SessionHandle {
         self.fetches_owed.store(true, Ordering::Release);
     }
 
-    /// Fingerprints of the legacy bookmarks that the client last read or wrote (`xep/src/bookmarks.rs`).
+    /// Fingerprints of the legacy bookmarks that the client last read or wrote: for each, a hash of its room and one of its
+    /// content. A client writes its whole list, so they show which bookmarks it has changed (`xep/src/bookmarks.rs`).
     pub fn bookmarks_seen(&self) -> Vec<(u64, u64)> {
         self.bookmarks_seen.lock().to_vec()
     }
@@ -387,7 +389,8 @@ impl SessionHandle {
         self.may_block.store(may_block, Ordering::Release);
     }
 
-    /// False only if the account is known to be trusted and to have no contact policy.
+    /// False only if the account is known to be trusted, which exempts it from the spam limits on non-contacts, and to have no
+    /// contact policy that limits whom it can talk to. Those checks can then be skipped.
     pub fn may_be_restricted(&self) -> bool {
         self.may_be_restricted.load(Ordering::Acquire)
     }
@@ -396,7 +399,8 @@ impl SessionHandle {
         self.may_be_restricted.store(may_be, Ordering::Release);
     }
 
-    /// Whether storage may have a session record for this session (see `presence/records.rs`).
+    /// Whether storage may have a *session record* for this session: a row that shows after a crash who must be sent its
+    /// unavailable presence (`presence/records.rs`).
     pub fn is_recorded(&self) -> bool {
         self.is_recorded.load(Ordering::Acquire)
     }
@@ -462,7 +466,8 @@ impl SessionHandle {
         self.changed();
     }
 
-    /// Removes and returns all recipients of directed presence, and forgets the joined rooms.
+    /// Removes and returns all recipients of directed presence, and forgets the joined rooms. Subscriptions to rooms (MUC/Sub)
+    /// stay.
     pub fn take_directed(&self) -> Vec<Jid> {
         self.with_seats(|seats| {
             seats.0.retain(|seat| seat.subscription.is_some());

@@ -3,6 +3,9 @@
 //! Such a message is a delivery *debt*, identified by its archive position. A session *holds* a debt once it has been sent the
 //! message, and the client's acknowledgement *pays* it. A session with a full mailbox *leaves* the debt in storage, and reads it
 //! later in a *catch-up*. The *watermark* is the position up to which all debts are paid.
+//!
+//! A ledger is *complete* once a catch-up has read the archive to its end. It then knows every unpaid debt, so any other position
+//! up to the highest one counts as paid. An incomplete ledger counts only the positions that it has recorded as paid.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -123,7 +126,8 @@ impl Ledger {
         can_leave
     }
 
-    /// The debts that a session has left in storage, for saving it. The flag is true if another client has acknowledged one.
+    /// The positions of the debts that a session has left in storage, for saving the session. Each flag is true if another client
+    /// has acknowledged that message.
     pub fn left_by(&self, session: u64) -> Vec<(i64, bool)> {
         let left = self.left_in_storage.iter();
         let left = left.filter(|(_, readers)| readers.contains(&session));
@@ -188,7 +192,8 @@ impl Ledger {
         self
     }
 
-    /// Makes a session a holder of a debt. Returns false if it is paid, or already held by this session or by a connected one.
+    /// Makes a session a holder of a debt. Returns false if it is paid or acknowledged, or already held by this session or by a
+    /// connected one. A session that has left the debt in storage always gets it.
     pub fn claim(
         &mut self,
         position: i64,
@@ -212,6 +217,7 @@ impl Ledger {
     /// Marks a debt as paid: a client acknowledged it, or it was written to one without stream management. An incomplete ledger
     /// may not know the debt yet, if the client fetched it from the archive.
     pub fn pay(&mut self, position: i64) {
+        // Another session must still read the message, so the debt stays unpaid, and only the acknowledgement is recorded.
         if self.left_in_storage.contains_key(&position)
             && let Some(holders) = self.unpaid.get_mut(&position)
         {

@@ -26,7 +26,7 @@ const SERVER_ERROR_BACKOFF: Duration = Duration::from_secs(15 * 60);
 
 pub(super) struct Apns {
     key: EcdsaKeyPair,
-    /// The provider token, and when it was issued.
+    /// The provider token (the JWT that authenticates this server), and when it was issued, in Unix seconds.
     token: Mutex<Option<(String, i64)>>,
 }
 
@@ -51,6 +51,8 @@ pub(super) fn presentation(
 ) -> (Vec<(&'static str, String)>, Value) {
     let expiration = jwt::now() + content.ttl_seconds();
     let mut headers = vec![("apns-expiration", expiration.to_string())];
+    // Priority 10 delivers at once, and 5 lets the device save power. `is_data_only` means that the app shows the notification
+    // itself. `mutable-content` lets the app rewrite an alert, and `content-available` wakes it in the background.
     let (kind, priority, mut aps) = if target.is_for_calls() {
         ("voip", "10", json!({}))
     } else if content.body.is_some() && !target.is_data_only {
@@ -64,7 +66,7 @@ pub(super) fn presentation(
         }
         ("alert", "10", aps)
     } else {
-        // A background notification must not set the badge.
+        // A background notification must not set the badge, so a silent one with a badge is sent as an alert without text.
         let kind = if content.badge.is_some() {
             "alert"
         } else {
@@ -133,6 +135,8 @@ impl Apns {
         let body = Value::Object(payload).to_string().into_bytes();
         let response = post(client, request, body).await?;
         let reason = response.json["reason"].as_str().unwrap_or_default();
+        // `Gone` is a dead token, and `Mismatch` one that is malformed or of another app. `Rejected` says nothing about the
+        // token, but the request must not be repeated. `response.failure` overrides the cause for 408, 429 and 5xx.
         let cause = match (response.status.as_u16(), reason) {
             (200, _) => return Ok(()),
             (410, _) => Cause::Gone,
@@ -151,6 +155,7 @@ impl Apns {
             .status
             .is_server_error()
             .then_some(SERVER_ERROR_BACKOFF);
+        // With status 410, this is the time since which the token has been invalid.
         let millis = response.json["timestamp"].as_i64();
         Err(Failure {
             backoff,

@@ -31,7 +31,8 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 const LOOKUPS_MAX: usize = 4;
 const CACHED_ROOMS_MAX: usize = 1_024;
 
-/// The `type` of a notification.
+/// The `type` of a notification. The last three have nothing to show: `Read` removes a chat's notification, `Sync` makes the app
+/// connect, and `Badge` updates the unread count on the app's icon.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 enum Kind {
@@ -122,7 +123,7 @@ impl Content {
         alert
     }
 
-    /// The fields for the app.
+    /// The fields for the app. `with_alert` adds the title and the body, for an app that shows the notification itself.
     pub fn data(&self, with_alert: bool) -> Map<String, Value> {
         let mut data = self.details.clone();
         data.insert("type".to_owned(), json!(self.kind));
@@ -141,7 +142,8 @@ impl Content {
 pub(super) struct Lookups {
     permits: Semaphore,
     names: NameCache,
-    /// The ids of local rooms by address and minute, so that a message costs one query however many devices it wakes.
+    /// The ids of local rooms by address and current minute, so that a message costs one query however many devices it wakes. An
+    /// entry goes out of use when its minute ends.
     rooms: Cache<(String, i64), Option<AccountId>>,
 }
 
@@ -199,6 +201,7 @@ impl Push {
         } else {
             summary.sender.bare_str()
         };
+        // The tag is a keyed hash, so that it does not reveal the chat to the push service.
         let tag = hmac::sign(&service.tag_key, format!("{account} {chat}").as_bytes());
         let own_data = settings
             .data
@@ -219,7 +222,7 @@ impl Push {
             }
             content.body = text.or(content.body.take());
         }
-        // A request to resume a session is about no chat.
+        // A `Sync` whose sender is the account itself only asks the app to resume its session, and is about no chat.
         let has_chat = kind != Kind::Badge && (kind != Kind::Sync || chat != account.as_str());
         if settings.includes(PushDetail::Sender) && has_chat {
             content.details.extend(details(account, summary));
@@ -227,6 +230,7 @@ impl Push {
                 let reading = lookups.names.read(&self.accounts, account, summary);
                 let names = lookups.run(async { reading.await.ok() }).await;
                 let names = names.unwrap_or_default();
+                // Only a group chat message has an author: the writer's name or nickname.
                 if let Some(author) = names.author(summary) {
                     *body = format!("{author}: {body}");
                 }
@@ -254,7 +258,8 @@ impl Push {
         room
     }
 
-    /// Reads a message's text again after a restart or a failover, because markers do not contain it.
+    /// Reads a message's text from the archive, if the summary no longer has it. A notification loses its text when it waits
+    /// long, or is restored from the database after a restart or a failover.
     async fn archived_text(
         &self,
         lookups: &Lookups,
@@ -264,6 +269,8 @@ impl Push {
         let id = summary.message.id.as_deref();
         // Ids can be missing or repeated, so older messages must not match.
         let earliest = Timestamp(summary.at).minus_seconds(5);
+        // A group chat message is in the room's archive. Any other is in the recipient's, filtered by the sender's bare JID with
+        // any resource.
         let (owner, with) = if summary.is_group {
             (self.room(lookups, &summary.sender).await?, None)
         } else {
@@ -289,6 +296,7 @@ impl Push {
             .await;
         for row in page.ok()?.rows.into_iter().rev() {
             let stanza = Stanza::parse_stored(row.bytes).ok()?;
+            // The newest row comes first. A retraction ends the search, because it may concern this message.
             if row.at < earliest || is_retraction(&stanza) {
                 break;
             }

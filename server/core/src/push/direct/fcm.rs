@@ -105,11 +105,14 @@ impl Fcm {
         let body = json!({ "message": message(settings, target, content) }).to_string();
         let response = post(client, request, body.into_bytes()).await?;
         let error = &response.json["error"];
+        // `Gone` is a dead token, and `Mismatch` one that is malformed or of another app. `Rejected` says nothing about the
+        // token, but the request must not be repeated. `response.failure` overrides the cause for 408, 429 and 5xx.
         let cause = match (response.status.as_u16(), error_code(error)) {
             (200, _) => return Ok(()),
             // A 404 without this code means that the project does not exist.
             (_, Some("UNREGISTERED")) => Cause::Gone,
             (_, Some("SENDER_ID_MISMATCH" | "INVALID_ARGUMENT")) => Cause::Mismatch,
+            // The access token itself was refused. Discard it, unless another task has replaced it already.
             (401, None) => {
                 let mut cached = self.cached.lock().await;
                 cached.take_if(|one| one.token.as_ref().ok() == Some(&token));
@@ -136,6 +139,7 @@ fn error_code(error: &Value) -> Option<&str> {
 
 /// Builds the FCM message. It has no collapse key, because FCM throttles messages that have one.
 fn message(settings: &PushService, target: &Target, content: &Content) -> Value {
+    // `is_data_only` means that the app shows notifications itself, so the text goes into `data`. FCM allows only strings there.
     let is_shown = content.body.is_some() && !target.is_data_only;
     let mut data = content.data(!is_shown);
     for value in data.values_mut().filter(|value| !value.is_string()) {
@@ -169,6 +173,7 @@ fn message(settings: &PushService, target: &Target, content: &Content) -> Value 
         }
         message["android"]["notification"] = notification;
     }
+    // A device is addressed by its Firebase installation ID or by its registration token.
     let field = if target.is_installation_id {
         "fid"
     } else {

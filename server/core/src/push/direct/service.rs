@@ -27,7 +27,7 @@ use crate::push::Outcome;
 /// The most requests that one member has in flight to a service.
 const REQUESTS_MAX: usize = 256;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
-/// The database entry with [`Service::tag_key`].
+/// The database entry with [`Service::tag_key`]. The first random value that is stored stays, so all members use the same key.
 const TAG_KEY: &str = "push_tag_key";
 
 enum Protocol {
@@ -39,7 +39,8 @@ enum Protocol {
 
 pub(super) struct Service {
     pub settings: PushService,
-    /// Derives the tags of chats, so that a tag does not reveal its chat.
+    /// The key for hashing a chat into its *tag*, by which a notification replaces the chat's earlier one. The tag then does not
+    /// reveal the chat.
     pub tag_key: hmac::Key,
     pub lookups: Lookups,
     protocol: Protocol,
@@ -113,6 +114,7 @@ impl Service {
             .client()
             .map_err(|reason| Failure::new(Cause::Credentials, reason))?;
         let settings = &self.settings;
+        // Wait for the endpoint's domain first, so that the requests to a slow browser vendor do not take all the permits below.
         let _vendor_permit = match &self.protocol {
             Protocol::WebPush(web) => web.vendor_limit(target).acquire_owned().await.ok(),
             _ => None,
@@ -142,12 +144,14 @@ impl Service {
     }
 
     /// Converts a failure to an [`Outcome`], and logs it if the service is at fault. Wrong settings must not remove any
-    /// registration.
+    /// registration. They can make every token look like that of another app (`Mismatch`), so that counts against the device
+    /// (`Refused`) only once the service has worked.
     fn classify_failure(&self, failure: Failure) -> Outcome {
         let has_worked = self.has_worked.load(Ordering::Relaxed);
         let is_service_fault = match failure.cause {
             Cause::Credentials => true,
-            // Clients choose these endpoints, so one failure says nothing about the others.
+            // Clients choose these endpoints, so one failure says nothing about the others. Only a key that the operator has
+            // configured, and that has never worked, is suspect.
             _ if self.settings.kind == PushKind::Webpush => {
                 failure.cause == Cause::Rejected && !has_worked && self.settings.key.is_some()
             }
@@ -171,6 +175,7 @@ impl Service {
             Cause::Outage => StanzaCondition::ServiceUnavailable,
         };
         let error = StanzaError::new(condition).text(failure.reason);
+        // Nothing may be sent to the device before `retry_after`, whereas a new event ends a `backoff`.
         match (failure.cause, failure.retry_after, failure.backoff) {
             (Cause::Gone, ..) => Outcome::Gone(error),
             (Cause::Mismatch, ..) if has_worked => Outcome::Refused(error),
@@ -189,6 +194,8 @@ fn new_client(settings: &PushService) -> Result<Https, String> {
         }
         None => ROOT_CERTIFICATES.clone(),
     };
+    // `true` also allows plain HTTP. Clients choose Web Push endpoints, so those must be in the configured `networks`, or public
+    // and use HTTPS.
     let client = match settings.kind {
         PushKind::Apns => Https::http2(Connector::Anywhere, trusted, REQUEST_TIMEOUT),
         PushKind::Webpush => {

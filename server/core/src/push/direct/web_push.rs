@@ -41,10 +41,12 @@ pub(super) struct WebPush {
     key: EcdsaKeyPair,
     /// Signed tokens, by their claims.
     tokens: Cache<String, String>,
+    /// The limit on the requests in flight, by the endpoint's domain.
     vendors: Cache<String, Arc<Semaphore>>,
 }
 
-/// Validates a subscription's endpoint and keys. The addresses of a host name are checked later, for each connection.
+/// Validates a subscription's endpoint (`target.token`) and keys. The endpoint must be public and use HTTPS, or be in the
+/// configured `networks`. The addresses of a host name are checked later, for each connection.
 pub(super) fn check(settings: &PushService, target: &Target) -> Result<(), &'static str> {
     let url = target.token.parse::<Uri>().unwrap_or_default();
     let is_https = url.scheme_str() == Some("https");
