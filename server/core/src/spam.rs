@@ -50,7 +50,9 @@ const WARNED_HOSTS_MAX: usize = 256;
 /// The limits that apply to one account. 0 means no limit.
 #[derive(Clone, Copy, Hash)]
 struct Limits {
+    /// Strangers per day.
     strangers: u32,
+    /// Messages per stranger.
     messages: u32,
     /// The limit that the account shares with the other new accounts of its host, if it is new.
     shared: Option<u32>,
@@ -100,7 +102,9 @@ impl Limits {
 /// Remembers who has written to accounts without full trust. After a restart, the accounts' archives are searched instead.
 pub struct Correspondents {
     hasher: std::hash::RandomState,
+    /// Hashes of an account and an address that has written to it.
     pairs: Cache<u64, ()>,
+    /// The database's recent verdicts: which strangers are already counted, and which refusals can be repeated without a query.
     decisions: Decisions,
     /// When the log last reported a host's shared limit.
     warned: Cache<String, Instant>,
@@ -138,6 +142,7 @@ impl Correspondents {
         if account.status.trust == Trust::Trusted || !is_from_person(message) {
             return;
         }
+        // The bare JID of a room's private message is the room, so remember only the occupant who wrote.
         let is_occupant = message.has("x", ns::MUC_USER);
         let from = if is_occupant {
             from.as_str()
@@ -149,7 +154,8 @@ impl Correspondents {
         }
     }
 
-    /// Whether a stanza to somebody who is not a contact is known to be allowed, and changes no count.
+    /// Whether a stanza to a non-contact can pass without a query: the person has written to the account, the account is trusted,
+    /// or the stranger is already counted and no limit on messages applies.
     pub fn is_free(&self, spam: &Spam, account: &CachedAccount, to: &Addressee) -> bool {
         self.has_written(account.id, to.jid.as_str())
             || Limits::of(account, spam).is_none_or(|limits| {
@@ -246,7 +252,8 @@ impl Correspondents {
         let answer = storage.stranger_approach(&attempt).await;
         let answer = answer.map_err(|error| storage_error(&error))?;
         let verdict = limits.check(answer);
-        // A reply is not noted here if it arrives while another member serves the account.
+        // The archive was not searched above for a counted stranger. Do it before refusing, because `pairs` lacks a reply that
+        // arrived while another member served the account.
         if verdict.is_err()
             && is_counted
             && self.search_archive(storage, account.id, &to.jid).await?

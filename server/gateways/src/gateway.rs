@@ -88,6 +88,7 @@ pub struct Written {
 
 /// An authenticated connection of the component.
 pub struct Connection {
+    /// What `balance.rs` needs to assign shares to it.
     candidate: Candidate,
     pub peer: SocketAddr,
     /// When it connected.
@@ -127,7 +128,9 @@ impl Connection {
 
 struct Inner {
     connections: Vec<Arc<Connection>>,
+    /// By local domain, component's domain and route.
     lines: HashMap<(String, String, Route), Arc<Line>, RandomState>,
+    /// Which connection owns each share.
     assignment: Assignment,
     /// Unanswered requests, oldest first: a hash of addresses and id, and the connection that asked.
     requests: VecDeque<(u64, u64)>,
@@ -183,6 +186,7 @@ impl Gateway {
             return Err(Refused::Closed);
         }
         let owner = inner.owners(component)[share as usize];
+        // An answer must go to the connection that asked. If that one owns the share, the share's line keeps it in order.
         let (route, target) = match inner.requester(&outbound.stanza) {
             Some(requester) if Some(requester) != owner => {
                 (Route::Connection(requester), Some(requester))
@@ -226,7 +230,8 @@ impl Gateway {
         }
     }
 
-    /// Registers a connection. If it replaces another, that one is closed with `replaced`.
+    /// Registers a connection. If all configured `instances` are connected, it replaces one, which is closed with `replaced`.
+    /// `is_local` is false if another member has the socket and forwards the stream.
     pub fn add_connection(
         &self,
         component: &ExternalComponent,
@@ -297,7 +302,8 @@ impl Gateway {
         inner.wake_all();
     }
 
-    /// Removes a stanza from its queue, because the component has confirmed it.
+    /// Removes a stanza from its queue, because the component has confirmed it. If the share has moved to another connection,
+    /// that one waits for the last confirmation on the line, and is woken.
     pub fn confirm(&self, written: &Written) {
         let Written { line, queued } = written;
         line.queue.done(queued);

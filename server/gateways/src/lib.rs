@@ -65,6 +65,7 @@ struct Shared {
     gateways: Mutex<HashMap<String, Arc<Gateway>, RandomState>>,
     /// The queued bytes of all components together.
     bytes: Arc<AtomicUsize>,
+    /// Confirmed or bounced messages, which are deleted from the outbox in batches.
     pending_deletes: PendingDeletes,
     change_lock: tokio::sync::Mutex<()>,
     /// The name and address of each component that this server connects to itself.

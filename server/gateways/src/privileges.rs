@@ -56,6 +56,7 @@ fn permissions(component: &ExternalComponent) -> privilege::Permissions<'_> {
 }
 
 fn gets_roster_pushes(component: &ExternalComponent) -> bool {
+    // A push reveals the roster, so it needs the permission to read. `allows(true)` would ask about writing.
     component.privileges.roster_push && component.privileges.roster.allows(false)
 }
 
@@ -103,6 +104,7 @@ impl Watcher {
 
 impl PresenceWatcher for Watcher {
     fn available(&self, session: &Arc<SessionHandle>, presence: &Stanza, initial: bool) {
+        // Only initial presence is forwarded, not later changes of status. A session without an account is not a local user's.
         if initial && session.account.is_some() {
             let is_entitled = |one: &ExternalComponent| one.privileges.presence;
             self.tell(&session.bare, is_entitled, || presence.clone());

@@ -65,6 +65,7 @@ impl<'a> Reading<'a> {
         reader: &mut Reader<T>,
     ) -> StreamEnd {
         let mut config = self.shared.parts.config.clone();
+        // Make the loop start with `reconfigure`, which sets the traffic class.
         config.mark_changed();
         reader.skips_oversized = true;
         loop {
@@ -78,6 +79,7 @@ impl<'a> Reading<'a> {
                         return end;
                     }
                 }
+                // Drives the routing of the stanzas that were read earlier.
                 () = self.intake.lanes.next() => {}
                 received = reader.received(), if may_read => {
                     let bytes = std::mem::take(&mut reader.bytes);
@@ -103,6 +105,7 @@ impl<'a> Reading<'a> {
         }
         let now = Instant::now();
         *self.connection.last_read.lock() = now;
+        // Count the stanza against the traffic class, which may pause reading or end the stream.
         self.intake.charge(bytes, now, &self.shared.parts.metrics)
     }
 
@@ -129,6 +132,7 @@ impl<'a> Reading<'a> {
         if stanza.to().is_none() {
             self.refuse(from, &stanza);
         } else if !self.take_pong(&stanza) {
+            // With several connections (0 means any number), the answer to a request must return to this one.
             if self.component.instances() != 1 {
                 self.gateway.note_request(self.connection, &stanza);
             }
@@ -137,6 +141,8 @@ impl<'a> Reading<'a> {
         Ok(())
     }
 
+    /// Handles a stanza that was skipped for exceeding a limit. If it was an answer, its recipient gets an error in its place.
+    /// Otherwise the component may get the error.
     fn on_oversized(&mut self, stanza: &Oversized) -> Result<(), StreamEnd> {
         let is_own_domain = |to: &Jid| self.component.names().any(|name| name == to.domain());
         match stanza.refuse(&self.shared.parts.metrics) {
@@ -159,6 +165,7 @@ impl<'a> Reading<'a> {
         let config = self.shared.parts.config.borrow().clone();
         let host = config.hosts.first().map(|host| Jid::parse(&host.name));
         let Some(Ok(host)) = host else { return };
+        // An error needs a sender. With no valid recipient to reply as, use the first host.
         let addressed = stanza.addressed(from, &host);
         let reply = error_reply(&addressed, &StanzaError::new(condition));
         if let Some(reply) = reply {

@@ -61,6 +61,7 @@ pub fn serve(shared: Arc<Shared>, accepted: Accepted) -> BoxFuture<'static, ()> 
         let limits = limits_before_login(&config);
         let securing = async {
             if has_tls {
+                // Direct TLS (`true`): no stream header has named a host yet (`None`).
                 let tls = shared.parts.tls.accept_server(socket, None, true).await?;
                 Ok::<Box<dyn Bytes>, eider_tls::HandshakeError>(Box::new(tls.stream))
             } else {
@@ -97,7 +98,8 @@ pub fn serve(shared: Arc<Shared>, accepted: Accepted) -> BoxFuture<'static, ()> 
     })
 }
 
-/// Serves an authenticated component until its stream ends. `is_local` says whether its socket is local.
+/// Serves an authenticated component until its stream ends. `is_local` is false if another member has the socket and forwards the
+/// stream; balancing can prefer local connections.
 pub async fn serve_as(
     shared: &Arc<Shared>,
     component: &ExternalComponent,
@@ -232,6 +234,7 @@ async fn run(
         advice => tracing::warn!(%peer, name, "a component disconnected: {end}{advice}"),
     }
     let undeliverable = writing.leave(&end);
+    // Route the stanzas that were already read. Those still waiting after a timeout are answered with an error.
     reading.intake.handle_all().await;
     reading.intake.abandon_waiting();
     for queued in &undeliverable {

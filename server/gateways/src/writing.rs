@@ -1,6 +1,7 @@
 //! Writes to a component's stream. XEP-0114 has no acknowledgements, so a stanza counts as confirmed once the component has
 //! answered a later ping. Stanzas that were unconfirmed when a connection broke are *suspects*: one of them may crash the
-//! component. They are resent one at a time, and one that keeps breaking connections is returned to its sender.
+//! component. They are resent one at a time, and one that keeps breaking connections is returned to its sender. A *line* is one
+//! of the component's queues (`gateway.rs`).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -32,6 +33,7 @@ pub struct Writing<'a> {
     connection: &'a Connection,
     /// Written and not confirmed, in order.
     unconfirmed: VecDeque<Written>,
+    /// How many queued stanzas this stream has written, confirmed or not.
     written: u64,
     /// While a ping is unanswered: how many stanzas were written before it.
     written_before_ping: Option<u64>,
@@ -174,6 +176,7 @@ impl<'a> Writing<'a> {
             // The ping was answered just before the stream ended.
             self.confirm_up_to_ping();
         }
+        // A stanza with `breaks` above 0 is a suspect. Only the oldest are marked, because resending singly is slow.
         for written in self.unconfirmed.iter_mut().take(SUSPECTS) {
             written.queued.breaks += 1;
         }
@@ -196,7 +199,8 @@ impl<'a> Writing<'a> {
     ) -> Result<(), StreamEnd> {
         loop {
             self.fill(config, writer).await;
-            // If the component never answers pings, continue after a suspect without waiting for a confirmation.
+            // Go round again if the buffer filled up, or after a suspect if the component never answers pings: the flush below
+            // then confirms the suspect, and no answer will wake this task.
             let is_more = writer.waiting() >= WRITE_HIGH_BYTES
                 || (self.answers_pings == Some(false) && self.awaits_suspect());
             self.request_confirmation(writer);

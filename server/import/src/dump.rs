@@ -70,6 +70,7 @@ pub struct Dump {
     size: u64,
     is_sqlite: bool,
     survey: OnceLock<Survey>,
+    /// Collects the signs of encoding problems from all passes.
     charset: Arc<Charset>,
 }
 
@@ -78,6 +79,7 @@ pub struct Dump {
 struct Survey {
     /// Whether backslashes in strings are literal. `export2sql` writes such strings only if ejabberd's `sql_type` is `sqlite`.
     plain_strings: bool,
+    /// Whether UTF-8 was read as Windows-1252 and encoded again, so that "é" appears as "Ã©".
     doubly_encoded: bool,
 }
 
@@ -115,6 +117,7 @@ impl Dump {
     /// # Errors
     /// The dump is unreadable or truncated before any of them.
     pub fn find_table(&self, names: &[&str]) -> Result<Option<String>, Error> {
+        // An empty list wants no rows, so the pass only collects table names.
         let mut rows = self.pass(Some(Vec::new()), Survey::default())?;
         loop {
             let step = rows.step();
@@ -199,6 +202,7 @@ impl Dump {
                     intact += 1;
                 }
             }
+            // That is enough to judge the encoding. In ejabberd's output, a later string may still reveal the escaping.
             if garbled + intact >= 200 && !is_ejabberd {
                 break;
             }

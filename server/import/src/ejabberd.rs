@@ -94,6 +94,7 @@ impl<'a> Reader<'a> {
         let covered: &[Kind] = match name {
             "rosterusers" => &[Kind::Contact, Kind::Request],
             "privacy_default_list" => &[Kind::Blocked, Kind::PrivacyList],
+            // ejabberd marks a banned account in this table, so the dump would show which accounts are disabled.
             "private_storage" => &[Kind::Account],
             _ => &[],
         };
@@ -119,6 +120,7 @@ impl<'a> Reader<'a> {
         if outcome.is_ok() {
             return Ok(());
         }
+        // In the archive of a room, `username` is the room's address.
         let user = optional(row, "username").unwrap_or_default();
         let owner = match user.split_once('@') {
             Some((name, service)) => Owner::room(name, service),
@@ -170,6 +172,7 @@ impl<'a> Reader<'a> {
         })
     }
 
+    /// Keeps `values` until the end of the dump, under the name of the row's table. Other tables are joined with them by `key`.
     fn hold(&self, row: &Row, key: &str, values: &[&str]) -> Outcome {
         Ok(self.held.add(row.table(), key, self.line, values)?)
     }
@@ -189,6 +192,7 @@ impl<'a> Reader<'a> {
         self.sink.warn(self.place(), text)
     }
 
+    /// The row's host. The single-host schema has no `server_host`, so the operator must name it with `--host`.
     fn host<'r>(&self, row: &'r Row) -> Result<&'r str, Failure>
     where
         'a: 'r,

@@ -123,14 +123,18 @@ struct Inner {
     is_asleep: bool,
     /// Set if the session has missed something that will not be sent again.
     gap: Option<Gap>,
+    /// Whether `Control::Overflow`, which ends the session, has been queued.
     has_queued_overflow: bool,
     /// Whether new owed messages are left in storage even if they fit, because the session has not read the earlier ones yet.
     must_read_storage: bool,
     /// Whether a message was left in storage since the session last started to read.
     left_since_read_began: bool,
+    /// Moves to `mail.missed` once at most half of the limit is used, so that there is room for the resent stanzas.
     missed: Missed,
     departed: Option<Box<DepartedResources>>,
+    /// How long this session has recently made remote senders wait for room.
     delay: Option<Box<pacing::Delay>>,
+    /// Whether the next `poll_take` must notify `space_freed`.
     has_waiting_sender: bool,
 }
 
@@ -142,6 +146,7 @@ impl Inner {
             self.admit_late(&delivery)?;
         }
         let cost = delivery.cost_bytes();
+        // A `Push` reports a change to the account, such as a roster push. The higher limit keeps others from crowding it out.
         let limit = match delivery.origin {
             Origin::Push => self.limit_bytes.saturating_mul(2),
             Origin::Direct | Origin::Copy | Origin::Room | Origin::Answer => self.limit_bytes,
@@ -174,6 +179,7 @@ impl Inner {
                 Ok(())
             }
             (_, Origin::Push) => {
+                // The client would show stale data, so end the session. A sleeping one stays, with the gap that was noted above.
                 if !self.is_asleep && !std::mem::replace(&mut self.has_queued_overflow, true) {
                     self.mail.controls.push(Control::Overflow);
                 }
@@ -331,6 +337,7 @@ impl Mailbox {
     }
 
     /// Queues a stanza from another member even above the limit, because that member could not know that the mailbox is full.
+    /// Copies, and room stanzas that are dropped silently, keep the normal limit: the mailbox records their loss itself.
     ///
     /// # Errors
     /// [`Refused::Full`] if that member should stop sending for now, and [`Refused::Closed`] if the stanza was not queued.
@@ -347,6 +354,7 @@ impl Mailbox {
         let limit = std::mem::replace(&mut inner.limit_bytes, usize::MAX);
         let pushed = inner.push(delivery);
         inner.limit_bytes = limit;
+        // Answers count here, although they always fit, so that the other member also pauses during a long answer.
         let is_full = inner.queued_bytes + inner.held_bytes.max(inner.answer_bytes) >= limit
             || (is_archived && !inner.has_room_for_archived());
         drop(inner);
@@ -432,7 +440,8 @@ impl Mailbox {
         Poll::Ready(std::mem::take(&mut inner.mail.controls))
     }
 
-    /// Whether the error for a refused message is queued.
+    /// Whether the error for one of the client's messages is queued. The session holds back its acknowledgements meanwhile, so
+    /// that the client gets the error first.
     pub fn has_message_error(&self) -> bool {
         let inner = self.inner.lock();
         let is_error = |queued: &Queued| match queued {

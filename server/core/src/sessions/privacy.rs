@@ -98,8 +98,10 @@ impl Privacy {
 /// Holds a session's current [`Privacy`].
 #[derive(Debug, Default)]
 pub struct PrivacyCell {
+    /// Whether `state` is `Some`, readable without the lock.
     is_used: AtomicBool,
     is_loaded: AtomicBool,
+    /// `None` stands for the default state.
     state: Mutex<Option<Arc<Privacy>>>,
 }
 
@@ -211,7 +213,8 @@ impl SessionHandle {
             (Kind::Iq, _) => return false,
             // Let it pass, because the server uses it to withdraw the presence of a contact that the list has begun to deny.
             (_, Ok(PresenceType::Unavailable)) if is_answer => return false,
-            // The occupants of a joined room are not contacts.
+            // The occupants of a joined room (one that has the session's directed presence) are not contacts, so items that deny
+            // only incoming presence do not apply to them.
             _ if stanza.has("x", ns::MUC_USER) && self.has_directed(from.bare_str()) => {
                 Traffic::Other
             }

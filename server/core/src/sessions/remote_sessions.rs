@@ -47,10 +47,15 @@ pub fn origin(push: &Push) -> Option<Origin> {
 /// Forwards a remote session's mailbox to its home.
 struct HomeForwarder {
     run: Run,
+    /// Identifies the real session within the cluster.
     key: u64,
+    /// See `Sessions::epoch`.
     epoch: u64,
+    /// The route to the sessions of `run`. `None` if that run is dead or unknown.
     mailboxes: Option<Mailboxes>,
+    /// What the home last reported about the real mailbox.
     is_full: watch::Sender<bool>,
+    /// When this member learned that the session has ended or moved, or that its home is dead.
     lost_at: OnceLock<Instant>,
 }
 
@@ -72,6 +77,7 @@ impl HomeForwarder {
 
     fn mark_lost(&self) {
         let _ = self.lost_at.set(Instant::now());
+        // Release the senders that wait in `half_empty`.
         self.is_full.send_replace(false);
     }
 }
@@ -164,7 +170,7 @@ pub struct RemoteSessions {
     imported: Mutex<PrunedMap<BareJid, SmallVec<[RemoteSession; 1]>>>,
     /// Local sessions that other members have handles for, by key. The account is needed to report their end.
     exported: Mutex<PrunedMap<u64, (Weak<SessionHandle>, BareJid)>>,
-    /// The local sessions whose mailbox has been reported to a run as full.
+    /// Each run that has been told that a local mailbox is full, with the key of that session.
     reported_full: Arc<Mutex<HashSet<(Run, u64), RandomState>>>,
 }
 
@@ -255,7 +261,8 @@ impl Sessions {
         session.mailbox.epoch().unwrap_or_else(own)
     }
 
-    /// The handle for a session that a run has described. The same handle is returned for as long as it is referenced.
+    /// The handle for a session that a run has described. The same handle is returned for as long as it is referenced. If the run
+    /// is this process, it is the real handle, or a placeholder if the session has ended.
     pub fn guest(&self, run: Run, who: SessionDescriptor) -> Arc<SessionHandle> {
         if let Some(own) = self
             .peers
@@ -290,7 +297,8 @@ impl Sessions {
         guest
     }
 
-    /// Records that a session has joined a room as `address`, when the room's archive ended at `position`.
+    /// Records at a session's home that it has joined a room as `address`, when the room's archive ended at `position`. A single
+    /// server needs no seat, and records only the directed presence, without a limit.
     pub fn seat(&self, session: &SessionHandle, address: &Jid, position: i64) {
         match session.mailbox.home() {
             Some(run) => {

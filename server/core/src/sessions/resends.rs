@@ -85,7 +85,8 @@ impl Watch {
         }
     }
 
-    /// Limits the comparison to this number of the session's own latest messages.
+    /// Limits the comparison to this number of the session's own latest messages, and ignores its predecessors. That is enough
+    /// for a session resumed after a failover, whose client resends only what the mirror had not counted.
     pub fn limit_to_latest(&mut self, messages: usize) {
         if let Watch::Suspect(suspicion) = self {
             suspicion.failed.truncate(1);
@@ -182,7 +183,9 @@ struct Suspects {
 
 #[derive(Debug)]
 struct Suspect {
+    /// When the account stops being a suspect.
     until: Instant,
+    /// Its lost sessions that had a resumption id, oldest first.
     lost: SmallVec<[Resumable; 1]>,
 }
 
@@ -196,7 +199,8 @@ impl Suspects {
         }
     }
 
-    /// Makes the account a suspect, because `session` has ended uncleanly.
+    /// Makes the account a suspect, because `session` has ended uncleanly. `now` and `time` are the same moment: the monotonic
+    /// clock is for expiry, and the wall clock for comparisons with the start of a session.
     fn lost(
         &mut self,
         account: AccountId,
@@ -206,6 +210,7 @@ impl Suspects {
     ) {
         if self.accounts.len() >= SUSPECTS_MAX {
             self.accounts.retain(|_, suspect| now < suspect.until);
+            // If too few have expired, forget them all, and suspect everyone as after a restart.
             if self.accounts.len() > SUSPECTS_MAX / 2 {
                 *self = Suspects::new(now, time);
             }
@@ -245,6 +250,7 @@ impl Suspects {
         if newest.is_none() && !self.is_suspect(account, now) {
             return Watch::No;
         }
+        // The lineage counts only if its newest session was lost. Without it, messages are compared by origin-id alone.
         match newest {
             None => failed.clear(),
             Some(newest) if newest.since < time.minus_seconds(LINEAGE_MAX_AGE.as_secs()) => {
@@ -276,7 +282,7 @@ pub struct Resends {
 }
 
 impl Resends {
-    /// Starts by expecting duplicates from all accounts, because the server has just started.
+    /// Starts by expecting duplicates from all accounts, because the server has just started. `is_member` is true in a cluster.
     pub fn new(storage: Arc<dyn Storage>, time: Timestamp, is_member: bool) -> Resends {
         Resends {
             federation: FederatedResends::new(storage.clone(), is_member),
@@ -303,8 +309,8 @@ impl Resends {
         self.suspects.lock().watch(account, failed, now, time)
     }
 
-    /// Like [`Resends::watch`], for a restored session with the lineage from its id. Its messages are compared only if it had just
-    /// begun, because its client may not have resent anything yet.
+    /// Like [`Resends::watch`], for a restored session. `lineage` is from its id, so the session itself comes first. Its messages
+    /// are compared only if it had just begun, because its client may not have resent anything yet.
     pub fn watch_saved(
         &self,
         account: AccountId,
@@ -391,6 +397,7 @@ impl Resends {
             sent.extend(page.into_iter().filter_map(|row| {
                 let stanza = Stanza::parse_stored(row.bytes).ok()?;
                 let jid = jid_digest(stanza.from()?.as_str());
+                // Only the messages of the newest failed session count towards `latest_messages_max`.
                 let is_own = failed.first().is_some_and(|own| own.jid == jid);
                 remaining = remaining.saturating_sub(is_own.into());
                 Sent::stanza(&stanza, row.at, failed)

@@ -72,6 +72,7 @@ impl Resumables {
                 sessions.insert(id.clone(), handle.clone());
                 return id;
             }
+            // The id is taken: the same JID began in the same microsecond. A later time gives another id.
             own.since.0 += 1;
         }
     }
@@ -116,7 +117,8 @@ impl Resumables {
         self.sessions.lock().remove(id);
     }
 
-    /// Removes a session by its key, if its id is no longer available.
+    /// Removes a session by its key, and returns it as its id encodes it. This is for a session whose task has panicked and lost
+    /// the id. It scans all sessions.
     pub fn remove_session(&self, key: u64) -> Option<Resumable> {
         let mut sessions = self.sessions.lock();
         let mut ids = sessions.iter().filter(|(_, handle)| handle.key == key);

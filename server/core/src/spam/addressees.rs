@@ -30,7 +30,7 @@ impl Addressee {
     fn new(jid: Jid, is_message: bool, stanza: &Stanza, destination: Destination<'_>) -> Addressee {
         let is_presence = stanza.kind() == Kind::Presence;
         let needs_account = match destination {
-            // An account source can create a recipient.
+            // With an account source, a missing account may still be created. An invitee can be on another domain than `host`.
             Destination::Account(host) | Destination::Component(_, host) => {
                 host.source.kind.is_none() && host.name == jid.domain()
             }
@@ -44,6 +44,7 @@ impl Addressee {
         Addressee {
             jid,
             is_message,
+            // The only presence that counts as a message is a subscription request.
             is_request: is_presence && is_message,
             has_text,
             needs_account,
@@ -68,6 +69,7 @@ pub fn addressees(
         }
     };
     let invitees = invitees(stanza);
+    // Whether `to` looks like a room that will pass the stanza on to the invitees.
     let is_forwarded = !invitees.is_empty() && !is_account && to.is_bare();
     for jid in invitees {
         add(jid, true);
@@ -75,6 +77,8 @@ pub fn addressees(
     match stanza.kind() {
         Kind::Message => {
             let has_body = || stanza.has("body", ns::CLIENT);
+            // `is_room` is true only for local rooms. A remote room is recognised by the type `groupchat`, or by an invitation
+            // without a body.
             let is_for_room = to.is_bare()
                 && match stanza.message_type() {
                     MessageType::Groupchat => !is_account,

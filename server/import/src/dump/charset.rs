@@ -20,9 +20,12 @@ pub(super) enum CharsetHint {
     QuestionMark,
     /// An emoji that was lost leaves one question mark for each of its four bytes.
     FourQuestionMarks,
+    /// A value was not UTF-8, and was read as Windows-1252.
     Latin1,
     DoublyEncoded,
+    /// UTF-8 was read in the code page of a Windows console.
     ConsoleCodePage,
+    /// Not about encoding: an HSQLDB table is `CACHED`, so its rows are in another file than the script.
     CachedTable,
 }
 
@@ -41,7 +44,7 @@ impl Charset {
         *first = line.min(*first);
     }
 
-    /// Checks the character set that a dump declares.
+    /// Refuses a declared character set that cannot be decoded. MySQL's `utf8` stops at three bytes, so it has no emoji.
     pub fn declare(&self, name: &str, is_mysql: bool, line: u64) -> Result<(), String> {
         match name.to_ascii_lowercase().replace('-', "").as_str() {
             "utf8" | "utf8mb3" | "latin1" | "ascii" if is_mysql => {
@@ -80,6 +83,7 @@ impl Charset {
             self.note(CharsetHint::DoublyEncoded, line);
         }
         let text = repaired.unwrap_or(text);
+        // Any four-byte character shows that emoji have survived.
         if text.bytes().any(|byte| byte >= 0xf0) {
             self.note(CharsetHint::Emoji, line);
         }
@@ -92,6 +96,7 @@ impl Charset {
     }
 
     fn not_utf8(&self, bytes: Vec<u8>, line: u64) -> Value {
+        // Text has no control characters below the tab.
         if bytes.iter().any(|byte| *byte < b'\t') {
             return Value::Binary(bytes);
         }

@@ -17,6 +17,7 @@ type Bytes = Box<dyn Read>;
 
 pub(super) struct Input {
     reader: BufReader<Bytes>,
+    /// The bytes read from the file itself, before decompression.
     position: Progress,
     pub line: u64,
     /// The number of bytes read after decompression and decoding.
@@ -27,6 +28,7 @@ pub(super) struct Input {
 
 impl Input {
     pub fn open(path: &Path) -> Result<Self, String> {
+        // A directory with this file is in pg_dump's directory format.
         if path.join("toc.dat").is_file() {
             return Err(archive_advice(path));
         }
@@ -73,8 +75,8 @@ impl Input {
         Ok(self.peek()? == Some(byte) && self.take()?.is_some())
     }
 
-    /// Reads through the next `first`, `second` or line feed, and returns which it was. The
-    /// bytes before it are appended to `output` while that is no longer than `limit`.
+    /// Reads through the next `first`, `second` or line feed, and returns which it was, or `None` at the end of the file. The
+    /// bytes before it are appended to `output`, which grows to at most `limit + 1`, so that the caller can see an excess.
     pub fn until(
         &mut self,
         [first, second]: [u8; 2],
@@ -158,6 +160,7 @@ fn archive_advice(path: &Path) -> String {
     )
 }
 
+/// If the start of the file shows an archive or an unsupported compression, the advice on how to convert it.
 fn other_format(head: &[u8], path: &Path) -> Option<String> {
     const PACKERS: [(&[u8], &str); 5] = [
         (b"\xfd7zXZ\0", "unxz"),
@@ -189,6 +192,7 @@ fn other_format(head: &[u8], path: &Path) -> Option<String> {
 /// The start of the text, and a reader of all of it.
 fn decoded(path: &Path, position: &Progress) -> io::Result<(Vec<u8>, Bytes)> {
     let (mut head, mut bytes) = with_head(Box::new(files::open(path, position)?))?;
+    // UTF-16 shows by its byte order mark, or by two ASCII characters that each have a zero byte.
     let to_u16: Option<fn([u8; 2]) -> u16> = match head[..] {
         [0xff, 0xfe, ..] | [1..=0x7f, 0, 1..=0x7f, 0, ..] => Some(u16::from_le_bytes),
         [0xfe, 0xff, ..] | [0, 1..=0x7f, 0, 1..=0x7f, ..] => Some(u16::from_be_bytes),
@@ -231,6 +235,7 @@ impl Read for Utf16 {
         let mut block = Vec::new();
         self.bytes.by_ref().take(32 << 10).read_to_end(&mut block)?;
         let last = block.last_chunk().map(|pair| (self.to_u16)(*pair));
+        // Do not end the block within a surrogate pair.
         if matches!(last, Some(0xd800..=0xdbff)) {
             self.bytes.by_ref().take(2).read_to_end(&mut block)?;
         }

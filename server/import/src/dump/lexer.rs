@@ -169,6 +169,7 @@ impl Lexer {
             self.input.take()?;
             self.push(&[byte]);
         }
+        // PostgreSQL's E'…', in which backslashes always escape.
         if self.is("e") && self.input.take_if(b'\'')? {
             self.text.clear();
             return self.string(true);
@@ -196,6 +197,7 @@ impl Lexer {
                     self.push(b"\n");
                 }
                 b'\\' => self.escape()?,
+                // A doubled quote stands for one quote.
                 _ if self.input.take_if(quote)? => self.push(&[quote]),
                 _ => return Ok(()),
             }
@@ -287,8 +289,8 @@ pub(super) fn could_be_escaped(text: &str) -> bool {
     true
 }
 
-/// Replaces `\uXXXX`, which may be half of a surrogate pair. SQLite's `unistr` also doubles backslashes, while HSQLDB keeps a
-/// backslash unchanged unless a `u` follows.
+/// Replaces `\uXXXX`, which may be half of a surrogate pair. With `doubled`, two backslashes stand for one, as in SQLite's
+/// `unistr`. HSQLDB keeps a backslash unchanged unless a `u` follows.
 pub(super) fn unescape_unicode(mut rest: &[u8], doubled: bool) -> Vec<u8> {
     fn unit(bytes: &[u8]) -> Option<u16> {
         let digits = std::str::from_utf8(bytes.strip_prefix(b"\\u")?.get(..4)?).ok()?;

@@ -29,8 +29,9 @@ pub(super) fn too_large() -> String {
 }
 
 enum Failure {
-    /// Only this row is skipped. With `Dump`, the rest of the file is unreadable too.
+    /// Only this row is skipped.
     Row(String),
+    /// The rest of the file is unreadable too.
     Dump(String),
 }
 
@@ -44,7 +45,8 @@ fn not_literal() -> Failure {
     Failure::Row("the row has an SQL expression that is not a plain value".to_owned())
 }
 
-/// Reads a row from after its opening parenthesis through the closing one.
+/// Reads a row from after its opening parenthesis through the closing one. The outer error ends the pass. With the inner error,
+/// the rest of the row has been skipped, and reading can continue.
 pub(super) fn row(lexer: &mut Lexer) -> Result<Literals, String> {
     let mut parser = Parser { lexer, depth: 0 };
     match parser.list() {
@@ -128,6 +130,7 @@ impl Parser<'_> {
                     Err(not_literal())
                 }
             },
+            // A value in parentheses is read like a cast, which returns its one argument.
             Token::Symbol(b'(') => self.call("cast"),
             other => {
                 self.lexer.unread(other);
@@ -164,6 +167,8 @@ impl Parser<'_> {
         }
     }
 
+    /// Evaluates a function, from after its opening parenthesis. SQLite writes control characters with `replace` and `char`, or
+    /// with `unistr`.
     fn call(&mut self, function: &str) -> Result<Literal, Failure> {
         let mut arguments = self.list()?;
         let text = match (function, &arguments[..]) {

@@ -22,13 +22,16 @@ const PAGE_BYTES: usize = 1 << 20;
 pub(super) struct Tables {
     connection: Connection,
     charset: Arc<Charset>,
+    /// The names of all tables in lower case, wanted or not.
     pub all: BTreeSet<String>,
     /// The wanted tables that have not been finished, and whether they lack a rowid.
     remaining: VecDeque<(String, bool)>,
     /// Where the next page starts: a rowid, or an offset.
     start: Option<i64>,
+    /// How many rows of the current table have been read. Without a rowid, it is the offset and the line number.
     number: u64,
     page: VecDeque<Row>,
+    /// The size of the values read so far. Compared with `size`, that of the file, it estimates the progress.
     bytes_read: u64,
     size: u64,
 }
@@ -87,6 +90,7 @@ impl Tables {
     /// Reads the next page of a table's rows. Returns where the following page starts, if there are more rows.
     fn read_page(&mut self, name: &str, without_rowid: bool) -> rusqlite::Result<Option<i64>> {
         let quoted = name.replace('"', "\"\"");
+        // The first column is the rowid, or a dummy that keeps the other columns in the same places.
         let (query, first) = if without_rowid {
             (
                 format!("SELECT 0, * FROM \"{quoted}\" LIMIT -1 OFFSET ?1"),
@@ -174,6 +178,7 @@ fn connect(path: &Path) -> Result<Connection, String> {
         name.push(suffix);
         Path::new(&name).exists()
     };
+    // Byte 18 is the file format's write version: 1 for a rollback journal, 2 for WAL.
     let is_wal = header[18] == 2;
     // Without the WAL index (`-shm`), no server is running. An exclusive connection builds its own index in memory.
     let is_copy_with_wal = is_wal && exists("-wal") && !exists("-shm");
@@ -182,8 +187,11 @@ fn connect(path: &Path) -> Result<Connection, String> {
         let _ = write!(uri, "%{byte:02x}");
     }
     uri.push_str(match (is_wal, exists("-wal")) {
+        // No file locks: the exclusive lock cannot be taken on a file that is open only for reading.
         _ if is_copy_with_wal => "?vfs=unix-none",
+        // A server may be running. Use its WAL index without writing to it.
         (true, true) => "?readonly_shm=1",
+        // Without a WAL, the file is complete and no server has it open.
         (true, false) => "?immutable=1",
         (false, _) => "",
     });

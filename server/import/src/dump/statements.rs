@@ -37,6 +37,7 @@ pub(super) struct Statements {
     wanted: Option<Vec<String>>,
     survey: Survey,
     charset: Arc<Charset>,
+    /// The wanted tables of the current database, from their `CREATE TABLE` statements.
     definitions: HashMap<String, Arc<Table>>,
     pub seen_tables: BTreeSet<String>,
     /// The database and schema of the table that was named last.
@@ -96,6 +97,7 @@ impl Statements {
                 Ok(Step::Row(row))
             }
             State::AfterRow(table) => {
+                // A comma leads to the next row. After the last one, `ON CONFLICT` or `ON DUPLICATE KEY` may follow.
                 if self.lexer.take_symbol(b',')? {
                     self.state = State::Values(table);
                 } else if self.dialect() == Dialect::Hsqldb {
@@ -135,6 +137,7 @@ impl Statements {
                 "alter" => self.skip_statement()?,
                 word => {
                     match word {
+                        // SQLite's `.dump` starts with a `PRAGMA`, and its trailer is the `COMMIT`.
                         "pragma" => self.tool_header(Dialect::Sqlite, false)?,
                         "begin" | "commit" if self.dialect() == Dialect::Sqlite => {
                             self.awaits_trailer = word == "begin";
@@ -156,7 +159,8 @@ impl Statements {
         }
     }
 
-    /// Handles the first line of a tool's output. Tools escape strings differently, so one file cannot have the output of two.
+    /// Handles the first line of a tool's output. `backslashes` is whether they escape in its strings. Tools differ in that, so
+    /// one file cannot have the output of two.
     fn tool_header(&mut self, dialect: Dialect, backslashes: bool) -> Result<(), String> {
         self.lexer.recognise(dialect, backslashes);
         if self.dialect() == dialect {
@@ -184,6 +188,7 @@ impl Statements {
         } else if starts(&["mnesia table"]) {
             self.tool_header(Dialect::Ejabberd, !self.survey.plain_strings)?;
         } else if starts(&["!", "m!"]) {
+            // An executable comment of MySQL or MariaDB, such as `/*!40101 SET NAMES utf8 */`.
             self.lexer.recognise(Dialect::Mysql, true);
             if let Some((_, rest)) = comment.split_once(" set names ") {
                 let name = rest.split_whitespace().next().unwrap_or_default();
@@ -197,6 +202,7 @@ impl Statements {
         self.lexer.required()?;
         let setting = self.lexer.name();
         match setting.as_str() {
+            // Only HSQLDB has `SET DATABASE` and `SET FILES`.
             "database" | "files" => self.lexer.recognise(Dialect::Hsqldb, false),
             "names" | "client_encoding" | "standard_conforming_strings" => {
                 self.lexer.take_symbol(b'=')?;
@@ -207,6 +213,7 @@ impl Statements {
                     self.lexer.recognise(Dialect::Postgres, false);
                     self.lexer.backslashes = value == "off";
                 } else {
+                    // `SET NAMES` is MySQL's, and `client_encoding` is PostgreSQL's.
                     self.charset
                         .declare(&value, setting == "names", self.line())?;
                 }
@@ -317,6 +324,7 @@ impl Statements {
             self.lexer.recognise(Dialect::Hsqldb, false);
         }
         self.lexer.take_word(&["unlogged"])?;
+        // The statements in a trigger's body, up to `END`, are not data.
         if self.dialect() == Dialect::Sqlite && self.lexer.take_word(&["trigger"])? {
             self.skip_statement()?;
             while !self.lexer.take_word(&["end"])? {
@@ -342,7 +350,7 @@ impl Statements {
     /// Reads a list of columns or their definitions, from after its opening parenthesis.
     fn columns(&mut self, name: String) -> Result<Table, String> {
         const CONSTRAINTS: [&str; 5] = ["constraint", "primary", "unique", "foreign", "check"];
-        // Other engines do not reserve these, and Prosody has a column named `key`.
+        // These start an index only in MySQL. Other engines do not reserve them, and Prosody has a column named `key`.
         const INDEXES: [&str; 4] = ["key", "index", "fulltext", "spatial"];
         const BINARY: [&str; 7] = [
             "bytea",
@@ -446,6 +454,7 @@ impl Statements {
         };
         while self.lexer.take_word(&["overriding", "system", "value"])? {}
         if self.lexer.required()? != Token::Word || !self.lexer.is("values") {
+            // If the file ends here, report it as truncated instead.
             self.lexer.required()?;
             return Err(format!("an INSERT into {} lacks its values", table.name));
         }
@@ -467,6 +476,7 @@ impl Statements {
             input, text, line, ..
         } = &mut self.lexer;
         *line = input.line;
+        // Of a skipped row, keep only enough to recognise the end marker `\.`.
         let limit = if table.is_some() { MAX_ROW_BYTES } else { 3 };
         let complete = input.rest_of_line(text, limit)?;
         if text == b"\\." {

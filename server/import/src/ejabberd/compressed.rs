@@ -26,13 +26,17 @@ const OMEMO_FALLBACK: u8 = 9;
 const FALLBACK_TEXT: &str = "I sent you an OMEMO encrypted message but your client doesn’t seem to support that. \
     Find more information on https://conversations.im/omemo";
 
+/// Where an attribute's value comes from.
 #[derive(Clone, Copy)]
 enum Value {
+    /// A string that follows in the input.
     Any,
     Fixed(&'static str),
+    /// The archive's bare address.
     Archive,
     /// The archive's address, followed by a string.
     ArchivePrefix,
+    /// The column `peer`: the other party of the message.
     Peer,
     PeerPrefix,
 }

@@ -13,12 +13,14 @@ use crate::sink::Error;
 /// The most members that a group can have on Eider.
 const MEMBERS_MAX: usize = 2_000;
 
-// Names of temporary tables in `JoinBuffer`. Under a group's key, they have a row for each group that displays it.
+// Names of temporary tables in `JoinBuffer`. Under a group's key, `host/id`, they have a row for each group that displays it. The
+// name says who sees it through that group: its own members, that other group (whose key is the row's value), or the whole host.
 const SHOWN_TO_MEMBERS: &str = "shown to members";
 const SHOWN_TO_OTHERS: &str = "shown to others";
 const SHOWN_TO_ALL: &str = "shown to all";
 
 impl Reader<'_> {
+    /// Holds a member (`sr_user`) or a group (`sr_group`), and records to whom the groups in its `displayed_groups` are shown.
     pub(super) fn hold_group(&mut self, row: &Row) -> Outcome {
         let host = self.host(row)?;
         if row.table() == "sr_user" {

@@ -51,6 +51,7 @@ const UNSUPPORTED: [(&str, &str); 8] = [
 ];
 
 impl Reader<'_> {
+    /// Holds a room, a subscriber or a registered nickname (`muc_registered`). In these tables, `host` is the room service.
     pub(super) fn hold_room(&mut self, row: &Row) -> Outcome {
         let service = row.text("host")?;
         if row.table() == "muc_room" {
@@ -159,7 +160,8 @@ impl Reader<'_> {
         Ok(found)
     }
 
-    /// Reads an affiliation, which is `{Address, Affiliation}` or `{Address, {Affiliation, Reason}}`.
+    /// Reads an affiliation, which is `{Address, Affiliation}` or `{Address, {Affiliation, Reason}}`. The user's subscription is
+    /// moved out of `subscribers` into the same record. An outcast keeps neither subscription nor nickname.
     fn affiliation(
         &mut self,
         room: &Owner,
@@ -178,6 +180,7 @@ impl Reader<'_> {
             return Ok(());
         }
         let (jid, Owner { name, host, .. }) = (address(jid)?, room);
+        // A nickname registered in the room comes before one registered for the whole service.
         let mut nicks = Vec::new();
         for key in [format!("{name}@{host}/{jid}"), format!("{host}/{jid}")] {
             nicks.extend(self.held.with_key("muc_registered", &key)?);

@@ -30,6 +30,7 @@ impl Delivery {
             (Kind::Message, Origin::Direct) if self.debt.is_some() => None,
             _ if self.is_repeated_by_room() => None,
             (Kind::Presence, _) => presence_gap(stanza),
+            // A MUC/Sub event wraps a stanza of the room. One that cannot be unwrapped counts as content.
             (Kind::Message, _) if sub::is_event(stanza) => sub::unwrap(stanza)
                 .is_none_or(|inner| has_content(&inner))
                 .then_some(Gap::Messages),
@@ -55,12 +56,14 @@ fn presence_gap(presence: &Stanza) -> Option<Gap> {
         return Some(Gap::Messages);
     }
     let x = presence.child("x", ns::MUC_USER)?;
+    // Status code 110 marks the user's own presence in a room (XEP-0045).
     let is_own = x.children().any(|child| child.attr("code") == Some("110"));
     let has_left = is_own && presence.presence_type() == Ok(PresenceType::Unavailable);
     Some(if has_left { Gap::Messages } else { Gap::State })
 }
 
-/// Whether this is a PEP notification of a node whose last item is its whole state.
+/// Whether this is a PEP notification of a node whose last item is its whole state, so that resending that item repairs the loss.
+/// A sender that is a domain is a pubsub service, not PEP. Bookmarks and displayed markers have one item per conversation.
 fn is_replaced_by_last_item(message: &Stanza) -> bool {
     let Some(event) = message.child("event", ns::PUBSUB_EVENT) else {
         return false;
@@ -104,7 +107,8 @@ impl Inner {
     }
 
     /// Whether a local room's stanza that does not fit is dropped without an error. After an error, a room without an archive
-    /// would remove the occupant, whose device would then get no more push notifications.
+    /// would remove the occupant, whose device would then get no more push notifications. An archived message (one with a
+    /// `position`) is refused instead, so that the room sends it later, unless a gap already rules out resuming the session.
     pub(super) fn drops_silently(&self, delivery: &Delivery) -> bool {
         self.is_asleep
             && delivery.origin == Origin::Room

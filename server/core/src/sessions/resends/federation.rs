@@ -53,7 +53,7 @@ struct CheckPeriod {
     has_several_streams: bool,
     /// Whether only messages in transit between two homes can be duplicates. Those are the latest from their sender.
     is_between_members: bool,
-    /// By sender and recipient account, each with the recipient's address.
+    /// The cached keys, by sender and recipient account. The recipient's address beside them is for `forget_account_keys`.
     recent_keys: HashMap<(BareJid, AccountId), (BareJid, RecentKeys), RandomState>,
 }
 
@@ -82,6 +82,7 @@ struct State {
     /// Until this time, a stream without a known predecessor may carry duplicates: an earlier run or another member may have had
     /// one.
     all_suspect_until: Instant,
+    /// By remote domain.
     domains: HashMap<String, Vec<DomainPair>, RandomState>,
     /// Senders whose last message came from another home with a doubt.
     reported: HashMap<Jid, ReportedPeriod, RandomState>,
@@ -154,7 +155,8 @@ impl State {
             .get_mut(from)
             .filter(|known| now <= known.period.until);
         match (reported, known) {
-            // A dead home's last messages can arrive after its successor has repeated them.
+            // A dead home's last messages can arrive after its successor has repeated them, so they are compared even without a
+            // doubt. The first one drops the cached keys, which lack what was stored since. `by` records that this was done.
             (None, Some(known)) if known.run != run => {
                 if std::mem::replace(&mut known.by, run) != run {
                     known.period.recent_keys.clear();
@@ -175,6 +177,7 @@ impl State {
                 known.period.until = now + CHECK_PERIOD;
             }
             (Some(reported), _) => {
+                // Remove expired periods only at powers of two, so that a large map is not scanned for every insertion.
                 if by_sender.len() >= CONVERSATIONS_MAX && by_sender.len().is_power_of_two() {
                     by_sender.retain(|_, known| now <= known.period.until);
                 }
@@ -189,6 +192,7 @@ impl State {
         let Some(pairs) = self.domains.get_mut(remote) else {
             return;
         };
+        // Forget how earlier local streams ended, so that the next one is checked. Count the other stream for open pairs.
         pairs.retain(|pair| pair.streams > 0);
         for pair in pairs {
             pair.suspect_until = self.all_suspect_until;
@@ -253,6 +257,7 @@ pub fn doubt_of(
 ) -> Option<messages::Doubt> {
     reported.or_else(|| {
         let (since, from) = (repeated?.0, stanza.from()?);
+        // Name the sender as a session that was not resumed, which is what `Doubt::is_repeated` tests.
         let failed = vec![(jid_digest(from.as_str()), since)];
         Some(messages::Doubt {
             by: BY_STREAM,
@@ -376,6 +381,7 @@ impl FederatedResends {
         let Some((_, keys)) = period.recent_keys.get_mut(&(from.bare(), account)) else {
             return then(DuplicateCheck::Unknown);
         };
+        // Skip the hashing if there is nothing to compare with and nothing to remember.
         let key = (period.has_several_streams || !keys.is_empty()).then(|| received_key(stanza));
         let is_duplicate = key.flatten().is_some_and(|key| {
             // A single stream resends a message at most once, so a match is used up. With several streams, a new message is

@@ -62,6 +62,8 @@ impl Sent {
 
     /// Parses the stored key of a message that was not archived.
     pub fn key(stored: &ResendKey, failed: &[Resumable]) -> Option<Sent> {
+        // The layout is the format byte, 8 bytes of key, and 8 more. For `OriginId` those are the digest of the body, or 0 if it
+        // is encrypted. For the exact formats they are the unused half of the digest.
         let (kind, key) = stored.key.split_first()?;
         let (key, readable) = key.split_at_checked(8)?;
         let key = Key::new(u64::from_be_bytes(key.try_into().ok()?))?;
@@ -107,6 +109,7 @@ impl Fingerprint {
     /// `stanza` must have `from` and `to`. `failed` lists the sessions that its stream failed to resume.
     pub fn new(stanza: &Stanza, failed: &[Resumable]) -> Fingerprint {
         let mut exact = SmallVec::new();
+        // This digest matches stored keys in the format `ExactOriginId`, whenever they were written.
         if let Some(id) = origin_id(stanza) {
             let digest = digest(stanza, &id, None, |_| true);
             exact.extend(digest.map(|digest| (Timestamp(i64::MIN), short_key(digest))));
@@ -202,6 +205,7 @@ fn identity(stanza: &Stanza) -> Option<OriginIdentity> {
             .filter(|child| child.is("body", ns::CLIENT));
         bodies.map(|body| body.text())
     };
+    // OTR has no element of its own. Its ciphertext is the body, which starts with `?OTR`.
     let is_encrypted = stanza.children().any(|child| is_encryption(&child))
         || bodies().any(|body| body.starts_with("?OTR"));
     let readable = (!is_encrypted).then(|| {
