@@ -149,7 +149,8 @@ fn database_format(path: &Path) -> Result<Option<Format>, Error> {
         .map(|_| Format::Ejabberd))
 }
 
-/// The files found in a directory. `prosody` and `xml` are the total sizes of Prosody's files and of XML files.
+/// The files found in a directory. `prosody` and `xml` are the total sizes of Prosody's files and of XML files. `openfire` is the
+/// script of Openfire's embedded database. Mnesia is ejabberd's built-in database, which cannot be read directly.
 #[derive(Default)]
 struct DirectoryContents {
     prosody: u64,

@@ -133,9 +133,9 @@ pub fn parse_file(input: &[u8]) -> Result<Value, Error> {
 /// A damaged item, such as one that a crash cut short, therefore does not hide those after it.
 pub struct List<R> {
     input: R,
-    /// The first line of the next item.
+    /// The text of the next item's first line, which was read while looking for the end of the item before it.
     next_start: Vec<u8>,
-    /// The line at which the next item starts.
+    /// The number of the line at which the next item starts.
     line: u64,
 }
 
@@ -181,11 +181,13 @@ impl<R: BufRead> List<R> {
                 return Ok(text);
             }
             let line = text[start..].trim_ascii_end();
+            // An item starts a line, unless a crash cut the one before it short. Then its `item({` ends the broken line.
             let item = if line.starts_with(b"item(") {
                 Some(start)
             } else {
                 line.strip_suffix(b"item({").map(|rest| start + rest.len())
             };
+            // Offset 0 is the start of the current item, not of the next.
             if let Some(at @ 1..) = item {
                 self.next_start = text.split_off(at);
                 return Ok(text);
@@ -198,8 +200,11 @@ impl<R: BufRead> List<R> {
 
 struct Parser<'a> {
     input: &'a [u8],
+    /// The offset of the next unread byte.
     at: usize,
+    /// The number of the file's line at which `input` starts.
     first_line: u64,
+    /// The table entries read so far, which count towards `MAX_ENTRIES`.
     entries: usize,
 }
 
@@ -297,6 +302,7 @@ impl<'a> Parser<'a> {
             _ if self.accept("true") => Ok(Value::Bool(true)),
             _ if self.accept("false") => Ok(Value::Bool(false)),
             _ if self.accept("nil") => Ok(Value::Nil),
+            // Lua has no literals for infinity and NaN, so Prosody writes these divisions. NaN is read as a missing value.
             _ if self.accept("(1/0)") => Ok(Value::Number(f64::INFINITY)),
             _ if self.accept("(-1/0)") => Ok(Value::Number(f64::NEG_INFINITY)),
             _ if self.accept("(0/0)") => Ok(Value::Nil),

@@ -68,25 +68,29 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
 struct Reader<'a> {
     source: &'a Source,
     sink: &'a mut dyn Sink,
+    /// The rows saved for lookups: those of `tables::LOOKUPS`, `logged` (see `messages`) and `ranks` (see `rooms`).
     held: JoinBuffer,
+    /// The line of the current row, or 0 for reports about the whole dump.
     line: u64,
-    /// Empty during the first pass.
+    /// Openfire's domain. Empty during the first pass.
     host: String,
     /// The dump file's modification time, which decides whether a temporary account lockout is in force.
     dumped_at: i64,
+    /// The values from `ofProperty` that the import needs.
     properties: BTreeMap<&'static str, String>,
     passwords: passwords::Passwords,
 }
 
 impl<'a> Reader<'a> {
-    /// Visits the rows of the `wanted` tables, and returns all table names. Each of the two passes counts as half of the
-    /// progress.
+    /// Visits the rows of the `wanted` tables, or of all if none is given, and returns all table names. Each of the two passes
+    /// counts as half of the progress.
     fn pass(
         &mut self,
         dump: &Dump,
         wanted: &[&str],
         mut visit: impl FnMut(&mut Self, &Row) -> Outcome,
     ) -> Result<BTreeSet<String>, Error> {
+        // This fails if the dump has Openfire's tables in several databases or schemas.
         let mut rows = dump
             .rows(wanted)?
             .of_one_database(|name| tables::find(name).is_some());
@@ -133,6 +137,7 @@ impl<'a> Reader<'a> {
                         .insert(name, row.text("propvalue")?.to_owned());
                 }
             }
+            // `prepare` tests the password key on these samples.
             "ofuser" => self.passwords.sample(optional(row, "encryptedpassword")?),
             "ofmucconversationlog" => self.hold_logged(row)?,
             _ => {}
@@ -185,6 +190,7 @@ impl<'a> Reader<'a> {
                 self.sink.covers(&Owner::host(&self.host), kinds)?;
             }
         }
+        // While it runs, the embedded database appends its changes to `openfire.log`, not to `openfire.script`.
         let log = self.source.path.with_extension("log");
         let is_script = self
             .source

@@ -82,6 +82,7 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
     if let Some(dump) = &database {
         reader.database_tables(dump)?;
     } else {
+        // Only without a database does a missing file prove that there is no data.
         reader.cover_stores(&stores)?;
     }
     reader.directory_tables(&stores)?;
@@ -108,7 +109,8 @@ fn database_in(root: &Path) -> Result<Option<PathBuf>, Error> {
     }
 }
 
-/// Creates a temporary database, which SQLite deletes by itself. It sorts related rows without holding them in memory.
+/// Creates a temporary database, which SQLite deletes by itself. It sorts related rows without holding them in memory: `entry`
+/// has the rows of SQL storage, and `profile` the PEP items that vCards are made from.
 fn scratch() -> rusqlite::Result<Connection> {
     let scratch = Connection::open("")?;
     scratch.execute_batch(
@@ -147,9 +149,11 @@ impl ReadLocation<'_> {
 
 /// One entry of an archive store.
 struct Entry {
+    /// The entry's id, for example a stanza-id or the id of a PEP item.
     key: Option<String>,
     /// Microseconds since 1970.
     at: i64,
+    /// Prosody's search field. In a personal archive, it is the other party.
     with: Option<String>,
     element: Element,
 }
@@ -166,12 +170,15 @@ struct Reader<'a> {
     is_metronome: bool,
     /// The hosts and stores that have been reported as left out.
     reported: HashSet<(String, String)>,
+    /// The accounts with a block list, whose old privacy lists are therefore ignored.
     has_block_list: HashSet<Owner>,
+    /// The owners with a stored vCard. No vCard is made from their PEP items.
     has_vcard: HashSet<Owner>,
     /// The PEP nodes that anybody may read, of those that a vCard is made from.
     open_profile_nodes: HashSet<(Owner, String)>,
+    /// An entry for each room that has been read, to identify the senders in its archive.
     senders: HashMap<Owner, rooms::Senders>,
-    /// The names of Snikket's circles, by host and id.
+    /// The names of Snikket's circles (its shared groups). The key's `name` is the circle's id.
     circles: HashMap<Owner, String>,
 }
 

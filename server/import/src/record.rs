@@ -133,7 +133,7 @@ impl Account {
     }
 }
 
-/// SCRAM keys (RFC 5802 §3). See [`crate::values::key`] for their encodings.
+/// SCRAM keys (RFC 5802 §3), as raw bytes. [`crate::values::key`] decodes them from the text that servers store.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Keys {
     pub hash: Hash,
@@ -175,7 +175,7 @@ pub struct Contact {
     pub from: bool,
     /// The account's own request is unanswered.
     pub ask: bool,
-    /// RFC 6121 §3.4.
+    /// RFC 6121 §3.4: the account has approved the contact's subscription in advance.
     pub approved: bool,
 }
 
@@ -247,7 +247,7 @@ pub struct Message {
 }
 
 impl Message {
-    /// Whether the old server has recorded the time.
+    /// Whether the old server has recorded the time. If it has not, `at` is 0.
     pub fn is_dated(&self) -> bool {
         self.at != 0
     }

@@ -124,7 +124,8 @@ pub trait Sink {
         Ok(())
     }
 
-    /// Declares that the owner's records so far may be incomplete. A repeated import then removes data only after [`Sink::covers`].
+    /// Declares that the owner's records so far may be incomplete. By default, one record of a kind implies that the source has
+    /// all data of that kind. For this owner, a repeated import then removes data only after [`Sink::covers`].
     fn excerpt(&mut self, _owner: &Owner) -> Result<(), Error> {
         Ok(())
     }

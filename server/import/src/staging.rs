@@ -27,8 +27,12 @@ const COUNTS_MAX: usize = 200_000;
 
 /// The temporary tables. Nothing is ever committed.
 ///
-/// `owner.head` is the owner's account or room record, and `spelling` its name as that record wrote it. `record.key` and
-/// `record.digest` are fingerprints of [`Record::key`] and of the whole record.
+/// `owner.head` is the `seq` of the owner's account or room record, and `spelling` its name as that record wrote it. `hashes` has
+/// a bit for each of the three SCRAM hashes that the account can use, so 7 is all. `rank` is the order of the import, and
+/// `problem` is why the owner is skipped.
+///
+/// `record.key` and `record.digest` are fingerprints of [`Record::key`] and of the whole record. `at` orders messages, items and
+/// uploads, and `size` is that of an uploaded file. `member` has the members of shared groups, by the `key` of their group.
 ///
 /// `unread` lists the kinds of data that could not be read completely; an empty host or name stands for all. `present` lists the
 /// kinds that each source has for each owner, and `covered` those that a source has completely (see `coverage`).
@@ -55,9 +59,10 @@ const SCHEMA: &str = "
 /// The records of all sources, and what has become of them.
 pub struct Staging {
     db: Connection,
-    /// Other hosts are left out.
+    /// The value of `--host`. Other hosts are left out.
     only_host: Option<String>,
-    /// Caches, because consecutive records usually have the same owner, file and kind.
+    /// Caches, because consecutive records usually have the same owner, file and kind. They hold the owner with its id and
+    /// prepared host, the path with its id, and the last row added to `present`.
     last_owner: Option<(Owner, i64, String)>,
     last_file: Option<(PathBuf, i64)>,
     last_kind: Option<(i64, i64, u8)>,
@@ -125,7 +130,7 @@ impl Staging {
         Ok(())
     }
 
-    /// Whether `--host` selects this host, or the host above this service.
+    /// Whether `--host` selects this host. With `may_be_service`, a direct subdomain such as `conference.HOST` is selected too.
     fn is_wanted(&self, host: &str, may_be_service: bool) -> bool {
         let parent = host.split_once('.').filter(|_| may_be_service);
         self.only_host
@@ -280,6 +285,7 @@ fn conflict(record: &Record, earlier: &Record, is_same_source: bool) -> Option<&
         let same_hash = other.keys.iter().find(|known| known.hash == keys.hash);
         agreements.extend(same_hash.map(|known| known == keys));
     }
+    // Without a credential to compare, two sources may have different people under this name.
     let is_unproven = agreements.is_empty()
         && !is_same_source
         && one.has_credentials()
@@ -302,9 +308,11 @@ impl Sink for Staging {
         if !self.is_wanted(&host, owner.is_room) {
             return self.warn(place, &format!("{host} is left out because of --host"));
         }
+        // Groups belong to the host, whose `name` is empty. Everything else needs an account or a room.
         if owner.name.is_empty() != (kind == Kind::Group) {
             return self.skip(place, &host, kind, "it names no account or room");
         }
+        // The members go to their own table, where those of several records for one group are merged.
         if let Record::Group { name, members, .. } = &mut record {
             let key = fingerprint(name);
             for member in members.drain(..) {
@@ -359,7 +367,8 @@ impl Sink for Staging {
             return Err(Error::invalid(place, "the data names too many hosts"));
         }
         // One bad offline message without an owner must not mark the whole host as incomplete. A repeated import would then keep
-        // all offline messages, including those that the old server has since delivered.
+        // all offline messages, including those that the old server has since delivered. A whole skipped file (line 0) does
+        // count.
         if kind != Kind::Offline || !owner.name.is_empty() || place.line == 0 {
             let name = prepare_localpart(&owner.name).unwrap_or(owner.name.as_str().into());
             let sql = "INSERT OR IGNORE INTO unread VALUES (?, ?, ?)";
@@ -375,6 +384,7 @@ impl Sink for Staging {
 
     fn excerpt(&mut self, owner: &Owner) -> Result<(), Error> {
         let (id, _) = self.owner_id(owner)?;
+        // Without rows in `present`, the kinds that this source covers for the whole host do not apply to this owner.
         self.last_kind = None;
         self.run(
             "DELETE FROM present WHERE owner = ? AND source = ?",

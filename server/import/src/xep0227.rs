@@ -173,7 +173,8 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// Finds a referenced file. Tigase's references are not escaped, and are relative to the top directory.
+    /// Finds a referenced file: first as an escaped URI relative to the referring file, then in the forms that Tigase writes. Its
+    /// references are not escaped, and are relative to the top directory.
     fn resolve(&self, from: &Document, href: &str) -> io::Result<PathBuf> {
         let root = self
             .root
@@ -230,6 +231,7 @@ impl<'a> Reader<'a> {
                 (ns::PIE, "user") => reader.user(document, &child, host),
                 (ns::EIDER_EXPORT, "room") => reader.room(document, &child, host),
                 (ns::EIDER_EXPORT, "group") => reader.group(document, child, host),
+                // The pubsub service is not imported, which is reported only if it has content.
                 (ns::EIDER_EXPORT, "pubsub-service") => match document.child()? {
                     Some(_) => reader.skip_unknown(document, host, &child),
                     None => Ok(()),
@@ -246,6 +248,7 @@ impl<'a> Reader<'a> {
         )
     }
 
+    /// Reads a shared group of Eider's export. Its children are `member` with a `name`, and `shown-to` with another `group`.
     fn group(&mut self, document: &mut Document, tag: Element, host: &str) -> Result<(), Error> {
         self.convert(document, tag, &Owner::host(host), Kind::Group, &|group| {
             let members = group.children().filter_map(|member| member.attr("name"));

@@ -40,6 +40,7 @@ impl Reader<'_> {
                 stanza.set_attr(name, address);
             }
         }
+        // Each copy is the owner of an archive, if that is local, and the other party. A message to oneself is stored once.
         let copies = [
             (self.local(from).filter(|_| from != to), recipient),
             (self.local(to), sender),
@@ -93,7 +94,9 @@ impl Reader<'_> {
         let id = ids
             .first()
             .ok_or("its room was temporary or has been deleted")?;
+        // The plugin stores the sender's nickname as the resource of the room's address.
         let (nick, at) = (optional(row, "tojidresource")?, sent_at(row, "sentdate")?);
+        // Skip the message if the room's log has it too. Its time there may fall into a neighbouring window.
         for near in [
             at - DUPLICATE_WINDOW_US,
             at,
@@ -129,6 +132,8 @@ impl Reader<'_> {
     }
 }
 
+/// The key under which a room's log and the plugin's archive are compared. `room` is the room's id, and the time is rounded down
+/// to a window of `DUPLICATE_WINDOW_US`.
 fn log_key(room: &str, nick: &str, at: i64, body: &str) -> String {
     let start: String = body.chars().take(100).collect();
     format!("{room}\n{nick}\n{}\n{start}", at / DUPLICATE_WINDOW_US)

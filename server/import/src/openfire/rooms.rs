@@ -35,8 +35,10 @@ impl Reader<'_> {
             set(field, &flag(row.boolean(column)?));
         }
         let password = optional(row, "roompassword")?;
+        // The monitoring plugin can archive rooms whose own log is off.
         let by_plugin = self.properties.get("conversation.roomArchiving");
         let is_archived = row.boolean("logenabled")? || by_plugin.is_some_and(|on| on == "true");
+        // Openfire does not store temporary rooms.
         set("persistentroom", &flag(true));
         set("enablearchiving", &flag(is_archived));
         set("getmemberlist", &["moderator"]);
@@ -96,8 +98,10 @@ impl Reader<'_> {
             Some(group) => (self.group_jids(&group)?, None),
             None => (vec![jid.to_owned()], non_empty(optional(row, "nickname")?)),
         };
+        // The buffer `ranks` has the affiliations that were emitted so far. A later record replaces an earlier one.
         for jid in jids {
-            // Through groups, one user can have several affiliations. The lowest `rank` wins.
+            // Through groups, one user can have several affiliations. The lowest `rank` wins. An equal one is emitted again only
+            // if it adds a nickname.
             let key = format!("{}\n{jid}", row.text("roomid")?);
             let earlier = self.held_values("ranks", &key)?;
             if earlier

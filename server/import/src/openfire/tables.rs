@@ -8,11 +8,14 @@ pub(super) struct Table {
     name: &'static str,
     /// The kind of data that a skipped row is reported as.
     pub kind: Kind,
+    /// Handles a row in the second pass.
     pub read: fn(&mut Reader<'_>, &Row) -> Outcome,
+    /// The known columns, separated by spaces. Any other causes a warning.
     pub columns: &'static str,
 }
 
-/// The rows that the first pass saves for lookups in the second: the table, the key columns, and the value columns.
+/// The rows that the first pass saves for lookups in the second: the table, the key columns, and the value columns. Columns are
+/// separated by spaces, and the parts of a key are joined with line breaks. `TABLE by COLUMN` names a second key for a table.
 pub(super) const LOOKUPS: [(&str, &str, &str); 15] = [
     (
         "ofuserscram",
@@ -31,6 +34,7 @@ pub(super) const LOOKUPS: [(&str, &str, &str); 15] = [
     ("ofpubsubnodegroups", "serviceid nodeid", "rostergroup"),
     ("ofpubsubaffiliation", "serviceid nodeid", "jid affiliation"),
     ("ofpubsubsubscription", "serviceid nodeid", "jid state"),
+    // These two tables of the embedded database locate large values in its `.lobs` file.
     ("lobs", "lob_id", "block_addr block_count block_offset"),
     ("lob_ids", "lob_id", "lob_length"),
 ];

@@ -10,6 +10,7 @@ impl Reader<'_> {
         let known = "password salt iteration_count stored_key server_key stored_key_256 server_key_256 stored_key_384
             server_key_384 stored_key_512 server_key_512 created updated disabled disabled_meta locked";
         self.unknown_fields(at, "an account", table, known)?;
+        // The table shows whether the account is disabled, so a repeated import may enable it again.
         self.sink.covers(&at.account(), &[Kind::Account])?;
         let record = account(table).map(Record::Account);
         self.emit(at, &at.account(), Kind::Account, record)
@@ -20,7 +21,7 @@ impl Reader<'_> {
         self.sink.covers(&owner, &[Kind::Contact, Kind::Request])?;
         let mut requests: Vec<_> = table.metadata().get("pending").named().collect();
         for (jid, item) in table.named() {
-            // Requests were kept here before 0.10, and still are in Metronome.
+            // Before 0.10, and still in Metronome, the requests are stored like a contact with the address `pending`.
             if jid == "pending" && item.get("subscription").text().is_none() {
                 requests.extend(item.named());
                 continue;
@@ -43,7 +44,8 @@ impl Reader<'_> {
     pub(super) fn vcard(&mut self, at: ReadLocation<'_>, table: &Value) -> Result<(), Error> {
         let (owner, card) = match at.store {
             "room_icons" => (at.room(), table.get("photo")),
-            // mod_vcard on a room service, which 0.12 allows, uses the same store as for accounts.
+            // mod_vcard on a room service, which 0.12 allows, uses the same store as for accounts. `senders` tells them apart: it
+            // has all rooms by now, because stores are read in the order of their names, and `config` comes first.
             "vcard" if !self.senders.contains_key(&at.room()) => (at.account(), table),
             _ => (at.room(), table),
         };
@@ -89,6 +91,7 @@ impl Reader<'_> {
             let mut has_other_rules = false;
             for rule in list.get("items").list() {
                 let is = |field, value| rule.get(field).text() == Some(value);
+                // A rule with one of these fields applies only to that kind of stanza, so it is not a complete block.
                 let limited = ["message", "iq", "presence-in", "presence-out"];
                 let blocks = is("type", "jid")
                     && is("action", "deny")

@@ -105,6 +105,7 @@ impl Reader<'_> {
     /// Visits the rows of imported stores in these tables. It is called twice, so each call counts as half of the progress.
     fn each_row(&mut self, dump: &Dump, tables: &[&str], read: ReadRow<'_>) -> Result<(), Error> {
         let file = dump.path();
+        // This fails if the dump has these tables in several databases or schemas.
         let (mut rows, mut counted) = (dump.rows(tables)?.of_one_database(|_| true), 0);
         let mut last = (String::new(), String::new());
         while let Some(row) = rows.next() {
@@ -121,6 +122,7 @@ impl Reader<'_> {
                     continue;
                 }
             };
+            // Record which stores the database has, so that their leftover files are ignored. `last` avoids repeated inserts.
             if (&*last.0, &*last.1) != (at.host, at.store) {
                 last = (at.host.to_owned(), at.store.to_owned());
                 self.in_database.insert(last.clone());
@@ -163,10 +165,12 @@ fn entry(row: &Row) -> Result<Entry, String> {
     })
 }
 
+/// Converts a row's `value` column according to its `type`.
 fn value(kind: &str, text: Vec<u8>) -> Result<Value, String> {
     match kind {
         "string" | "number" => Ok(Value::Bytes(text)),
         "boolean" => Ok(Value::Bool(text == b"true")),
+        // `stanzas::element` parses the text that it finds under the key `false`.
         "xml" => Ok(Value::Table(vec![(Value::Bool(false), Value::Bytes(text))])),
         "json" => match serde_json::from_slice(&text) {
             Ok(json) => Ok(from_json(json)),

@@ -116,7 +116,8 @@ pub(super) fn encode(name: &str) -> String {
 }
 
 impl Reader<'_> {
-    /// Declares these stores complete if their directory exists: Prosody deletes empty files, so a missing one means no data.
+    /// Declares a host's offline messages, block lists and private XML complete if their directory exists, so that a repeated
+    /// import removes what is gone. Prosody deletes empty files, so a missing one means no data.
     pub(super) fn cover_stores(&mut self, stores: &[Store]) -> Result<(), Error> {
         for store in stores.iter().filter(|store| store.is_directory) {
             let kind = stores::kind(&store.name);
@@ -148,6 +149,7 @@ impl Reader<'_> {
             while let Some((line, item)) = list.next_item().map_err(|e| Error::read(file, e))? {
                 at.place.line = item.as_ref().err().map_or(line, |error| error.line);
                 match item {
+                    // The items of the older mod_http_upload describe files, and are not XML elements.
                     Ok(item) if at.store == "http_upload" => reader.legacy_upload(at, &item)?,
                     Ok(item) => reader.entry(at, entry(&item))?,
                     Err(error) => reader.entry(at, Err(error.to_string()))?,
@@ -205,7 +207,8 @@ impl Reader<'_> {
     /// Whether the file was left behind by a move to SQL storage. Reading it would bring back deleted data.
     fn is_superseded(&mut self, at: ReadLocation<'_>) -> Result<bool, Error> {
         let has = |store: &str| (self.in_database).contains(&(at.host.into(), store.into()));
-        // mod_http_upload writes files whatever the storage is.
+        // If the database has a host's accounts or rooms (`config`), all its stores count as moved, even those without rows. The
+        // exception is mod_http_upload, which writes files whatever the storage is.
         let all = (has("accounts") || has("config")) && at.store != "http_upload";
         // Metronome does the same for offline messages.
         let superseded = has(at.store) || all && !(at.store == "offline" && self.is_metronome);

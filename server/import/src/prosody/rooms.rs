@@ -13,6 +13,7 @@ use crate::lua::Value;
 use crate::record::{Affiliation, Fields, Message, Room, Subject};
 use crate::{Error, Kind, Record};
 
+/// The known fields of `_data`, which is a room's configuration. Any other causes a warning.
 const KNOWN: &str = "allow_member_invites allow_modpm allow_pm archiving changesubject default_history_messages description
     hidden history_length language locked logging members_only moderated name occupant_id_salt password persistent
     presence_broadcast subject subject_from subject_time whois";
@@ -23,7 +24,9 @@ const KNOWN: &str = "allow_member_invites allow_modpm allow_pm archiving changes
 /// identifies anybody with an affiliation.
 #[derive(Default)]
 pub(super) struct Senders {
+    /// The room's secret, from which Prosody derives its occupant-ids.
     salt: Vec<u8>,
+    /// The bare JIDs of the affiliated users.
     by_occupant_id: HashMap<String, String>,
 }
 
@@ -72,6 +75,7 @@ impl Reader<'_> {
         let mut senders = Senders::default();
         (senders.salt).extend(data.get("occupant_id_salt").bytes().unwrap_or_default());
         let details: HashMap<_, _> = table.get("_affiliation_data").named().collect();
+        // Older versions have a separate table. Newer ones put the JIDs beside fields such as `_data`, which are left out below.
         let affiliations = match table.get("_affiliations") {
             Value::Nil => table,
             older => older,
@@ -136,6 +140,7 @@ fn config(data: &Value) -> Fields {
         ("roomdesc", "description"),
         ("lang", "language"),
         ("roomsecret", "password"),
+        // If a room has both fields, `archiving` wins.
         ("enablearchiving", "logging"),
         ("enablearchiving", "archiving"),
     ] {

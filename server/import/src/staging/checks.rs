@@ -15,7 +15,9 @@ use crate::sink::Error;
 const USUAL_KINDS: [Kind; 4] = [Kind::Contact, Kind::VCard, Kind::Item, Kind::Archived];
 
 /// Finds records with the same key, of which the last wins, and ranks the owners for sending. Accounts with the fewest SCRAM hashes
-/// come first, so that the host stops offering an unusable login mechanism at once. Rooms and groups come last.
+/// come first, so that the host stops offering an unusable login mechanism at once. An account's rank is its number of hashes;
+/// rooms have rank 4, and groups 5. `repeated` has the last record for each such key, and `replaced` the earlier ones. With `max`
+/// or `min`, SQLite takes a group's other columns from the row that has that value.
 const FINISH: &str = "
     CREATE TABLE repeated AS
         SELECT owner, kind, key, max(seq) AS last, digest, file FROM record GROUP BY 1, 2, 3 HAVING count(*) > 1;
@@ -45,7 +47,8 @@ impl Staged {
     }
 }
 
-/// The limits that maintenance applies to each owner. `None` is no limit.
+/// The limits that maintenance applies to each owner: the time of the oldest message and upload that it keeps, the number of
+/// messages, and the total size of uploads. `None` is no limit.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Limits {
     pub messages_since: Option<i64>,
@@ -62,8 +65,8 @@ pub struct LimitExcess {
 }
 
 impl Staging {
-    /// Adds an account for each user of `host` who has data but no account, except the `local` ones. This is for hosts whose
-    /// users are in LDAP or another account source, and comes before [`Staging::finish`].
+    /// Adds an account for each user of `host` who has data but no account, except those named in `local`. This is for hosts
+    /// whose users are in LDAP or another account source, and comes before [`Staging::finish`].
     pub fn add_missing_accounts(&mut self, host: &str, local: &[String]) -> Result<(), Error> {
         // Skip users whose account record could not be read, because that account may be disabled.
         let sql = "SELECT id, name, file, line, min(seq) FROM record CROSS JOIN owner ON id = owner
@@ -95,6 +98,7 @@ impl Staging {
     pub fn finish(&mut self) -> Result<(), Error> {
         self.db.execute_batch(FINISH)?;
         self.cover_present_kinds()?;
+        // Replacing a record is reported only if it differs, and is either a message or replaced from another source.
         let sql = "INSERT INTO skip SELECT host, kind, 1, file, line, name || ': a later message has the same id'
             FROM replaced CROSS JOIN record USING (seq) JOIN owner ON id = owner WHERE differs AND kind IN (?, ?)";
         self.add_skips(sql, [Kind::Archived as u8, Kind::Offline as u8])?;
@@ -110,7 +114,8 @@ impl Staging {
         self.skip_owners("problem IS NOT NULL", [])
     }
 
-    /// Reports the records of the owners that match the SQL `condition` as skipped, with each owner's problem, and deletes them.
+    /// Reports the records of the owners that match the SQL `condition` as skipped, with each owner's problem, and deletes the
+    /// owners. Their rows stay in `record`, so queries must join it with `owner`.
     pub(super) fn skip_owners(
         &mut self,
         condition: &str,
@@ -232,6 +237,8 @@ impl Staging {
 
     /// How much of the data of a host or a service exceeds `limits`, so that maintenance would delete it after the import.
     pub fn excess(&self, domain: &str, limits: Limits) -> Result<LimitExcess, Error> {
+        // Each owner loses the larger of two amounts: what is older than `since`, and what is above `max`. `measure` is the SQL
+        // for the amount of one record.
         let beyond = |measure: &str, kind: Kind, since: Option<i64>, max: Option<u64>| {
             let sql = format!(
                 "SELECT CAST(total(part) AS INTEGER) FROM (

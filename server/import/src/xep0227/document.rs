@@ -43,6 +43,7 @@ pub struct Document {
     buffer: Vec<u8>,
     path: PathBuf,
     depth: usize,
+    /// Whether any element has started. A file without one counts as truncated.
     has_root: bool,
     /// Whether [`Document::leave`] is running, which needs no names.
     is_leaving: bool,
@@ -170,6 +171,7 @@ impl Document {
                 match &self.exceeded_limit {
                     Some(reason) if self.depth == 1 => return Err(reason.clone()),
                     None if !self.is_leaving => Token::Start(start(self.reader.resolver(), &tag)?),
+                    // A placeholder for a tag that exceeds a limit or is being skipped. Its names are not resolved.
                     _ => Token::Start(Element::new("oversized", "")),
                 }
             }
@@ -187,6 +189,7 @@ impl Document {
                 return Err("the file is truncated".into());
             }
             Event::Eof => Token::EndOfFile,
+            // Empty text stands for events that are ignored. `Empty` does not occur, because of `expand_empty_elements`.
             Event::Empty(_) | Event::Comment(_) | Event::Decl(_) | Event::PI(_) => {
                 Token::Text(String::new())
             }
@@ -240,6 +243,7 @@ fn start(resolver: &NamespaceResolver, tag: &BytesStart<'_>) -> Result<Element, 
         let value = attribute.normalized_value(XmlVersion::Implicit1_0);
         let value = value.map_err(|error| error.to_string())?;
         let (namespace, name) = resolver.resolve_attribute(attribute.key);
+        // `xml:lang` and the like keep their prefix as part of the name.
         match bound_namespace(namespace)?.filter(|namespace| &**namespace != ns::XML) {
             Some(namespace) => element.push_attr_ns(name.into_inner().to_owned(), namespace, value),
             None => element.set_attr(attribute.key.0.to_owned(), value),
@@ -281,6 +285,7 @@ fn character(reference: &BytesRef<'_>) -> Result<char, String> {
 struct Counted {
     input: Box<dyn BufRead>,
     line: u64,
+    /// The bytes consumed for the current token. `Document::try_token` resets it.
     token_bytes: u64,
 }
 

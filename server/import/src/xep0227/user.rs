@@ -49,7 +49,8 @@ impl Reader<'_> {
             self.sink.skip(place, host, Kind::Other, &reason)?;
         }
         self.sink.record(place, &owner, Record::Account(account))?;
-        // Only Eider and Tigase write a status, and they export whole accounts. In other files, any part may be left out.
+        // Only Eider and Tigase write a status (whether the account is enabled), and they export whole accounts. In other files,
+        // any part may be left out, so a repeated import must not remove data merely because it is absent.
         if has_status {
             self.sink.covers(&owner, &[Kind::Account])
         } else {
@@ -83,7 +84,7 @@ impl Reader<'_> {
                 return self.emit(document, owner, Kind::Upload, upload);
             }
             (ns::VCARD, "vCard") => (Kind::VCard, vcard),
-            // Prosody does not declare their namespace.
+            // Prosody does not declare the namespace of a `presence`, which then inherits that of XEP-0227.
             (ns::CLIENT | ns::PIE, "presence") => (Kind::Request, request),
             (ns::MAM, "prefs") => (Kind::ArchivePreferences, archive_preferences),
             (ns::EIDER_EXPORT, "last-activity") => (Kind::LastActivity, last_activity),
