@@ -37,7 +37,8 @@ pub(crate) enum Refusal {
     NoPublicLog,
     /// The user is on the ban list with this name.
     BanList(String),
-    /// The contact policies of all owners exclude the user. Otherwise they could talk through the room's history.
+    /// The contact policies of all owners exclude the user. If she could enter or read, she and the owners could bypass those
+    /// policies by leaving messages in the room's history.
     OwnersPolicy,
 }
 
@@ -92,6 +93,7 @@ pub(crate) fn check_ban_lists(
 ) -> Result<(), Refusal> {
     let has_lists =
         Component::of(config, service).is_some_and(|(_, host)| !host.rooms.ban_lists.is_empty());
+    // `names` returns the name of a list that bans the user.
     let list = has_lists
         .then(|| accounts.ban_lists.names(user, service))
         .flatten();
@@ -164,8 +166,8 @@ impl Access<'_> {
         Ok(check_ban_lists(accounts, config, self.jid.domain(), user))
     }
 
-    /// Whether the room has owners, and all their policies exclude the user. An owner from elsewhere cannot keep the users of
-    /// the room's own host out in this way.
+    /// Whether the room has owners, and all their contact policies exclude the user. Users of the room's own host are exempt, so
+    /// that an owner from another host cannot keep them out.
     pub(crate) async fn owners_exclude(
         self,
         accounts: &AccountCache,
@@ -175,6 +177,7 @@ impl Access<'_> {
             return Ok(false);
         }
         for owner in &self.affiliations.owners {
+            // An owner of the user's own domain, or one who is not a local account, never excludes her.
             let account = match BareJid::parse(owner) {
                 Ok(owner) if owner.domain() != user.domain() => accounts.load_local(&owner).await?,
                 _ => None,
@@ -302,7 +305,7 @@ pub(crate) fn archive_config(config: &Config, membership: &RoomMembership) -> Op
 }
 
 /// By room, the other affiliation rows that decide on a user's access: those of the owners, whose contact policies apply, and
-/// that of her domain. They are not read if she is a member of a room of her own host.
+/// that of her domain. Neither matters if she is herself a member of a room of her own host, so they are not read then.
 async fn deciding_rows(
     accounts: &AccountCache,
     user: &BareJid,

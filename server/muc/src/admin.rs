@@ -34,8 +34,8 @@ impl Room {
         }
     }
 
-    /// The entries with an affiliation, as clients see them. The room's own address marks it as open to shared groups, and is
-    /// omitted, because clients refuse to encrypt while a listed address has no keys.
+    /// The entries with an affiliation, as clients see them. A room can be its own owner, which allows shared groups to use it.
+    /// That entry is omitted, because clients refuse to encrypt while a listed address has no keys.
     pub(crate) fn listed(&self, affiliation: Affiliation) -> impl Iterator<Item = (&str, &Entry)> {
         let all = self.affiliations.list(affiliation);
         all.filter(|(jid, _)| *jid != self.jid.as_str())
@@ -69,7 +69,8 @@ impl Room {
                 if !self.may_see(requester, affiliation) {
                     return Err(refuse(StanzaCondition::Forbidden));
                 }
-                // A reserved nick would tie a real JID to messages that were sent anonymously.
+                // A reserved nick would tie a real JID to messages that were sent anonymously. It is shown only to a requester
+                // who may see the real sender of every archived message.
                 let shows_nicks = self.visible_senders(input) == Senders::All;
                 let shown = self.listed(affiliation);
                 let answer = admin::answer(shown.map(|(jid, entry)| ListEntry {
@@ -93,6 +94,7 @@ impl Room {
             Affiliation::Owner => true,
             Affiliation::Admin if is_managed_by_admins => true,
             Affiliation::Outcast => false,
+            // Nobody else may see the outcasts, or any list of a room that hides real JIDs.
             _ if list <= Affiliation::None || !self.config.shows_jids => false,
             Affiliation::None => self.config.member_list.has(requester.role),
             Affiliation::Member | Affiliation::Admin => true,
@@ -115,6 +117,7 @@ impl Room {
             match change {
                 admin::Change::Role { nick, role, reason } => {
                     let key = nick::key(&nick).unwrap_or_default();
+                    // A kick also ends a subscription (MUC/Sub). A subscriber who has not joined has no role to change.
                     let ended = self
                         .kicked_subscriber(requester, &key)
                         .filter(|_| role == Role::None);
@@ -123,7 +126,7 @@ impl Room {
                             .roles
                             .push(self.new_role(input, requester, &nick, role, reason)?);
                     }
-                    // An affiliation in the same request takes precedence.
+                    // Later rows win, so an affiliation in the same request takes precedence.
                     if let Some(ended) = ended {
                         ranks.affiliations.insert(0, ended);
                     }
@@ -197,7 +200,8 @@ impl Room {
         Ok(NewRole { key, role, reason })
     }
 
-    /// Builds the new affiliation entry for an account or a domain.
+    /// Builds the new affiliation entry for an account or a domain. Without `nick`, the reserved nickname is kept, and an empty
+    /// one releases it.
     fn new_entry(
         &self,
         jid: &Jid,
@@ -212,7 +216,7 @@ impl Room {
             Some(nick) => Some(nick).filter(|nick| !nick.is_empty()),
             None => self.affiliations.nick_as_member(account.as_str()),
         };
-        // §9.1: a banned user loses the reserved nickname.
+        // §9.1: a user who is banned or loses the affiliation also loses the reserved nickname.
         let nick = nick.filter(|_| affiliation > Affiliation::None);
         if nick
             .as_deref()
@@ -238,7 +242,8 @@ impl Room {
         Ok((entry.stored(account.as_str()), account))
     }
 
-    /// §10.5, §10.8: turns a form's complete list into changes. Users who are no longer listed get the affiliation `demoted_to`.
+    /// §10.5, §10.8: turns a form's complete list into changes. Users who are no longer listed get the affiliation `demoted_to`,
+    /// unless `changes` already has a row for them from the form's other list.
     pub(crate) fn changes_from_list(
         &self,
         affiliation: Affiliation,

@@ -21,16 +21,18 @@ pub struct Entry {
     pub pending: bool,
     pub nick: Option<String>,
     pub reason: Option<String>,
-    /// XEP-0317: the URIs of the assigned hats, separated by spaces.
+    /// XEP-0317: the URIs of the assigned hats (labels such as "Teacher"), separated by spaces.
     pub hats: String,
-    /// Where the archive ended when the membership or subscription began.
+    /// Where the archive ended when the membership or subscription began. A room that hides its history shows only later
+    /// messages.
     pub since: Position,
-    /// A subscription needs the reserved nickname, and ends with it.
+    /// The MUC/Sub subscription. It needs the reserved nickname, and ends with it.
     pub subscription: Option<RoomSubscription>,
 }
 
 impl Entry {
-    /// An entry without an affiliation. It keeps the hats, and the subscription if it is given a nickname.
+    /// An entry without an affiliation or a nickname, with the hats and the subscription of `known`. `stored` drops the
+    /// subscription unless the caller sets a nickname.
     pub fn unaffiliated(known: Option<&Entry>) -> Entry {
         Entry {
             hats: known.map(|entry| entry.hats.clone()).unwrap_or_default(),
@@ -39,13 +41,14 @@ impl Entry {
         }
     }
 
-    /// The reserved nickname. A request that awaits approval reserves nothing.
+    /// The reserved nickname. A request that awaits approval reserves nothing, unless the account is also a subscriber.
     pub fn reserved_nick(&self) -> Option<&str> {
         let is_reserved = !self.pending || self.subscription.is_some();
         self.nick.as_deref().filter(|_| is_reserved)
     }
 
-    /// Whether this is the entry of an account that wants notifications: one that is affiliated or has reserved a nickname.
+    /// Whether this is the entry of an account, not a domain, that wants notifications: one that is at least a member or has
+    /// reserved a nickname.
     fn is_notified(&self, jid: &str) -> bool {
         (self.affiliation >= Affiliation::Member || self.reserved_nick().is_some())
             && jid.contains('@')
@@ -88,7 +91,8 @@ impl From<&RoomAffiliation> for Entry {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Affiliations {
     by_jid: BTreeMap<String, Entry>,
-    /// Maps the key of each reserved nickname to its holder's JID.
+    /// Maps the key of each reserved nickname to its holder's JID. The key is the normalised form in which nicknames are
+    /// compared.
     by_nick: BTreeMap<String, String>,
     /// An index, so that a join need not search all members for the owners.
     pub(crate) owners: BTreeSet<String>,
@@ -131,6 +135,7 @@ impl Affiliations {
                 index.remove(&new.jid);
             }
         }
+        // An entry that records nothing is not kept, so storing one deletes the old entry.
         if entry.pending
             || entry.affiliation != Affiliation::None
             || !entry.hats.is_empty()

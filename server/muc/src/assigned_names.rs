@@ -54,12 +54,14 @@ impl Room {
         let has_reserved =
             nick::key(nick).is_some_and(|key| self.affiliations.holder(&key) == Some(user));
         let belongs = |holder: &BareJid| {
-            // Another host's administrator could assign any name to somebody who has merely walked in.
+            // Another host's administrator could assign any name to somebody who has merely walked in. Such a holder therefore
+            // counts only if its own entry makes it at least a member, and not against a user who has already reserved the
+            // nickname.
             if !is_of_same_host(&self.jid, holder) {
                 return !has_reserved
                     && self.affiliations.own(holder.as_str()) >= Affiliation::Member;
             }
-            // Occupants count only if their addresses are no secret.
+            // Occupants count only if the room shows real JIDs. Otherwise the refusal would reveal that the holder is present.
             self.affiliations.of(holder) >= Affiliation::Member
                 || self.subscription(holder.as_str()).is_some()
                 || (self.config.shows_jids
@@ -110,8 +112,9 @@ impl Shared {
         holders.map_err(|error| storage_error(&error))
     }
 
-    /// Checks the nicknames that a change reserves, whichever request has caused it. An operator may give any nickname. The
-    /// nickname of an approved request is dropped instead, because the approval is not about it.
+    /// Refuses a change that reserves a closed nickname, whichever request has caused it. An operator's change, which has no
+    /// `by`, may give any nickname. If the change approves a membership request, it is not refused, but the requested nickname is
+    /// dropped.
     pub(crate) async fn check_reservations(
         &self,
         room: &Room,
@@ -165,6 +168,7 @@ impl Task {
                 Err(_) => break,
             }
         }
+        // With two or more presences, fetch the holders in advance. `claim_nick` takes them from `nick_holders`.
         if let (RoomState::Room(room), [_, _, ..]) = (&self.state, &*jobs) {
             let presences = jobs.iter().filter_map(Job::presence);
             let nicks = Vec::from_iter(presences.filter_map(|input| room.wanted_nick(input)));
@@ -194,6 +198,8 @@ impl Task {
         Some(out)
     }
 
+    /// Refuses a nickname that is closed to the user. If it is the user's own assigned name, and she is a member from the room's
+    /// host, it is taken from anybody else who has it.
     async fn claim_nick(&mut self, user: &BareJid, nick: &str) -> Result<(), StanzaError> {
         let holders = match self.nick_holders.remove(nick) {
             Some(holders) => holders,

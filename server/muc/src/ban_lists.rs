@@ -34,6 +34,7 @@ impl Rooms {
             let Some(routes) = shared.routes() else {
                 return;
             };
+            // The `Follower` keeps the subscriptions. It reads the lists that are hosted on this server through `routes`.
             let follower = Follower {
                 config: shared.config.clone(),
                 storage: shared.storage.clone(),
@@ -51,7 +52,8 @@ impl Rooms {
     }
 
     /// Applies a ban list update from the keeper (the cluster member that subscribes to the lists), and removes the newly
-    /// banned occupants.
+    /// banned occupants. `reader` is the domain that uses the list with this `name`. `added` and `gone` are concatenated hashes
+    /// of addresses, and `is_purged` means that all earlier entries are removed first.
     pub async fn ban_list_news(
         &self,
         reader: &str,
@@ -128,6 +130,7 @@ impl Task {
 impl Room {
     /// Removes newly banned occupants. They keep their affiliations, and can rejoin once they are off the list.
     pub(crate) fn remove_banned(&mut self, banned: &Hashes, list: &str, out: &mut Effects) {
+        // Subscribers may be banned too, so the rights of their sessions are checked again before the next event.
         self.followers_checked = false;
         let all = self.occupants.iter();
         let found = all.filter(|(_, occupant)| has(banned, &occupant.account));

@@ -30,7 +30,7 @@ const LOADS_AT_ONCE: usize = 16;
 /// The sender or the recipient of a stanza that a room passes on.
 pub struct Party {
     real: Jid,
-    /// The occupant JID, if the party is in the room.
+    /// The occupant JID (`room@service/nick`), if the party is in the room.
     alias: Option<Jid>,
     /// Whether the real JID is hidden from the other party.
     pub(crate) is_anonymous: bool,
@@ -94,7 +94,8 @@ impl Room {
         let key = nick::key(message.from()?.resource()?)?;
         let holder = self.affiliations.holder(&key);
         let subscriber = holder.filter(|holder| self.subscription(holder).is_some());
-        // An operator can give a subscriber the nickname of another occupant, so the occupant id decides.
+        // An operator can give a subscriber the nickname of another occupant. The occupant is then the sender only if the message
+        // contains that occupant's `occupant-id` element.
         let is_sender = |one: &&Occupant| {
             subscriber.is_none()
                 || message
@@ -107,7 +108,8 @@ impl Room {
         }
     }
 
-    /// The parties of a notification about a groupchat message. `None` if an operator sent the message.
+    /// The parties of a notification about a groupchat message. `None` if an operator sent the message. Admins and owners may
+    /// always know the sender's real JID.
     pub(crate) fn parties_of_mention(&self, message: &Stanza, to: &BareJid) -> Option<Parties> {
         let is_anonymous = !self.config.shows_jids;
         let sender = Party {
@@ -136,9 +138,11 @@ impl Room {
             _ => return None,
         };
         let target = self.occupant_at(stanza.to())?;
+        // The sender must be an occupant too.
         self.occupants.key_of(input.from.key)?;
         let mut parties = self.parties_by_nick(input, target, target.newest().handle.full.clone());
-        // A request cannot be dropped unnoticed, and a refusal would show which occupant blocks the sender's real JID.
+        // An IQ must be answered, and a refusal would show which anonymous occupant blocks the sender's real JID. Only the
+        // sender's occupant JID is therefore matched in that case.
         parties.sender.is_anonymous |= traffic == Traffic::Iq && parties.recipient.is_anonymous;
         Some((parties, traffic))
     }
@@ -207,6 +211,7 @@ impl Shared {
         }
         let failed = |error: Error| storage_error(&error);
         if let Some(account) = self.cache.load_local(&from).await.map_err(failed)? {
+            // For the sender's privacy list, all outgoing messages and IQs are `Traffic::Other`.
             check(&account, &self.sessions, sender, recipient, Traffic::Other)
                 .map_err(Refusal::own_error)?;
         }
@@ -216,7 +221,8 @@ impl Shared {
         }))
     }
 
-    /// Checks that a user adds only people whom they could invite. Members get mention and push notifications.
+    /// Checks that a user adds only people whom they could invite, because members get mention and push notifications. An
+    /// operator's change, which has no `by`, and the approval of a membership request are not checked.
     pub(crate) async fn check_new_members(
         &self,
         room: &Room,

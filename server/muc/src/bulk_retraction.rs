@@ -1,7 +1,7 @@
 //! XEP-0425: an administrator retracts one message in a room, or all of one sender, one page of the archive at a time.
 //!
-//! Each tombstone is committed together with its announcement, and tombstones are skipped. An interrupted run can therefore be
-//! repeated, and no progress is stored.
+//! A *tombstone* is the placeholder that replaces a retracted message in the archive. Each is committed together with its
+//! announcement, and existing ones are skipped. An interrupted run can therefore be repeated, and no progress is stored.
 
 use eider_base::{clock, tasks};
 use eider_core::peers::messages::{RetractMessage, RetractPage};
@@ -18,7 +18,7 @@ use crate::task::{Job, RoomState, Task, Work};
 /// Archive rows per page. The room handles other jobs between two pages.
 const PAGE_ROWS: u32 = 100;
 
-/// The number of retracted messages, and the last position that was read, or `None` at the end of the archive.
+/// The number of retracted messages, and the last position that was read, or `None` if no row was left.
 type Outcome = (u32, Option<i64>);
 
 /// A job for the room's task: retract the messages in one page of the archive. If that fails, `reply` is dropped.
@@ -130,7 +130,8 @@ impl Rooms {
 }
 
 impl Task {
-    /// Submits the retractions of one page, and replies when the occupants have been sent all of them.
+    /// Submits the retractions of one page, and replies when the occupants have been sent all of them. A separate task waits
+    /// for that, because the room's own task must finish the commits. The room itself appears as the moderator.
     pub(crate) async fn retract_page(&mut self, order: RetractJob) {
         let RetractJob {
             filter,
@@ -171,7 +172,7 @@ impl Task {
                     .of(room.id(), room.jid.as_str(), row.pos, &message);
                 let (announcement, retracted) = room.moderation(&moderated, &id, now);
                 let mut versions = vec![(row.pos, message)];
-                // The corrections of a single message are not among the rows.
+                // A single message is selected by `ids`, so its later corrections (XEP-0308) are not among the rows.
                 if filter.ids.is_some()
                     && self
                         .add_corrections(room, &row, &mut versions)

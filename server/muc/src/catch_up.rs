@@ -34,7 +34,7 @@ pub(crate) const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// A page of archived messages that a client has missed.
 pub struct MissedPage {
     pub(crate) rows: Vec<ArchivedRow>,
-    /// Messages up to this position may have been deleted.
+    /// Messages up to this position may have been deleted. A client that is before it cannot catch up.
     pub(crate) floor: Position,
 }
 
@@ -102,6 +102,7 @@ impl Task {
             (DeliveryState::Live, None) => {
                 room.set_delivery_state(to.key, DeliveryState::Inactive(before.step));
             }
+            // `Owed` is a kind of full mailbox. A client that misses such a message is removed rather than left with a gap.
             (DeliveryState::Live, Some(Refused::Full | Refused::Owed))
             | (DeliveryState::Behind(_), _)
                 if is_lost =>
@@ -119,6 +120,7 @@ impl Task {
                     return self.apply(Event::Lost(to));
                 }
             }
+            // The client gets the frame when it wakes or catches up.
             _ => {}
         }
         Effects::default()
@@ -130,6 +132,7 @@ impl Task {
             Work::Awake(client) => self.wake(&client).await,
             Work::Read(client, missed) => self.send_missed_page(&client, missed).await,
             Work::Rejoin(client, address, position) => {
+                // As at a join, record whether broadcasts must be checked against this client's block list.
                 delivery::note_blocks(&self.shared.cache, &client).await;
                 self.rejoin(&client, &address, position)
             }
@@ -173,8 +176,8 @@ impl Task {
                     .filter(|to| to.bare_str() == self.jid.as_str());
                 let address: Option<&Jid> = in_room.next();
                 let mut out = Effects::default();
-                // In a cluster, a session with no record of this room was still joining when its server failed. Its client will
-                // resend the join.
+                // A session that sent presence to the room assumes that it is inside. In a cluster (`is_member`), one without a
+                // seat was still joining when its server failed. It is not told, because its client will resend the join.
                 let is_member = self.shared.sessions.peers.is_member();
                 if address.is_some() && (!is_member || client.is_seated(self.jid.as_str())) {
                     out.send(client, not_joined_presence(address));
@@ -266,6 +269,7 @@ impl Task {
         if refused == Refused::Closed {
             self.remove_if_federated(to);
         }
+        // The session was on another member and is gone. It is removed unless it rejoins within the grace period.
         if to.mailbox.lost_since().is_some() {
             self.await_absent();
         }
@@ -348,6 +352,7 @@ impl Task {
             }
             read_position.position = row.pos.0;
         }
+        // The client has all archived messages, so only the notes are left.
         if refused.is_none() && read_position.position >= announced {
             // The client's own presence may have changed too.
             let own = room.own_presence(to.key).map(|own| (own, 0));

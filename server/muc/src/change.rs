@@ -53,7 +53,7 @@ pub struct RankChanges {
     pub affiliations: Vec<RoomAffiliation>,
     /// Role changes that do not follow from an affiliation.
     pub roles: Vec<NewRole>,
-    /// The request that caused the change.
+    /// The request that caused the change. `None` if an operator or the server itself did.
     pub by: Option<Incoming>,
     /// Effects to carry out after the change.
     pub then: Vec<Effect>,
@@ -102,7 +102,8 @@ struct Removal {
 }
 
 impl Room {
-    /// Completes a change before it is stored: ends the subscriptions that it rules out, and records where memberships begin.
+    /// Completes a change before it is stored: ends the subscriptions and reserved nicknames of unaffiliated users who could no
+    /// longer join, and records the archive position at which new memberships begin.
     pub(crate) fn complete(&self, change: &mut Change, update: &mut Update) {
         let (config, ranks) = match update {
             Update::RankChanges(ranks) => (&self.config, ranks),
@@ -126,6 +127,7 @@ impl Room {
             Update::RankChanges(ranks) => self.apply_ranks(ranks, NO_LONGER_MEMBER, out),
             Update::Config(config, ranks) => {
                 let before = std::mem::replace(&mut self.config, *config);
+                // Occupant ids change whenever an unlocked room starts or stops showing real JIDs.
                 let has_new_ids = before.anonymity_changes != self.config.anonymity_changes;
                 if has_new_ids {
                     self.renew_occupant_ids();
@@ -231,6 +233,7 @@ impl Room {
         if changes.is_empty() {
             return Vec::new();
         }
+        // Clear the cache of who gets push notifications.
         self.wakeable = Wakeable::default();
         let occupants = self.occupants.iter().map(|(_, occupant)| occupant);
         let visible = occupants.filter(|occupant| self.config.broadcast.has(occupant.role));
@@ -240,6 +243,7 @@ impl Room {
             let before = self.affiliations.own(&new.jid);
             self.affiliations.set(new);
             let after = self.affiliations.own(&new.jid);
+            // The entry of a room that is its own owner is hidden from clients, as in `Room::listed`.
             if before != after
                 && !visible.contains(new.jid.as_str())
                 && new.jid != self.jid.as_str()
@@ -376,7 +380,7 @@ impl Room {
         }
     }
 
-    /// Sends the self-presence to all of an occupant's clients except `except`.
+    /// Sends the self-presence to all of an occupant's clients, except the session with the key `except`.
     pub(crate) fn send_self_presence(
         &self,
         occupant: &Occupant,
@@ -426,6 +430,7 @@ impl Room {
 
     /// Removes all occupants because the service was disabled (status 332). The stored room is unchanged.
     pub(crate) fn switched_off(&mut self, out: &mut Effects) {
+        // Subscribers stop receiving too, when the rights of their sessions are checked before the next event.
         self.limits.subscriptions = false;
         self.followers_checked = false;
         let details = PresenceDetails {
@@ -450,6 +455,7 @@ impl Room {
         out: &mut Effects,
     ) {
         self.is_destroyed = true;
+        // Tell the subscribers' accounts that their subscriptions have ended.
         out.0
             .extend(report_to(self.affiliations.subscribers.iter()));
         let nothing = Destroy::default();

@@ -61,12 +61,13 @@ pub struct RoomConfig {
     pub broadcast: Roles,
     /// The roles that may read the member list of a non-anonymous room.
     pub member_list: Roles,
-    /// Whether the room has an archive, which anyone who may join can read.
+    /// Whether the room has an archive. `public_log` and `hides_history` limit who can read what.
     pub archived: bool,
     /// Whether users without an affiliation may read the archive without joining. See [`RoomConfig::is_publicly_logged`].
     pub public_log: bool,
     /// Whether users with a reserved nickname must use it.
     pub reserved_nicks: bool,
+    /// Whether occupants may change their nicknames.
     pub nick_changes: bool,
     /// Whether people may ask to become members.
     pub registration: bool,
@@ -82,7 +83,7 @@ pub struct RoomConfig {
     /// value, because older cluster members and repeated imports compare the JSON.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub hides_history: bool,
-    /// MUC/Sub: whether users may subscribe, if the host allows it.
+    /// MUC/Sub: whether users may subscribe, if the host allows it. `Clone::clone` omits the field when it is true.
     #[serde(skip_serializing_if = "Clone::clone")]
     pub open_subscriptions: bool,
     /// The age at which messages are deleted. With 0, only the server's limit applies.
@@ -133,6 +134,7 @@ impl Default for RoomConfig {
     }
 }
 
+/// The result of applying a configuration form.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Submitted {
     pub config: RoomConfig,
@@ -409,12 +411,14 @@ impl RoomConfig {
             Some(true) if secret.is_none() => {
                 return Err(refuse("enter a password, or switch the password off"));
             }
+            // The checkbox is off, and the text is empty or unchanged. If the room had no password, a new text sets one.
             Some(false) if secret.is_none() || secret == current => None,
             Some(false) if current.is_some() => {
                 return Err(refuse(
                     "the form sets a new password and also switches the password off",
                 ));
             }
+            // Without the checkbox, a password field that has no value removes the password.
             None if form
                 .field(SECRET)
                 .is_some_and(|field| field.values.is_empty()) =>
@@ -426,7 +430,8 @@ impl RoomConfig {
         Ok(password.map(str::to_owned))
     }
 
-    /// Applies one field. Returns false if its value is invalid.
+    /// Applies one field. Returns false if its value is invalid. The password's fields are only validated here, and
+    /// `submitted_password` applies them.
     fn apply(&self, var: &str, field: &Field, new: &mut Submitted) -> Result<bool, StanzaError> {
         let value = field.values.first().map(String::as_str);
         if field.values.iter().any(|text| text.len() > TEXT_BYTES_MAX) {
