@@ -57,7 +57,8 @@ const TRIM_AFTER: u32 = 100;
 /// The kinds of job that a room's task receives.
 pub enum Work {
     Event(Event),
-    /// A message that may be a duplicate, with the sessions that its sender could not resume.
+    /// A message that may be a duplicate. The first two fields are those of `Event::Received`: the stanza, and for a private
+    /// message the sender's own copy. The third lists the sessions that its sender could not resume.
     MaybeResent(Incoming, Option<Box<Message>>, Lineage),
     /// A client is active again (XEP-0352), and gets the presence that was held back.
     Awake(Arc<SessionHandle>),
@@ -130,7 +131,8 @@ pub struct Task {
     pub(crate) committing: VecDeque<Committing>,
     /// A job that must wait until all pending messages have been committed and sent.
     pub(crate) deferred_job: Option<Job>,
-    /// The accounts that have been assigned the nicknames of the presences that are being handled.
+    /// For each nickname in the batch of presences being handled, the accounts that have it as their assigned name. One query
+    /// fills this for the whole batch.
     pub(crate) nick_holders: HashMap<String, Vec<BareJid>>,
     /// Tracks whether the current configuration has been applied.
     config: ConfigWatch,
@@ -149,7 +151,7 @@ pub struct Task {
     pub(crate) recent_messages: HashMap<SenderKey, Vec<ArchivedDigests>>,
     /// When the occupant list must be stored next.
     pub(crate) store_schedule: StoreSchedule,
-    /// The granted roles that were last stored with the occupant list.
+    /// The granted roles, which differ from those that the affiliations give, as they were last stored with the occupant list.
     pub(crate) stored_roles: Vec<RoomOccupant>,
     /// The occupants' sessions, kept from when the room's state is discarded until it is reloaded.
     pub(crate) sessions_to_readmit: HashMap<Jid, Arc<SessionHandle>>,
@@ -218,6 +220,7 @@ impl Task {
                 work: Work::Close,
                 done,
             }) => return Step::Close(done),
+            // After a failover, sessions rejoin thousands of unloaded rooms at once, so these rooms load in turns.
             WakeReason::Job(job) if self.must_wait_to_load(&job) => {
                 Box::pin(self.load_in_turn(job)).await
             }
@@ -238,8 +241,9 @@ impl Task {
     }
 
     /// Whether a job may be handled while messages wait for their commit. This is true of groupchat messages, except subject
-    /// changes and retractions. A possible duplicate must wait until its sender's earlier messages have been read, because the
-    /// original may be among the pending ones. A page for a client that is behind never waits: see [`Task::send_missed_page`].
+    /// changes and retractions. A possible duplicate may overlap only if its sender's earlier messages are already in
+    /// `recent_messages`, because the original may be among the pending ones. A page for a client that is behind never waits: see
+    /// [`Task::send_missed_page`].
     fn may_overlap(&self, work: &Work) -> bool {
         let input = match work {
             Work::Event(Event::Received(input, _)) => input,
@@ -384,6 +388,7 @@ impl Task {
         }
         let client = match &event {
             Event::Received(input, _) if input.stanza.kind() == Kind::Presence => {
+                // On a join, record whether the client blocks anyone, so that broadcasts can skip the check if it does not.
                 if input.stanza.has("x", ns::MUC) {
                     delivery::note_blocks(&self.shared.cache, &input.from).await;
                 }
@@ -404,6 +409,7 @@ impl Task {
         }
         self.run_effects(out, done).await;
         if !is_chat {
+            // Store the granted roles if they have changed: at once after an explicit change, and later after a join or leave.
             self.roles_changed(client.is_none());
         }
         // Recorded again, because delivering the unavailable presence of an earlier leave may have erased the record.
@@ -471,6 +477,7 @@ impl Task {
         self.config.mark_unchanged();
         let service = self.jid.domain();
         let limits = self.shared.limits(service);
+        // `with_host` returns false if no host has this service any more.
         self.is_disabled = !self.shared.with_host(service, |_| true);
         match &mut self.state {
             RoomState::Room(room) if !self.is_disabled => {
@@ -509,6 +516,7 @@ impl Task {
         }
         if self.last_message_at.elapsed() >= RESEND_WINDOW {
             self.recent_messages.clear();
+            // No resend is expected any more, so trim even if only one message was added.
             self.trim(0).await;
         }
         self.prune_followers();

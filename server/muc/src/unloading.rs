@@ -53,6 +53,7 @@ impl Task {
             for occupant in &mut inside.occupants {
                 let account = occupant.jid.split('/').next();
                 if affiliations.iter().any(|new| Some(&*new.jid) == account) {
+                    // Without a stored role, the load derives one from the affiliation.
                     occupant.role.clear();
                 }
             }
@@ -87,6 +88,7 @@ impl Task {
             let Some(job) = job else { break };
             self.handle_job(job).await;
         }
+        // An empty list is written only if a write was due anyway, because the stored list may then still have occupants.
         let has_pending_write =
             !std::mem::replace(&mut self.store_schedule, StoreSchedule::Done).is_done();
         let inside = match self.state {
@@ -116,7 +118,8 @@ impl Task {
 }
 
 impl StoredOccupants {
-    /// `now` is the position of the clients that are up to date.
+    /// Lists the current clients, the departures that some client has not received yet, and the roles that differ from those that
+    /// the affiliations give. `now` is the position of the clients that are up to date.
     pub(crate) fn of(room: &Room, now: ReadPosition) -> StoredOccupants {
         let clients = StoredOccupants::clients(room, now).chain(room.unsent_departures());
         StoredOccupants {
@@ -137,6 +140,8 @@ impl StoredOccupants {
                 DeliveryState::Behind(heard) => heard.position,
                 DeliveryState::Live | DeliveryState::Inactive(_) => now.position,
             }),
+            // Whether it has been sent all joins and leaves. That is not certain for a client that is behind or inactive, or
+            // whose remote session was lost.
             knows_occupants: client.delivery_state == DeliveryState::Live
                 && client.handle.mailbox.lost_since().is_none(),
         })

@@ -99,6 +99,8 @@ impl Calls {
             return self.endpoint(config, host).into_iter().collect();
         };
         let mut all = members();
+        // Members that can relay come first. Within each group, rendezvous hashing sets the order, so that accounts are spread
+        // evenly and a change of members affects few of them.
         all.sort_by_cached_key(|endpoint| {
             let mut hasher = DefaultHasher::new();
             (account, &endpoint.host, endpoint.port).hash(&mut hasher);

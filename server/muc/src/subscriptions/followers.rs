@@ -1,5 +1,5 @@
-//! Sends a room's events to its *followers*: the sessions of subscribers that have reported to it. Other users do not see them.
-//! All followers share the bytes of an event.
+//! Sends a room's events to its *followers*: the sessions of subscribers that have sent the room their position in its archive.
+//! Other users do not see them. All followers share the bytes of an event.
 //!
 //! A *node* is a kind of event that a subscriber can choose in MUC/Sub, such as messages or subject changes.
 
@@ -34,7 +34,7 @@ pub struct Follower {
     sees_jids: bool,
     /// It has been sent all messages up to this archive position.
     pub(super) position: i64,
-    /// Whether it gets its next messages from the archive.
+    /// Whether it has missed messages. It then gets them from the archive (`replay.rs`), and no live ones until it has caught up.
     pub(super) is_behind: bool,
 }
 
@@ -44,7 +44,7 @@ pub type Followers = HashMap<u64, Follower, RandomState>;
 pub enum FollowerJob {
     /// The session with this key wants no more events.
     Leave(u64),
-    /// Messages that it has missed.
+    /// A page of missed messages has been read for the session with this key.
     Replay(u64, Page),
 }
 
@@ -53,10 +53,11 @@ pub struct Publication {
     pub(super) node: Node,
     /// The event for those who see real JIDs.
     pub(super) with_jid: Stanza,
+    /// The event for all others; `None` if they get no event.
     pub(super) without_jid: Option<Stanza>,
-    /// The archive position of the message, or 0.
+    /// The archive position of the message, or 0 for an event that is not archived.
     pub(super) position: i64,
-    /// The message as occupants get it, and its real sender.
+    /// The message as occupants get it, and its real sender. Block lists are checked against these instead of the event.
     pub(super) original: Option<(Stanza, Option<Jid>)>,
 }
 
@@ -98,7 +99,8 @@ impl Room {
 }
 
 impl Follower {
-    /// Copies the account's current rights. Returns false if it has none.
+    /// Applies the account's current subscription and affiliation to this follower. Returns false if the account may no longer
+    /// get events: it has no valid subscription, its host does not allow one, or it is on a ban list.
     fn update(&mut self, room: &Room, shared: &Shared) -> bool {
         let account = &self.handle.bare;
         let Some(subscription) = room.active_subscription(account) else {
@@ -108,12 +110,15 @@ impl Follower {
         self.sees_jids =
             room.config.shows_jids || room.affiliations.of(account) >= Affiliation::Admin;
         let live = room.live_position().position;
+        // Nothing is replayed from before the subscription, and nothing at all if the subscription does not include messages.
         let start = if subscription.has_messages() {
             subscription.after.0
         } else {
             live
         };
         let position = self.position.max(start).min(live);
+        // A page that is being read for the old position will be discarded. Clearing `is_behind` makes the caller start a new
+        // replay if one is needed.
         if position != self.position {
             (self.position, self.is_behind) = (position, false);
         }
@@ -266,6 +271,7 @@ async fn send(
                     fault::reached(Point::RoomHalfTold);
                 }
                 Ok(false) => {}
+                // The database failed. As with a full mailbox, an archived message is replayed later.
                 Err(_) => outcome = Err(Refused::Full),
             }
         }

@@ -24,7 +24,7 @@ use crate::room::Room;
 use crate::service::Shared;
 use crate::task::{Job, RoomState, Task, Work};
 
-/// The size at which the search for the start of a replay ends.
+/// The most bytes of messages that `limit_replay` reads to find the start of a replay.
 const SEARCH_BYTES_MAX: u64 = 1024 * 1024;
 
 /// The result of one read for a follower.
@@ -59,6 +59,7 @@ impl Task {
             let reading = async {
                 tokio::time::sleep(pause).await;
                 to.mailbox.half_empty().await;
+                // A permit that limits how many replays read the database at once.
                 let _turn = shared.turns.replaying.turn().await;
                 read(&*shared.storage, room, Position(after)).await.ok()
             };
@@ -115,6 +116,7 @@ impl Task {
                 Err(Refused::Full | Refused::Owed) => break,
             }
         }
+        // Continue at once after progress. Otherwise the mailbox is full or the database has failed, so wait.
         let pause = if follower.position > page.after {
             Duration::ZERO
         } else {
@@ -132,6 +134,7 @@ impl Shared {
         after: Position,
         limit: u32,
     ) -> Result<Position, Error> {
+        // A first estimate, in which markers count. Leaving them out can only move the start further back.
         let with_markers = self.storage.room_replay_start(room, after, limit).await?;
         if with_markers == after {
             return Ok(after);
@@ -150,6 +153,7 @@ impl Shared {
         let found = without_markers::query(&*self.storage, room, &filter, newest).await;
         Ok(match found {
             Ok(page) if page.complete && page.rows.len() <= limit as usize => after,
+            // Start after the oldest row found. If the size limit ended the search early, the estimate may be further back.
             Ok(page) => page
                 .rows
                 .first()
@@ -159,6 +163,8 @@ impl Shared {
         })
     }
 
+    /// Sends one archived message to a follower. `Ok` also covers a message that is deliberately skipped. A database failure is
+    /// reported as `Full`, so that the row is tried again.
     async fn send_row(
         &self,
         room: &Room,
@@ -172,7 +178,7 @@ impl Shared {
         {
             return Ok(());
         }
-        // The old server has delivered imported messages, or stored them for their recipients.
+        // Imported messages are skipped: the server that they come from has delivered them, or stored them for their recipients.
         let stored = Stanza::parse_stored(row.bytes.clone());
         let is_imported = row.pos.is_imported()
             || stored.is_ok_and(|stored| imported_id(&stored, room.jid.as_str()).is_some());
@@ -188,7 +194,8 @@ impl Shared {
         to.mailbox.push(Delivery::room(event, row.pos.0))
     }
 
-    /// Prevents the resumption of a session whose missed messages have been deleted.
+    /// Records that messages which a session has missed were deleted, so that the session cannot be resumed. For a remote
+    /// session, the member that has the real one is notified instead.
     fn report_gap(&self, session: &SessionHandle) {
         let failed = messages::ReplayFailed { key: session.key };
         match session.mailbox.home() {

@@ -1,4 +1,7 @@
 //! The requests of MUC/Sub: subscribing, unsubscribing, and listing the subscriptions of a room or an account.
+//!
+//! A subscription is stored in the account's *row* of the room's affiliations. Its *nodes* are the kinds of event that it gets,
+//! such as messages or subject changes.
 
 use eider_base::errors::storage_error;
 use eider_core::spec::{Component, Target};
@@ -37,7 +40,8 @@ fn describe(name: &'static str, jid: Option<&str>, row: &RoomAffiliation) -> Ele
 }
 
 impl Room {
-    /// Handles an IQ in the namespace of MUC/Sub.
+    /// Handles an IQ in the namespace of MUC/Sub. `set` is true for an IQ set, and false for a get. The `jid` attribute names the
+    /// account to change, which is the requester's own by default.
     pub(crate) fn subscription_request(
         &self,
         input: &Incoming,
@@ -69,6 +73,7 @@ impl Room {
                 let row = self.affiliations.unsubscribed(account.as_str());
                 out.0.push(store(input, account, row, None));
             }
+            // Admins, occupants and subscribers may list the subscribers.
             ("subscriptions", false) if is_admin || self.is_inside(input) => {
                 out.result(input, Some(self.subscribers(input)))
             }
@@ -100,6 +105,7 @@ impl Room {
         let nick = query.attr("nick").unwrap_or_default();
         let nodes = Nodes::parse(query.children().filter_map(|event| event.attr("node")));
         let row = self.affiliations.subscribed(account, nick, nodes)?;
+        // The nickname must not be another account's current one. `nick::key` gives similar nicknames the same key.
         let occupant = row
             .nick
             .as_deref()
@@ -155,7 +161,8 @@ fn store(
 }
 
 impl Shared {
-    /// The checks of a new subscription that need more than the room's state.
+    /// Refuses a new subscription if the requester may not add that account, if it is not a local account whose host allows
+    /// subscriptions, or if it has too many. All other changes pass. These checks need the database.
     pub(crate) async fn check_new_subscribers(
         &self,
         room: &Room,
@@ -208,6 +215,7 @@ impl Rooms {
         }
     }
 
+    /// The IQ with which a client, before its initial presence, declines the messages that it has missed in subscribed rooms.
     pub(crate) fn skip_replay_route(&self) -> Route {
         Route {
             target: Target::Account,

@@ -60,7 +60,8 @@ pub enum Follow {
 }
 
 impl Follow {
-    /// Whether the client already knows what has become of its subscription to a room, or has yet to ask.
+    /// Whether the client needs no event about the start or end of its subscription to `room`: it has made the change itself, or
+    /// it has just logged in and has yet to list its subscriptions.
     fn is_clients_own(&self, room: &BareJid, session: &SessionHandle) -> bool {
         match self {
             Follow::Available | Follow::SkipsReplay => true,
@@ -74,6 +75,7 @@ fn seats_of(session: &SessionHandle) -> Vec<Seat> {
     session.with_seats(|seats| seats.subscribed().cloned().collect())
 }
 
+/// Compares room ids, so that a seat does not match a later room with the same address.
 fn is_seat_of(seat: &Seat, membership: &RoomMembership) -> bool {
     seat.subscription
         .is_some_and(|subscribed| subscribed.room == membership.room.id.0)
@@ -133,7 +135,11 @@ impl Shared {
     }
 
     /// Makes a session's seats match the stored subscriptions, and tells its client about changes that it has not made itself.
-    /// Returns the seats to report to their rooms.
+    /// Returns the seats to report to their rooms: the new ones, and that of the room which `Follow::Changed` names.
+    ///
+    /// The *turn* is a permit that limits how many sessions read the database at once. Seats without a subscription belong to
+    /// joined rooms, and stay as they are. A subscription is *replayable* if the archive has all its events. Every subscription
+    /// has a nickname, so an event without one announces its end.
     async fn update_seats(
         &self,
         session: &SessionHandle,
@@ -213,6 +219,7 @@ impl Rooms {
     /// Places a session at the end of its subscribed rooms, so that its initial presence replays only what arrives from now on.
     pub(super) async fn skip_replay(&self, session: &Arc<SessionHandle>) -> Result<(), Error> {
         let _lock = session.subscriptions_lock().lock().await;
+        // After initial presence, the replay has already started.
         if !session.takes_messages() {
             self.0.update_seats(session, &Follow::SkipsReplay).await?;
         }
@@ -231,9 +238,12 @@ impl Rooms {
         let (rooms, session) = (self.clone(), session.clone());
         let work = async move {
             let _lock = session.subscriptions_lock().lock().await;
+            // The seats that the session already has can be reported without reading the database.
             if !matches!(reason, Follow::Changed(..)) {
                 rooms.report_seats(&session, seats_of(&session)).await;
             }
+            // Then read the stored subscriptions, and retry until the database answers. A restored session does this when it is
+            // resumed. A session that is unavailable or has a negative priority gets no events.
             while reason != Follow::Restored
                 && session.takes_messages()
                 && !session.ended().is_cancelled()
@@ -252,7 +262,8 @@ impl Rooms {
         ))
     }
 
-    /// Reports each seat that the session needs to its room: directly if the room is on this member, or else by peer message.
+    /// Sends each room the position of its seat: directly if the room is on this member, or else by peer message. A seat is
+    /// skipped if the session gets no messages, or has no stream and can catch up from the archive later.
     async fn report_seats(&self, session: &Arc<SessionHandle>, mut seats: Vec<Seat>) {
         let (sessions, mut answers) = (&self.0.sessions, Vec::new());
         seats.retain(|seat| session.needs(seat));
@@ -273,7 +284,8 @@ impl Rooms {
         handled(answers).await;
     }
 
-    /// Disconnects a session from the subscribed rooms that it no longer needs, in the background. It keeps its seats.
+    /// Stops the events of subscribed rooms, in the background, if a session has ended, gets no messages, or has no stream and
+    /// can catch up from the archive later. It keeps its seats.
     pub fn unfollow(&self, session: &Arc<SessionHandle>) {
         if session.with_seats(|seats| seats.subscribed().next().is_none()) {
             return;
@@ -345,8 +357,8 @@ impl Rooms {
         let _ = timeout(UPDATE_TIMEOUT, join_all(updates)).await;
     }
 
-    /// Whether all that a session has missed is within the limit of the replay. If the database fails, the answer is yes, and
-    /// the rooms later replay beyond the limit. `None` if there is nothing to check.
+    /// Checks for a resuming session that the replay will leave out none of the messages that it has missed. If the database
+    /// fails, the answer is yes, and the rooms later replay beyond the limit. `None` if there is nothing to check.
     pub fn can_replay(&self, session: &Arc<SessionHandle>) -> Option<JoinHandle<bool>> {
         if !session.takes_messages() || !self.0.may_subscribe(&session.bare) {
             return None;
@@ -375,6 +387,8 @@ impl Rooms {
         session: &SessionHandle,
         unacknowledged: &[Stanza],
     ) -> BoxFuture<'static, ()> {
+        // For each room, the position of the oldest unacknowledged message. A stanza-id encodes its room and position, and in
+        // reverse order the oldest one overwrites the others.
         let mut first_missing: HashMap<AccountId, i64> = HashMap::new();
         for stanza in unacknowledged.iter().rev() {
             let message = sub::unwrap(stanza).unwrap_or_else(|| stanza.clone());
@@ -411,6 +425,7 @@ impl Task {
         done: &mut Option<oneshot::Sender<Stored>>,
     ) {
         let (rooms, room) = (Rooms(self.shared.clone()), self.jid.clone());
+        // A job with a reply is finished only when the reply has been sent, so its notification moves to the background task.
         let done = done.take_if(|_| reply.is_some());
         let work = async move {
             let by = reply.as_ref().map_or(0, |(to, _)| to.key);

@@ -1,4 +1,6 @@
 //! Limits on connections, sessions and bytes received before login: per listener, per address and in total.
+//!
+//! An *address* is an IPv4 address or an IPv6 /64 network, because one customer usually has a whole /64.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -78,7 +80,7 @@ struct ListenerState {
 
 impl ListenerState {
     /// Forgets addresses without connections whose rate window has expired. It runs at most once a second, so that not every new
-    /// connection scans all addresses.
+    /// connection scans all addresses. Returns whether it ran.
     fn sweep(&mut self, now: Instant) -> bool {
         let is_expired = |since: Instant| now.saturating_duration_since(since) >= SECOND;
         let should_sweep =

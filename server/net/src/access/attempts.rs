@@ -280,6 +280,7 @@ impl Attempt {
         let Some(history) = state.accounts.histories.get_mut(&self.account) else {
             return Ok(());
         };
+        // The first call gets a ticket if the attempt may be the retry of a client that failed. Later calls check that ticket.
         match self.ticket.take() {
             None => self.ticket = history.arrive(now),
             Some(ticket) if history.may_proceed(&ticket, now) => history.leave(ticket),
@@ -323,6 +324,7 @@ impl Attempt {
             repetitions: 0,
             address: self.address.ip,
         };
+        // How long this client's retry will be delayed. Only the account's history paces attempts, not the address's.
         let mut expected_for = Duration::ZERO;
         if let Some(history) = state.accounts.histories.get_mut(&self.account) {
             expected_for = history.count(failure, limits.rate(limits.per_account));
@@ -357,6 +359,7 @@ impl Attempt {
         let (mark, again) = (password, repetitions);
         state.share_result(self, now, Outcome::Wrong { mark, again });
         drop(state);
+        // The client's retries are recognised by their password, so other attempts need not be delayed in its place.
         self.expected_until = None;
         // The first repetition may be manual, and is not delayed.
         Some(Duration::from_secs(u64::from(repetitions) - 1).min(MAX_FAILURE_DELAY))

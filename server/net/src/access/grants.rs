@@ -97,7 +97,8 @@ impl Rights {
         Ok(Rights::Account { jid, admin_by })
     }
 
-    /// The time at which the creator's links of this kind stop working, if there is one.
+    /// The time at which the creator's links of this kind stop working, if there is one. A password reset link expires with the
+    /// API token that created it, but an invitation does not.
     pub fn links_expire_at(&self, kind: InvitationKind) -> Option<Timestamp> {
         match self {
             Rights::Token { expires_at, .. } if kind == InvitationKind::Reset => Some(*expires_at),
@@ -159,6 +160,8 @@ impl<'a> Grants<'a> {
         {
             return Err(GrantProblem::Expired);
         }
+        // The link gives control of its account, so the creator must also administer every other host that this account does. An
+        // invitation without a name gives the bare domain, which stands for any new account.
         let Ok(account) = BareJid::new(link.localpart.as_deref(), &link.host) else {
             return Ok(());
         };
@@ -168,7 +171,8 @@ impl<'a> Grants<'a> {
     }
 }
 
-/// Whether a host still accepts an administrator whom the account source `by` has named.
+/// Whether a host still accepts an administrator whom the account source `by` (for example LDAP) has named. The host must still
+/// use that kind of source for this account, and let it name administrators.
 pub fn accepts_source_admin(host: &Host, localpart: &str, by: AccountSource) -> bool {
     host.source.has_admins()
         && host.is_from_source(localpart)

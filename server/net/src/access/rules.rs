@@ -54,7 +54,7 @@ impl Selector {
                     .is_some_and(|address| within(&self.networks, address)))
     }
 
-    /// Whether the subject matches from some network.
+    /// Whether the subject's account and host match, whatever its network.
     fn matches_account(&self, subject: &Subject<'_>) -> bool {
         let listed = |set: &HashSet<String>, value: Option<&str>| {
             set.is_empty() || value.is_some_and(|value| set.contains(value))
@@ -136,10 +136,12 @@ impl Rules {
         is_source_admin: bool,
     ) -> bool {
         let subject = Subject::absent(account);
+        // Skip a rule that denies only some networks, because the account could connect from another one.
         let rule = self.admin_rules().find(|rule| {
             rule.selector.matches_account(&subject)
                 && (rule.allow || rule.selector.networks.is_empty())
         });
+        // Only `admin.accounts` can administer the whole server. A rule can take that right away, but cannot grant it.
         (host.is_some() || self.server_admins.contains(account.as_str()))
             && self.decide(
                 rule,
@@ -171,7 +173,8 @@ impl Rules {
         if self.server_admins.contains(account.as_str()) {
             return vec![None];
         }
-        // A rule that matches every account gives this one nothing that its host's administrators lack.
+        // An `administer` rule that selects this account or its host applies to all hosts. A rule that matches everyone does not
+        // count, because it gives this account nothing that its host's administrators lack.
         let is_named_by_rule = self.admin_rules().any(|rule| {
             rule.allow
                 && rule.selector.matches_account(&Subject::absent(account))
@@ -202,7 +205,7 @@ impl Rules {
         all.filter(|rule| rule.actions.contains(&Action::Administer))
     }
 
-    /// Whether the account is among the `admins` of its host.
+    /// Whether the account is among the `admins` of its host, or in `admin.accounts`.
     pub fn is_admin(&self, subject: &Subject<'_>) -> bool {
         let account = subject.account.zip(subject.host);
         account.is_some_and(|(account, host)| self.is_listed(account, host))

@@ -23,6 +23,7 @@ pub struct Class {
     /// What happens to a client that exceeds the rate.
     pub over: OverRate,
     window: Duration,
+    // For each of these four limits, 0 means no limit. The `lifetime` ones apply to a session's total over all its streams.
     bytes_per_window: u64,
     stanzas_per_window: u64,
     lifetime_bytes: u64,
@@ -48,6 +49,8 @@ impl From<&TrafficClass> for Class {
 #[derive(Debug)]
 pub struct Classes {
     classes: HashMap<String, Arc<Class>>,
+    /// Selectors with the name of their class. Those of `traffic.assign` come before those of the hosts, and the first match
+    /// wins.
     assign: Vec<(Selector, String)>,
 }
 
@@ -181,11 +184,13 @@ impl Meter {
         self.class = class;
     }
 
-    /// Continues the count from the session's previous stream.
+    /// Continues the count from the session's previous stream: takes over its balances, less the traffic of the new stream so
+    /// far.
     pub fn continue_from(&mut self, earlier: &Meter) {
         self.bytes = earlier.bytes.clone().minus(self.total_bytes);
         self.stanzas = earlier.stanzas.clone().minus(self.total_stanzas);
         self.add_totals(earlier.totals());
+        // The previous stream may have had a class with larger buckets, so cap the balances.
         self.set_class(self.class.clone());
     }
 

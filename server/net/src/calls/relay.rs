@@ -58,6 +58,7 @@ impl Calls {
                 .enable_all()
                 .build()?;
             let bound = {
+                // Sockets belong to the runtime in which they are created, which must be the relay's own.
                 let _entered = runtime.enter();
                 Listeners::bind(&current.calls).and_then(|bound| Ok((bound.describe()?, bound)))
             };
@@ -131,6 +132,7 @@ impl Calls {
             let config = watch.borrow_and_update().clone();
             let configure =
                 |public| relay.configure(self.settings(&config, &generated_secret, public));
+            // Apply the configuration and the members first, with the known addresses, because the lookup can be slow or fail.
             configure(relay.public_addresses());
             if next_lookup <= Instant::now() {
                 match addresses::with_dns(&config).await {

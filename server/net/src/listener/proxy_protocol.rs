@@ -18,7 +18,8 @@ const V1_PREFIX: &[u8] = b"PROXY ";
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Starts a header of version 2.
 const V2_SIGNATURE: [u8; 12] = *b"\r\n\r\n\0\r\nQUIT\n";
-/// The length of the fixed part of a version 2 header.
+/// The length of the fixed part of a version 2 header. After the signature, byte 12 has the version (high four bits) and the
+/// command, byte 13 the address family and the transport, and bytes 14 and 15 the length of the rest.
 const V2_FIXED_BYTES: usize = 16;
 /// The size of the address block for IPv6 in version 2, which is the longest one that is parsed. The rest of a header is skipped:
 /// Unix socket paths, and extensions, which can contain whole client certificates.
@@ -175,9 +176,11 @@ pub fn parse_v2(header: &[u8]) -> Result<Option<SocketAddr>, Error> {
     match fixed[12] & 0x0f {
         // LOCAL: the proxy's own connection.
         0 => return Ok(None),
+        // PROXY: a client's connection.
         1 => {}
         _ => return Err(malformed("unknown command")),
     }
+    // The address block has the source address, the destination address, the source port and the destination port.
     let port = |at: usize| u16::from_be_bytes([rest[at], rest[at + 1]]);
     match fixed[13] {
         // TCP over IPv4: addresses of 4, ports of 2 bytes.

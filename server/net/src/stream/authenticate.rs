@@ -2,7 +2,8 @@
 //!
 //! `self.attempt` is the current login attempt, which counts against the limits on wrong passwords and may have to wait for its
 //! *turn*. `self.stream_attempts` records the mechanisms and wrong SCRAM proofs of this connection, so that one password tried
-//! with several mechanisms counts once. A *device password* is an additional password for one device.
+//! with several mechanisms counts once. A *device password* is an additional password for one device. After a login in which the
+//! host's account source had no part, `confirm` checks, if necessary, that the source still accepts the account.
 
 use std::time::Instant;
 
@@ -50,6 +51,7 @@ impl Negotiation<'_> {
         mechanism: Mechanism,
         initial: Option<Vec<u8>>,
     ) -> Result<(VerifiedLogin, Option<String>), Failed> {
+        // A mechanism that was already tried means that the client starts over, possibly with another password: a new attempt.
         if self.stream_attempts.record_mechanism(mechanism) {
             self.attempt = None;
         }
@@ -73,6 +75,10 @@ impl Negotiation<'_> {
     }
 
     /// Runs a SCRAM exchange (RFC 5802) from the client's first message. Returns the login and the server's final message.
+    ///
+    /// The keys can include those of device passwords, so `identify` also returns the key that the proof matched. An exchange
+    /// with a wrong proof is remembered, so that its count can be retracted if the client sends the same password with PLAIN.
+    /// Downgrade protection (XEP-0474) can be turned off for WebSocket and BOSH, because Strophe.js 1.6 cannot log in with it.
     async fn scram(
         &mut self,
         host: &Host,
@@ -158,7 +164,8 @@ impl Negotiation<'_> {
             .await?;
         let mut verified = self.admit(account, Mechanism::Plain, Some(login))?;
         verified.device_password = device;
-        // Not before the login is admitted: the time that this takes would reveal a right password.
+        // Derive the SCRAM keys that the account lacks from its own password. This must wait until the login is admitted, because
+        // the time that it takes would reveal a right password.
         if let Some(login) = verified.login.as_mut().filter(|_| device.is_none()) {
             let mut check = self.check(&verified.identity.account);
             check.complete_keys(login, plain.password).await;

@@ -44,6 +44,10 @@ pub struct LoginCheck<'a> {
 impl LoginCheck<'_> {
     /// Checks a password that the client has sent in plain text. Returns the account, which must still pass [`LoginCheck::allow`].
     /// If the password is a device password, also returns its id.
+    ///
+    /// A password's *forms* are its Unicode normalizations. The source has no part in a login with a device password, so
+    /// `confirm` checks that it still accepts the account. A password that has failed before, or that the source has not
+    /// accepted, is known to be wrong. It still goes through `verify`, to find the failed SCRAM proofs that were made with it.
     pub async fn password(
         &mut self,
         password: Password,

@@ -89,6 +89,7 @@ struct LoginEvent {
 impl LoginEvent {
     /// Updates the tokens in the record. Returns the mechanism of a new token, if one is issued.
     fn apply(&self, client: &mut ClientRecord) -> Option<Mechanism> {
+        // All tokens end if they were issued under another password, or if the client invalidates the one that it has used.
         let is_stale = std::mem::replace(&mut client.keys_fingerprint, self.keys_fingerprint)
             != self.keys_fingerprint;
         let used = self.used.filter(|_| !self.options.invalidate);
@@ -96,6 +97,7 @@ impl LoginEvent {
             (client.token_expiry, client.previous_expiry) = (None, None);
         }
         let used_expiry = used.map(|(_, expiry)| expiry);
+        // The client has received the newest token, so the one before it ends.
         if used.is_some() && used_expiry == client.token_expiry {
             client.previous_expiry = None;
         }
@@ -121,6 +123,9 @@ impl LoginEvent {
 
 impl Negotiation<'_> {
     /// Records a login in the client's record. Returns the `<token/>` for `<success/>`, if a new one is issued.
+    ///
+    /// The stored fingerprint is kept while the password is the same: a SCRAM upgrade can change the computed one, which would
+    /// end the client's tokens. If the write fails, the login still succeeds, unless the client asked to invalidate its token.
     pub(super) async fn record_client(
         &self,
         verified: &mut VerifiedLogin,

@@ -85,7 +85,7 @@ pub struct ClientStream {
     pub context: StreamContext,
     /// The client's address.
     pub peer: SocketAddr,
-    /// The last read was pending, so the session is woken when data arrives and need not read again before.
+    /// The socket was found empty during this poll of the session, so it need not be read again until the session is woken.
     pub read_later: bool,
     /// When anything was last read.
     pub last_read: Instant,
@@ -122,7 +122,8 @@ impl ClientStream {
         }
     }
 
-    /// Converts the stream for handover to the cluster member that its session is moving to. Unwritten output is lost.
+    /// Converts the stream for handover to the cluster member that its session is moving to. Unwritten output is lost. `tls` has
+    /// the protocol version and the cipher suite. The fields about the login stay empty, because the session is already bound.
     pub fn into_authenticated(
         self,
         identity: Identity,
@@ -149,7 +150,8 @@ impl ClientStream {
         }
     }
 
-    /// Whether the socket is on another member that can take the client back ([`Transport::can_give_back`]).
+    /// Whether the socket is on another member that can take the client back and route it to a new home
+    /// ([`Transport::can_give_back`]).
     pub fn can_give_back(&self) -> bool {
         self.transport.can_give_back()
     }
@@ -216,7 +218,8 @@ impl ClientStream {
         self.append(element);
     }
 
-    /// Queues a stanza that has no `to` attribute, and inserts the attribute given in `to`.
+    /// Queues a stanza that has no `to` attribute, and inserts `to` after the element's name. `to` must be the whole serialised
+    /// attribute, with a leading space.
     pub fn send_with(&mut self, stanza: &[u8], to: &str) {
         let end = stanza.iter().position(|byte| b" />".contains(byte));
         let (name, rest) = stanza.split_at(end.unwrap_or(stanza.len()));

@@ -66,6 +66,7 @@ impl Socket {
         match self {
             Socket::Plain(socket) => Some(socket),
             Socket::Secured(Secured::Tls(stream)) => Some(&mut **stream),
+            // The stream runs over WebSocket or BOSH.
             Socket::Secured(Secured::Carried(bytes)) => Some(&mut **bytes),
             Socket::Taken => None,
         }
@@ -183,6 +184,7 @@ impl Connection {
     /// Expects a new stream header next.
     pub fn restart(&mut self, framing: Limits) {
         self.framer = Framer::new(framing);
+        // Free the buffer's memory.
         if self.buffered.is_empty() {
             self.buffered = BytesMut::new();
         }

@@ -83,6 +83,7 @@ impl LoginCheck<'_> {
     pub(super) fn all_keys(&self, login: Option<&LoginRecord>, hash: ScramHash) -> ScramKeys {
         let name = self.account.localpart().unwrap_or_default();
         let host = self.config.host(self.account.domain());
+        // If an external account source checks this account's password, its stored keys are not used. Device passwords still are.
         let is_local = host.is_none_or(|host| !host.is_from_source(name));
         let own = login.filter(|_| is_local);
         let devices = login.into_iter().flat_map(|login| &login.device_passwords);
@@ -151,6 +152,8 @@ impl LoginCheck<'_> {
             .await;
         let [sha1, sha256, sha512] = derived.map_err(|error| busy(error.to_string()))?;
         let stored = DevicePassword {
+            // Never 0, which is the password fingerprint of an account without a password. The id serves as a fingerprint for
+            // tokens.
             id: i64::from_be_bytes(random::bytes()) | 1,
             name,
             created: now,

@@ -142,11 +142,13 @@ impl Negotiation<'_> {
         {
             return Err(expired(&account).into());
         }
+        // The channel binding data that the proof covers. `None` if this connection lacks that type, so that no token matches.
         let channel = match binding {
             Some(kind) => self.bindings.of(kind),
             None => Some(&[][..]),
         };
         let (mechanism, now) = (Mechanism::Token(binding), eider_base::clock::timestamp());
+        // A client has at most two valid tokens, the newest and the one before it. Each is derived again from its expiry.
         let mut candidates = [client.token_expiry, client.previous_expiry]
             .into_iter()
             .flatten();
@@ -160,6 +162,8 @@ impl Negotiation<'_> {
             Some((expiry, answer))
         });
         let (expiry, answer) = matching.ok_or_else(|| expired(&account))?;
+        // The limit on logins per minute applies to tokens too. `confirm` checks that the account source, if there is one, still
+        // accepts the account.
         self.check(&account).begin()?;
         self.check(&account).confirm(&mut login).await;
         let mut verified = self.admit(account, mechanism, Some(login))?;

@@ -82,7 +82,8 @@ impl Offer {
         }
     }
 
-    /// Removes the SCRAM mechanisms of all other hashes.
+    /// Removes the SCRAM mechanisms of all other hashes. This withholds hashes for which some accounts have no keys, because most
+    /// clients try only the strongest mechanism. They stay in `upgrades`, so that clients can supply the missing keys.
     pub fn keep_scram(&mut self, hashes: &[ScramHash]) {
         self.mechanisms.retain(|mechanism| match mechanism {
             Mechanism::Scram { hash, .. } => hashes.contains(hash),

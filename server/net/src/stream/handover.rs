@@ -48,16 +48,20 @@ pub struct ForwardedStream {
     stream_id: String,
     tls_version: u16,
     tls_suite: String,
+    // The next three fields come from the stream header: its default namespace, `xml:lang`, and each prefix with its namespace.
     content_ns: String,
     lang: Option<String>,
     prefixes: Vec<(String, String)>,
     /// Set if the stream follows a session that has moved. The name is part of the format between members.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     goes_on: Option<Box<MovedSession>>,
+    /// The record of a SASL2 client. The login is not valid if that has been revoked meanwhile.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     client: Option<KnownClient>,
+    /// The requests to bind or resume that came with a SASL2 login, which the home must answer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     inline: Option<Box<Inline>>,
+    /// The id of the device password that was used instead of the account's own. It must still exist.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     device_password: Option<i64>,
 }
@@ -90,7 +94,8 @@ pub struct Home<'a> {
 }
 
 impl Authenticated {
-    /// Waits until the client has sent something or disconnected.
+    /// Waits until the client has sent something or disconnected. The home is chosen only then, because the account's slot may
+    /// move while the client is silent.
     pub async fn wait_for_input(&mut self) {
         while self.buffered.iter().all(u8::is_ascii_whitespace) && self.buffered.len() < BLANK_BYTES
         {
@@ -101,7 +106,8 @@ impl Authenticated {
         }
     }
 
-    /// Returns the serialised state followed by the buffered input, and the connection.
+    /// Returns the bytes for the home, and the connection. The bytes are the length of the state (32 bits), the state as JSON,
+    /// and the buffered input.
     pub fn into_handover(self) -> (Bytes, Transport) {
         let left = self.deadline.saturating_duration_since(Instant::now());
         let prefixes = self.context.prefixes.iter();
@@ -151,6 +157,7 @@ impl Authenticated {
                 mechanism: Mechanism::from_name(&state.mechanism)?,
                 anonymous: state.anonymous,
             };
+            // Note the count of revocations before reading the account, so that a later one is noticed when a resource is bound.
             let basis = LoginBasis::before(home.revocations);
             let login = state.login(&identity, home.storage).await?;
             let mut basis = basis.on(login.as_ref(), state.client.take());

@@ -48,7 +48,7 @@ impl Attempts {
         self.time_hasher.hash_one(at)
     }
 
-    /// This member's own results since the last call.
+    /// This member's own results since the last call. The first call starts their collection, so a single server collects none.
     pub fn take_new_reports(&self, now: Instant) -> String {
         let reports = self.state.lock().unsent_reports.replace(Vec::new());
         json_lines(&reports.unwrap_or_default(), now)

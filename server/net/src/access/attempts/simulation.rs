@@ -55,8 +55,11 @@ struct SimulatedClient {
 }
 
 enum ClientState {
+    /// Not connected.
     Away,
+    /// Has been waiting for its password check since this time.
     AwaitsTurn(Attempt, Instant),
+    /// Its password was wrong, and the response is being delayed.
     AwaitsResponse(Attempt),
 }
 
@@ -218,6 +221,7 @@ fn owners_get_in_beside_forgotten_devices() {
     println!(
         "devices, again after, give up after: seconds until the owner is in (mean, 9 of 10, longest)"
     );
+    // For each number of devices, the mean wait with the plain limit and with pacing, over the 8 combinations below.
     let mut sums = [[0.0; 2]; 3];
     for devices in 1..=3 {
         for retry_delay in [1.0, 5.0, 15.0, 30.0] {
@@ -278,6 +282,7 @@ fn guessers_learn_no_more_than_from_a_plain_limit() {
                 checked_at: Vec::new(),
             };
             simulation.run(&clients, start, DAY);
+            // The limit is 20 guesses, so any 21 consecutive ones must span at least one window.
             let is_within_limit = simulation
                 .checked_at
                 .windows(21)
