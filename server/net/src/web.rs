@@ -69,6 +69,7 @@ pub fn host_for<'a>(config: &'a Config, headers: &HeaderMap) -> Option<&'a Host>
 #[derive(Debug, Clone)]
 struct UpgradeHandle {
     client: Client,
+    /// Shared with the connection, which switches to WebSocket if a handler has set it.
     upgraded_client: Arc<OnceLock<Client>>,
 }
 
@@ -132,7 +133,7 @@ pub fn begin(
     })
 }
 
-/// Performs the TLS handshake, and detects whether HTTP follows.
+/// Performs the TLS handshake. The returned flag is true if HTTP follows, and false for XMPP.
 async fn open(
     parts: &StreamParts,
     socket: TcpStream,
@@ -143,6 +144,7 @@ async fn open(
         let (mut socket, tls, bindings) = done?;
         let speaks_http = match socket.get_ref().1.alpn_protocol() {
             Some(protocol) => protocol == eider_tls::ALPN_HTTP,
+            // Without ALPN, peek at the first byte: an HTTP method starts with a letter, and XML does not.
             None => socket.fill_buf().await.ok()?.first()?.is_ascii_alphabetic(),
         };
         Some((socket, tls, bindings, speaks_http))

@@ -57,6 +57,7 @@ pub fn negotiate(parts: &StreamParts, accepted: Accepted) -> BoxFuture<'_, Optio
         };
         let _before_login = Counted::new(&parts.metrics.connections_before_login);
         let deadline = accepted.at + Duration::from_secs(config.login.deadline_seconds.into());
+        // A client that has been sent a registration form gets more time, so that its user can fill the form in.
         let has_form = AtomicBool::new(false);
         let extension = || CAPTCHA_TIME * u32::from(has_form.load(Ordering::Relaxed));
         let expired = async {
@@ -96,6 +97,7 @@ pub async fn handshake(
             }
             return Some(done);
         }
+        // The peer was a CA that validated an ACME challenge, so this does not count as a failure.
         Err(error @ HandshakeError::ChallengeAnswered(_)) => {
             tracing::info!(%peer, "{error}");
             return None;
@@ -124,6 +126,7 @@ pub(super) struct Negotiation<'a> {
     pub config: Arc<Config>,
     pub connection: Connection,
     pub peer: SocketAddr,
+    /// The values with which SASL can bind a login to this TLS connection. Empty if channel binding is not offered.
     pub bindings: ChannelBindings,
     pub tls: Option<TlsInfo>,
     /// Whether the client uses WebSocket or BOSH.
@@ -144,6 +147,7 @@ pub(super) struct Negotiation<'a> {
     pub has_form: &'a AtomicBool,
     /// How TLS is to be started; `None` if the connection arrived with TLS established.
     tls_mode: Option<TlsMode>,
+    /// Counts the connection against its listener's limits for as long as it is open.
     permit: ConnectionPermit,
     /// The domain that the server answers as. It is set when a stream header names a local host.
     host: Option<String>,
@@ -161,7 +165,7 @@ impl<'a> Negotiation<'a> {
         has_form: &'a AtomicBool,
     ) -> Self {
         let framing = limits_before_login(&config);
-        // A `Carried` stream runs over WebSocket or BOSH.
+        // A `Carried` stream runs over WebSocket or BOSH. It gets no channel binding by default, because browsers cannot use it.
         let is_web = matches!(accepted.start, Start::Secured(Secured::Carried(_), ..));
         let allows_channel_binding = !is_web || config.login.websocket_channel_binding;
         let (socket, tls_mode, tls, bindings) = match accepted.start {
@@ -221,6 +225,8 @@ impl<'a> Negotiation<'a> {
         let register = self.offers_registration(host);
         self.connection
             .send(&features::before_login(&offer, &config, host, register));
+        // Note the number of revocations before the login reads the account, then add the credentials that the login used. With
+        // these, the session can detect that they were revoked before it was bound.
         let basis = LoginBasis::before(&self.parts.revocations);
         let mut verified = self.log_in(host, &offer).await?;
         let mut basis = basis.on(verified.login.as_ref(), verified.client.take());
@@ -438,6 +444,7 @@ impl<'a> Negotiation<'a> {
         self.connection.close(&output).await;
     }
 
+    /// Turns the connection into an authenticated stream, with the limits that apply after login.
     fn finish(self, negotiated: Negotiated, deadline: std::time::Instant) -> Option<Authenticated> {
         let Negotiated {
             verified,
@@ -454,6 +461,7 @@ impl<'a> Negotiation<'a> {
             inline,
             ..
         } = verified;
+        // The account and the IP address select the traffic class, whose rate limits the `Meter` enforces.
         let subject = identity.subject(Some(self.peer.ip()));
         let class = self.parts.policy.class(&subject);
         let mut framer: Framer = self.connection.framer;

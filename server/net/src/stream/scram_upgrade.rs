@@ -29,7 +29,8 @@ pub fn features(offer: &Offer) -> impl Iterator<Item = Element> {
 }
 
 impl Negotiation<'_> {
-    /// Runs the requested tasks for the hashes that have no keys. The first task takes the mechanism's additional `data`.
+    /// Runs a SASL2 task for each hash that the client asks to upgrade and that has no keys. `data` is the mechanism's final
+    /// message, such as SCRAM's server signature. If a task runs, the first one sends it, and leaves `None` for `<success/>`.
     pub async fn upgrade(
         &mut self,
         offer: &Offer,
@@ -113,7 +114,7 @@ impl LoginCheck<'_> {
         if missing.is_empty() || !matches!(self.source(), Ok(None)) {
             return;
         }
-        // Take the salts from `all_keys`. Device passwords use the same salts, and so stay valid.
+        // `all_keys` supplies only the salt and the iteration count. Device passwords use the same ones, and so stay valid.
         let mut templates: Vec<ScramKeys> = Vec::new();
         for hash in hashes_in(missing) {
             templates.push(self.all_keys(Some(&*login), hash));
@@ -121,7 +122,7 @@ impl LoginCheck<'_> {
         let derive_all = move || {
             for keys in &mut templates {
                 (keys.stored_key, keys.server_key) = (Vec::new(), Vec::new());
-                // Store keys for each form of the password, because the account's other clients may normalise it differently.
+                // Concatenate the keys of each Unicode normalisation of the password, because clients differ in which they use.
                 for form in password.forms() {
                     let derived = ScramKeys::derive(keys.hash, form, &keys.salt, keys.iterations);
                     keys.stored_key.extend(derived.stored_key);

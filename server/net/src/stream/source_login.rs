@@ -39,7 +39,7 @@ pub trait SourceAccounts: Send + Sync {
 /// Why somebody whom the source knows gets no account.
 #[derive(Debug, thiserror::Error)]
 pub enum NoAccount {
-    /// The host is full, or the account belongs to another subject.
+    /// The host is full, or the account belongs to another person who had the same user name in the source.
     #[error("{0}")]
     Forbidden(String),
     /// The name is an alias. Contains the real user name.
@@ -94,18 +94,20 @@ impl LoginCheck<'_> {
             Checked::Expired => (Failure::CredentialsExpired, "the password has expired"),
             Checked::Disabled => (Failure::AccountDisabled, "the account is disabled"),
         };
-        // These refusals reveal that the password is right.
+        // These refusals reveal that the password is right, so apply the limit on attempts and the access rules first.
         self.allow(Mechanism::Plain, None)?;
         let refusal = Refusal::new(failure, LoginOutcome::Forbidden);
         Err(refusal.text(text).account(self.account))
     }
 
-    /// The keys against which a SCRAM proof is checked, and their owner.
+    /// The keys against which a SCRAM proof is checked, and their owner. They come from the source if it has SCRAM keys, and
+    /// otherwise from this server. There is no owner if the user is unknown.
     pub async fn scram_keys(
         &mut self,
         hash: ScramHash,
     ) -> Result<(Option<ScramKeys>, Option<KeyOwner>), Refusal> {
-        // A JWT source has no keys, and device passwords from an earlier source must not replace its tokens.
+        // A JWT source has no keys, but is treated as if it had, so that SCRAM always fails. Otherwise a device password from
+        // before the host used JWT would allow a login without a token.
         let with_keys = self
             .source()?
             .filter(|source| source.kind == SourceKind::Jwt || !source.scram_hashes().is_empty());
@@ -184,7 +186,7 @@ fn has_local_keys(login: &LoginRecord) -> bool {
 }
 
 impl Negotiation<'_> {
-    /// The hashes for which this stream is offered SCRAM.
+    /// The hashes with which SCRAM is offered on this stream.
     ///
     /// Most clients try only the strongest mechanism, and a directory cannot check a SCRAM proof. So SCRAM is offered only to a
     /// client that is known to be able to use it.
@@ -199,6 +201,7 @@ impl Negotiation<'_> {
             _ if !of_source.is_empty() => return Ok(of_source),
             OfferScram::Always => true,
             OfferScram::Auto => {
+                // An OpenID Connect provider checks no passwords, so every password on such a host has its keys on this server.
                 kind == SourceKind::Oidc || self.sender_has_local_keys(host).await?
             }
         };

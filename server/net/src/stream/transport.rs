@@ -95,7 +95,7 @@ impl Transport {
         }))
     }
 
-    /// Calls [`Relayed::confirm_writes`] if the socket is on another member.
+    /// If the socket is on another member, sets whether a flush waits until that member has written everything to it.
     pub fn confirm_writes(&self, is_wanted: bool) {
         if let Backend::OtherMember(bytes, _) = &self.0.backend {
             bytes.confirm_writes(is_wanted);
@@ -115,7 +115,7 @@ impl Transport {
         matches!(self.0.backend, Backend::OtherMember(_, true))
     }
 
-    /// Calls [`Relayed::give_back`] if the member that has the socket can take the client back.
+    /// Returns the client to the member that has its socket, because the session is moving. Does nothing unless `can_give_back`.
     pub fn give_back(&self) {
         if let Backend::OtherMember(bytes, true) = &self.0.backend {
             bytes.give_back();

@@ -157,6 +157,8 @@ impl WebLogin<'_> {
         Ok(login)
     }
 
+    /// The checks that are shared with logins on a stream. `attempt` starts as `None`, and receives the state for the limit on
+    /// failed logins if a password is checked.
     fn check<'s>(&'s self, config: &'s Config, attempt: &'s mut Option<Attempt>) -> LoginCheck<'s> {
         LoginCheck {
             parts: self.parts,

@@ -41,7 +41,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// The longest time that a request is held. Proxies time out after a minute.
 const MAX_WAIT_SECONDS: u64 = 50;
 
-/// Serves a stream from its beginning to its end.
+/// Starts serving the XMPP stream of a new BOSH session in the background, beginning with its login.
 pub type Begin = Arc<dyn Fn(Accepted) + Send + Sync>;
 
 /// Forwards requests for unknown sessions to the other members of a cluster.
@@ -85,7 +85,8 @@ impl Bosh {
         Some(session?.ask(request).await)
     }
 
-    /// The limits for a whole request. The stream checks each stanza itself, so that an oversized one gets a stream error.
+    /// The limits for a whole request, whose `<body/>` adds one element and one level. The stream checks each stanza itself, so
+    /// that an oversized one gets a stream error.
     fn request_limits(&self) -> Limits {
         let limits = limits_after_login(&self.parts.config.borrow());
         Limits {
@@ -138,6 +139,7 @@ impl Bosh {
         let created = Created {
             session: session_id.clone(),
             wait: request.wait.min(MAX_WAIT_SECONDS),
+            // One of the client's concurrent requests must stay free for sending.
             hold: request.hold.min(REQUESTS as u64 - 1) as usize,
             requests: REQUESTS,
             inactivity: INACTIVITY.as_secs(),

@@ -43,7 +43,9 @@ pub struct Http {
     /// The listener's index in the configuration.
     pub listener_index: usize,
     pub peer: SocketAddr,
+    /// Whether `peer` is a trusted HTTP proxy, which names the client in the headers of each request.
     pub via_proxy: bool,
+    /// Whether this connection uses TLS. A proxy's own client may use TLS even if this is false.
     pub has_tls: bool,
 }
 
@@ -59,6 +61,7 @@ impl Http {
     ) -> Option<Accepted> {
         let stop = self.parts.stop.clone();
         let http = Arc::new(self);
+        // The WebSocket handler stores the client here when it accepts an upgrade.
         let upgraded = Arc::new(OnceLock::new());
         let (answering, upgraded_client) = (http.clone(), upgraded.clone());
         let service = service_fn(move |request| {
@@ -71,6 +74,7 @@ impl Http {
             if stopped.as_mut().poll(cx).is_ready() {
                 Pin::new(&mut connection).graceful_shutdown();
             }
+            // Keep the socket open when HTTP ends, because WebSocket may continue on it.
             connection.poll_without_shutdown(cx)
         });
         if let Err(error) = served.await {

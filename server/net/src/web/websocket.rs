@@ -136,14 +136,19 @@ async fn handshake(
 pub struct WebSocket<S> {
     socket: S,
     frames: Reader,
+    /// Joins the client's messages into an XML stream.
     incoming: Incoming,
+    /// Converted input that the reader has not taken yet.
     unread_xml: Vec<u8>,
+    /// Splits the server's XML stream into elements, each of which becomes one message.
     outgoing: Outgoing,
     /// Frames that the socket has not accepted yet.
     unsent_frames: Vec<u8>,
     /// Whether the last frame written leaves its message open.
     is_mid_message: bool,
+    /// Whether the server's stream header or its closing tag has been written.
     outgoing_state: StreamState,
+    /// Whether the server's close frame has been queued. Writes fail from then on.
     is_close_queued: bool,
     close_reason: Option<CloseReason>,
     /// The keepalive timer, which is needed only behind a proxy.
@@ -225,6 +230,7 @@ impl<S: Bytes> WebSocket<S> {
                 Event::Ping(content) if unsent_frames.len() < CHUNK_BYTES => {
                     frames::frame(unsent_frames, Opcode::Pong, content);
                 }
+                // Answer with a close frame that echoes the status code, which is the first two bytes (RFC 6455 §5.5.1).
                 Event::Close(content) => {
                     *close_reason = Some(CloseReason::ByClient);
                     if !std::mem::replace(is_close_queued, true) {
@@ -237,7 +243,7 @@ impl<S: Bytes> WebSocket<S> {
                 }
                 Event::Ping(_) | Event::Pong => {}
             }
-            // Pass a ping or pong on as a whitespace keepalive.
+            // Pass a ping or pong on as a whitespace keepalive, unless the space would end up inside a message.
             if incoming.is_between() && *close_reason != Some(CloseReason::ByClient) {
                 xml.push(b' ');
             }
@@ -263,6 +269,7 @@ impl<S: Bytes> WebSocket<S> {
             "WebSocket ends: {fault}"
         );
         let mut frames = std::mem::take(&mut self.unsent_frames);
+        // A stream error cannot be sent in the middle of another element, and needs an `<open/>` before it.
         if let Some(error) = error.filter(|_| self.outgoing.is_between()) {
             if self.outgoing_state == StreamState::NotOpened {
                 let mut open = String::new();
@@ -302,6 +309,7 @@ impl<S: Bytes> WebSocket<S> {
                 );
                 parts.iter().for_each(|part| frames.extend_from_slice(part));
             }
+            // WebSocket uses pings instead of whitespace keepalives (RFC 7395 §3.8).
             Written::Space => frames::frame(frames, Opcode::Ping, b""),
             Written::Open(header) => {
                 let mut open = String::new();
@@ -316,7 +324,7 @@ impl<S: Bytes> WebSocket<S> {
         });
     }
 
-    /// Writes the pending frames.
+    /// Writes the queued frames. Returns `Pending` while the socket has not accepted all of them.
     fn poll_unsent_frames(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         if self.unsent_frames.is_empty() {
             return Poll::Ready(Ok(()));
@@ -409,6 +417,7 @@ impl<S: Bytes> AsyncRead for WebSocket<S> {
                 });
                 Poll::Ready(io::Result::Ok(length))
             });
+            // Read again if the bytes produced no XML, because returning nothing would signal the end of the stream.
             if ready!(read)? == 0 || !buf.filled().is_empty() {
                 return Poll::Ready(Ok(()));
             }

@@ -33,17 +33,21 @@ pub struct Session(Mutex<State>);
 
 #[derive(Debug)]
 struct State {
+    /// The parameters agreed at the session's creation, such as how long (`wait`) and how many (`hold`) requests are held.
     created: Created,
     /// Whether the session creation response has been sent.
     has_responded: bool,
 
     /// Input that the server has not read yet.
     incoming: VecDeque<u8>,
+    /// Wakes the task that waits for input.
     reader: Option<Waker>,
     /// The client timed out or violated the protocol, and gets no more output.
     is_abandoned: bool,
 
+    /// Splits the server's output into elements.
     outgoing: Outgoing,
+    /// The server's stream header. The session creation response reports its domain and its id.
     header: StreamHeader,
     /// Output for the client. The first `complete_bytes` bytes are complete elements.
     elements: Vec<u8>,
@@ -51,10 +55,12 @@ struct State {
     /// The bytes that the server has written since the oldest unfetched element was completed, including the write that completed
     /// it.
     unfetched_bytes: usize,
+    /// Wakes the task that waits for the client to fetch output.
     writer: Option<Waker>,
     /// The stream has ended, and how.
     termination: Option<Termination>,
 
+    /// The number (`rid`) of the next request to pass on to the stream. The three collections below use these numbers too.
     next_number: u64,
     /// Requests that arrived before one with a lower number.
     out_of_order: BTreeMap<u64, (Request, oneshot::Sender<Bytes>)>,
@@ -63,6 +69,7 @@ struct State {
     cached_responses: VecDeque<(u64, Bytes)>,
     last_activity: Instant,
     max_inactivity: Duration,
+    /// Whether the latest request asked for a pause, for example because the browser is about to load another page.
     is_paused: bool,
 }
 
@@ -144,6 +151,7 @@ impl State {
         if number < self.next_number {
             return self.repeat(number, answer);
         }
+        // A client cannot be further ahead than the number of requests that it may have open (XEP-0124 §14.2).
         if number - self.next_number >= REQUESTS as u64 {
             self.abandon(Termination::ItemNotFound);
             let _ = answer.send(bosh::answer(None, self.termination, b"").into());
@@ -216,6 +224,8 @@ impl State {
     fn answer_ready_requests(&mut self) {
         while self.has_open_request() {
             let is_input_read = self.incoming.is_empty();
+            // Exceeding `hold` does not force the first response, which should carry the stream header. It forces no response
+            // while input is unread either, which slows down a client that sends too fast.
             let holds_too_many =
                 self.has_responded && is_input_read && self.held_requests.len() > self.created.hold;
             if self.complete_bytes == 0 && self.termination.is_none() && !holds_too_many {
@@ -281,6 +291,7 @@ impl AsyncRead for Stream {
             buf.put_slice(&first[..length]);
             state.incoming.drain(..length);
             if state.incoming.is_empty() {
+                // Free the buffer, so that an idle session has none.
                 state.incoming = VecDeque::new();
                 state.answer_ready_requests();
             }

@@ -64,6 +64,7 @@ pub struct Reader {
 struct Frame {
     opcode: Opcode,
     is_last: bool,
+    /// The key with which the client has XORed the payload.
     mask: [u8; 4],
     /// Bytes of its payload that are read.
     offset: u64,
@@ -124,17 +125,19 @@ impl Reader {
         }
     }
 
-    /// Parses the frame header. Returns `None` while it is incomplete.
+    /// Parses the frame header (RFC 6455 §5.2). Returns `None` while it is incomplete.
     fn parse_header(&self) -> Result<Option<Frame>, Fault> {
         let header = &self.header[..self.read.into()];
         let [first, second, rest @ ..] = header else {
             return Ok(None);
         };
         let opcode = self.opcode(*first)?;
+        // The top bit of the first byte (FIN) ends a message. That of the second (MASK) says that a 4-byte mask ends the header.
         let is_last = first & 0x80 != 0;
         if second & 0x80 == 0 {
             return Err(Fault::protocol("unmasked frame"));
         }
+        // The other seven bits are the payload's length, except that 126 and 127 announce a length in the next 2 or 8 bytes.
         let (short, length_bytes) = match second & 0x7f {
             126 => (0, 2),
             127 => (0, 8),
@@ -167,6 +170,7 @@ impl Reader {
         }))
     }
 
+    /// Reads the opcode from the low four bits of a header's first byte. The three bits above them are reserved for extensions.
     fn opcode(&self, first: u8) -> Result<Opcode, Fault> {
         if first & 0x70 != 0 {
             return Err(Fault::protocol("extension was not negotiated"));
