@@ -145,6 +145,7 @@ impl Rights {
         config: &NodeConfig,
         state: SubscriptionState,
     ) -> SubscriptionState {
+        // No owner has to decide if the node does not need approval, or if the entity is whitelisted or banned anyway.
         let is_decided = config.access_model != AccessModel::Authorize
             || self.is_whitelisted()
             || self.is_banned();

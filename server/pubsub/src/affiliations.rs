@@ -126,6 +126,7 @@ impl Engine {
             }
             let sole = call.authority.sole_owner.as_ref();
             let is_owner = *affiliation == Affiliation::Owner;
+            // For PEP, refuse both to demote the account and to make anybody else an owner.
             if sole.is_some_and(|owner| (jid.bare() == *owner) != is_owner) {
                 return Err(Problem::NotAcceptable);
             }

@@ -119,6 +119,8 @@ impl Engine {
         Ok(moves)
     }
 
+    /// Prepares moving `node` into the collection `to`, or to the top level if that is `None`. The result has the ids of the old
+    /// and the new parent, each with the notification for its subscribers. `event_name` is used only for the new parent.
     async fn plan_move(
         &self,
         call: &Call<'_>,
@@ -148,7 +150,8 @@ impl Engine {
         })
     }
 
-    /// §5.2: `<query/>` of disco#items on a collection: the nodes in it that the requester may see.
+    /// §5.2: the disco#items `<query/>` with the nodes in a collection that the requester may see. `set` is the paging request
+    /// (XEP-0059).
     pub(crate) async fn child_list(
         &self,
         call: &Call<'_>,

@@ -171,8 +171,8 @@ impl Engine {
         Ok(Element::new("query", ns::DISCO_ITEMS).with_children(visible))
     }
 
-    /// One page of a standalone service's nodes, ordered by name. The cursor is the id of the last node examined, because the
-    /// requester may not be allowed to see its name.
+    /// One page of a standalone service's nodes, ordered by name. `set` is the paging request (XEP-0059). The cursor is the id of
+    /// the last node examined, because the requester may not be allowed to see its name.
     pub async fn node_page(
         &self,
         call: &Call<'_>,
@@ -193,6 +193,7 @@ impl Engine {
         let mut is_complete = last_read.is_none();
         for node in candidates {
             if items.len() == max_count as usize {
+                // The page is full, so the next one must continue after `last`, and not after the last node that was read.
                 (is_complete, last_read) = (false, None);
                 break;
             }
@@ -203,6 +204,7 @@ impl Engine {
             last = Some(node.id);
         }
         let last = last_read.or(last);
+        // The page's first and last id. A page without visible nodes has them too, so that the client can continue.
         let ends = last.map(|last| (first.unwrap_or(last).to_string(), last.to_string()));
         let page = Page {
             ends: ends.as_ref().map(|(first, last)| (&**first, &**last)),

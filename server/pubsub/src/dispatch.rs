@@ -287,6 +287,7 @@ impl Engine {
                 Affiliation::from_word(&found.state).unwrap_or(Affiliation::None)
             });
         let (mut subscription, mut subids) = (SubscriptionState::None, Vec::new());
+        // Subscriptions of both the bare and the full JID count. If any of them is `Subscribed`, that is the entity's state.
         let resource = Some(entity).filter(|jid| !jid.is_bare());
         for jid in [Some(&bare.to_jid()), resource].into_iter().flatten() {
             for found in self.subscriptions_at(call, &node.name, jid).await? {
@@ -325,6 +326,7 @@ impl Engine {
             Some(owner) => self.audience.contact(owner, entity).await?,
             None => Contact::stranger(entity),
         };
+        // An entity that this owner blocks loses the access that the roster would give it, but is not banned from the node.
         Ok(if found.blocked {
             Contact::stranger(entity)
         } else {

@@ -207,6 +207,7 @@ impl Problem {
         }
         error.limit = self.limit();
         match self {
+            // The commit's outcome is unknown, so tell the client that the change may have been stored.
             Problem::Storage(eider_storage::Error::Unknown(_)) => error.text(UNKNOWN),
             Problem::Storage(
                 reason @ (eider_storage::Error::TooLong(_) | eider_storage::Error::Full(_)),

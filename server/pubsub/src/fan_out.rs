@@ -59,6 +59,7 @@ pub(crate) fn expiry(config: &NodeConfig, now: Timestamp) -> Option<Element> {
     if config.notification_type != NotificationType::Normal {
         return None;
     }
+    // Timestamps are in microseconds.
     let end = now.0.saturating_add(i64::from(seconds) * 1_000_000);
     let rule = Element::new("rule", ns::AMP)
         .with_attr("action", "drop")
@@ -75,6 +76,7 @@ struct EventContext<'a> {
     admins: Vec<BareJid>,
     /// `None` for an event that sends nothing, and only has the subscriptions rechecked.
     message: Option<Stanza>,
+    /// Whether the event is about items rather than nodes. A subscription to a collection can be limited to either kind.
     is_about_items: bool,
     /// Whether the event announces the node's deletion.
     is_deletion: bool,
@@ -119,6 +121,7 @@ impl Engine {
     }
 
     /// Notifies the next page of a node's subscribers. Returns false if no event is pending, or if the page was interrupted.
+    /// `token` generates message ids.
     pub async fn notify_page(
         &self,
         node: i64,
@@ -130,7 +133,8 @@ impl Engine {
             return Ok(false);
         };
         let message = Stanza::parse_stored(event.message.clone()).ok();
-        // There is no subject if the event is about a child node that has since been deleted. Progress `None` ends an event.
+        // The subject is the node that the event is about. If that is a child node that has since been deleted, there is nothing
+        // to send, so complete the event by storing `None` as its progress.
         let Some(mut subject) = self.subject(&event, message.as_ref()).await? else {
             store_progress(notifier, || {
                 self.storage.pubsub_event_progress(node, event.seq, None)
@@ -141,7 +145,7 @@ impl Engine {
         let progress = Progress::parse(&event.progress);
         let mut page = self.recipients_page(&subject, progress.up_to).await?;
         let is_last = page.len() < PAGE as usize;
-        // A JID's subscriptions must be on one page, so leave the last JID for the next page.
+        // A JID's subscriptions must be on one page, so leave the last JID for the next page, unless it fills this one alone.
         if let (false, Some(last)) = (is_last, page.last().map(|last| last.jid().to_owned()))
             && page[0].jid() != last
         {
@@ -230,6 +234,7 @@ impl Engine {
         notifier: &dyn Notifier,
         token: &(dyn Fn() -> String + Send + Sync),
     ) -> Vec<usize> {
+        // `indices` has the position in `subscribers` of each entry of `to`.
         let (mut to, mut indices) = (Vec::with_capacity(subscribers.len()), Vec::new());
         let (mut unchecked, mut failed) = (Vec::new(), Vec::new());
         for (index, subscriptions) in subscribers.iter().enumerate() {
@@ -389,7 +394,8 @@ impl Engine {
         })
     }
 
-    /// Stores a subscription's new state, and notifies the subscriber (§12.14). A deleted node's subscriptions all end anyway.
+    /// Stores a subscription's new state, and notifies the subscriber if it is online (§12.14). Sends nothing if the stored
+    /// subscription has changed meanwhile, or if the node is deleted, which ends all subscriptions anyway.
     async fn change_state(
         &self,
         context: &EventContext<'_>,

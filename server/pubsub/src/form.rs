@@ -100,6 +100,7 @@ pub(crate) fn configuration(
     groups: &BTreeSet<String>,
 ) -> Element {
     let form = configuration_fields(config, hierarchy, groups).to_element();
+    // The lists of groups and languages are only suggestions, so mark them as accepting other values too (XEP-0122).
     let open = config
         .fields()
         .filter(|field| matches!(field.kind, Kind::Groups | Kind::Language));
@@ -157,6 +158,7 @@ fn reported(field: &Field, config: &NodeConfig) -> FormField {
 pub(crate) fn metadata(node: &Node, owners: &[BareJid]) -> Element {
     let (config, created_at) = (&node.config, node.created_at);
     let owners = owners.iter().map(|owner| owner.as_str().to_owned());
+    // The first owner is reported as the creator.
     let creator = owners.clone().take(1);
     let mut form = Form::typed(FormKind::Result, ns::PUBSUB_META_DATA)
         .with(FormField::new("pubsub#owner", FieldKind::JidMulti).values(owners))

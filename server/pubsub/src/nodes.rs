@@ -185,7 +185,8 @@ impl Engine {
         Ok(answer)
     }
 
-    /// §12.2, fifth case: after a node's access rules have changed, sends its last item to those who now have access.
+    /// §12.2, fifth case: after a PEP node's access rules have changed, sends its last item to everybody who now gets its
+    /// notifications, except the account itself. This applies only to access models that need no owner's approval or whitelist.
     async fn send_last_after_opening(
         &self,
         call: &Call<'_>,

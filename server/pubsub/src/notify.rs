@@ -98,7 +98,7 @@ fn reply_to(publisher: &Jid) -> Element {
     Element::new("addresses", ns::ADDRESS).with_child(address)
 }
 
-/// Adds a notice for a new item.
+/// Adds the notices for a new item. Only the copy for the `trusted` recipients has a reply address with the publishing resource.
 pub(crate) fn push_published(
     answer: &mut Answer,
     recipients: Recipients,
@@ -143,6 +143,7 @@ impl Engine {
             .await?;
         let mut seen = HashSet::new();
         let mut notified_contacts = HashSet::new();
+        // Collect the account's own resources with `+notify`, then those of its contacts, then the explicit subscribers.
         for resource in interested(self.audience.resources(service, name).await) {
             seen.insert(resource.clone());
             recipients.trusted.push(resource);
@@ -218,7 +219,8 @@ impl Engine {
             .is_ok())
     }
 
-    /// XEP-0163 §4.3.2: where notifications for a subscribed JID go.
+    /// XEP-0163 §4.3.2: where notifications for a subscribed JID go. A bare JID is replaced by its resources with `+notify`, if
+    /// there are any. Otherwise the JID itself is used, unless it is offline and the node notifies only online subscribers.
     async fn addresses(&self, name: &str, config: &NodeConfig, jid: Jid) -> Vec<Jid> {
         let available = self.audience.resources(&jid.bare(), name).await;
         let is_online = available

@@ -75,6 +75,7 @@ impl Engine {
         self.publishes.inc();
         let mut answer = Answer::with_payload(ns::PUBSUB, [result]);
         let recipients = self.recipients(call, &node).await?;
+        // If older items were removed to make room, the same recipients get a retraction after the new item.
         let retracted = notifies_trimmed(config).filter(|()| !trimmed.is_empty());
         let retracted = retracted.map(|()| retraction(call, &node)(&trimmed));
         let everybody: Vec<Jid> = match retracted {
@@ -159,7 +160,8 @@ impl Engine {
         }
     }
 
-    /// §7.1.3: validates the item against the node's configuration, and returns the payload to store.
+    /// §7.1.3: validates the item against the node's configuration, and returns the payload to store. A node that neither stores
+    /// items nor delivers payloads only signals events, so a publication to it must have no item.
     fn checked_payload(
         call: &Call<'_>,
         config: &NodeConfig,
@@ -205,6 +207,7 @@ impl Engine {
         let notification = notification.clone().with_children(expiry);
         let queued = queued(call, config, Some(&notification));
         let limits = retention(call, config);
+        // With no item to store, only queue the notification. `pubsub_notify` returns false if the node has been deleted.
         let Some(item) = item.filter(|_| limits.items > 0) else {
             if let Some(queued) = queued {
                 let is_queued = self
@@ -227,6 +230,7 @@ impl Engine {
         }
         let queued = queued.map(|queued| PubsubNotifications {
             message: queued.into(),
+            // Only storage knows which items it removes to make room, so it gets a function that builds their retraction.
             retraction: notifies_trimmed(config).map(|()| {
                 let retraction = retraction(call, node);
                 Arc::new(move |ids: &[String]| fan_out::stored(&retraction(ids)).into())
@@ -287,7 +291,7 @@ impl Engine {
         }
         let service = call.service.as_str();
         let items = self.storage.pubsub_items_by_id(service, name, ids).await?;
-        // Checked first, so that a requester without this right cannot learn which items exist.
+        // First check the right to retract one's own items, so that a requester without it cannot learn which items exist.
         rights.may_retract(&node.config, true)?;
         for item in &items {
             let publisher = Jid::parse(&item.publisher).map(|jid| jid.bare());

@@ -59,6 +59,7 @@ impl Engine {
         after: &str,
         max_count: u32,
     ) -> Result<(Vec<PubsubRelation>, bool), Problem> {
+        // Read enough extra rows to finish the JID at which the page ends, then drop the rows of later JIDs.
         let limit = max_count + call.authority.limits.max_per_account;
         let read = self
             .storage
@@ -89,6 +90,8 @@ impl Engine {
             if let Some(id) = &change.subid {
                 rows = select_rows(rows, Some(id.as_str())).unwrap_or_default();
             }
+            // Existing subscriptions get the new state below. For a JID without one, `None` cancels an earlier addition in this
+            // request, `Subscribed` without a subscription id adds it, and anything else is refused.
             match state {
                 _ if !rows.is_empty() => {}
                 SubscriptionState::None => drop(new_subscribers.remove(jid.as_str())),
@@ -116,6 +119,7 @@ impl Engine {
             return Ok(());
         }
         let refuse = |reason| Problem::NotAdded(jid.as_str().to_owned(), reason);
+        // `manages` is the host whose accounts the requester may subscribe, if any.
         if call.authority.manages.as_deref() != Some(jid.domain()) {
             return Err(refuse(
                 "only the administrators and components of its host may do that; ask the user to subscribe",
