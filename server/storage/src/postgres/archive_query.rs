@@ -244,6 +244,8 @@ pub(super) async fn read_page(
     })
 }
 
+/// Reads the owner's watermark. A commit can also advance it through the `flags` of a new row, which saves a write, so the newest
+/// row may be ahead of `archive_owner`.
 pub(super) async fn watermark(lease: &mut Lease, owner: AccountId) -> Result<Watermark, Error> {
     let sql = concat!(
         "SELECT greatest(o.acked_up_to, ",
@@ -256,7 +258,8 @@ pub(super) async fn watermark(lease: &mut Lease, owner: AccountId) -> Result<Wat
     })
 }
 
-/// The `WITH` clause `looked`: the next rows of the owner `$1` after the position `$2`, which are scanned for debts.
+/// The `WITH` clause `looked`: the next rows of the owner `$1` after the position `$2`, which are scanned for debts. The
+/// arguments of `archive_scan` are the owner, two exclusive bounds, whether to read backward, and the limit.
 fn scan_clause(rows: u32) -> String {
     format!(
         "looked AS MATERIALIZED (SELECT pos, month, at, flags, kind, peer, peer_resource, message, unpacked_size,
@@ -310,7 +313,9 @@ pub(super) async fn debts(
         .add(i64::from(limit))
         .and_then(|()| arguments.add(bytes_max))
         .map_err(|e| Error::Other(e.to_string()))?;
-    // Only the stanzas within `bytes_max` are read. A single statement ensures that all results come from one snapshot.
+    // `fitting` has the first `$5` debts, cut at `$6` bytes but never below one row. Only their stanzas are read. `candidates`
+    // counts one debt more, to show whether the page was cut. `l` has the number of scanned rows and the last one's position. A
+    // single statement ensures that all results come from one snapshot.
     let sql = format!(
         "WITH {}, fitting AS (SELECT * FROM (SELECT s.*, sum({SIZE}) OVER seen AS total,
          row_number() OVER seen AS number, count(*) OVER () AS candidates FROM
@@ -342,6 +347,7 @@ pub(super) async fn debts(
     Ok(page)
 }
 
+/// The number and size of the owner's first `rows_max` debts, separately for archived rows and the others.
 pub(super) async fn debt_total(
     lease: &mut Lease,
     owner: AccountId,

@@ -1,5 +1,7 @@
 //! XEP-0431: full-text search on PostgreSQL. Rows that refer to a shared message are found through `message_text`. Compact rows,
-//! which contain their own stanza, are found through the blocks of word hashes in `archive_words` (see `word_index`).
+//! which contain their own stanza, are found through `archive_words`. Each of its rows is a *block*: the word hashes of one
+//! owner's rows above `after_pos` and up to `last_pos`. Its hashes are empty if those rows have no words, and null if they are
+//! unknown. An *owner* is an account or a room.
 
 use sqlx::AssertSqlSafe;
 
@@ -74,11 +76,13 @@ impl Scan<'_> {
         rows.iter().map(|row| get(row, 0)).collect()
     }
 
+    /// Searches the candidates that the blocks yield, and all rows above the last block, until the scan's limit is reached.
     async fn in_compact_rows(
         &self,
         lease: &mut Lease,
         terms: &SearchTerms,
     ) -> Result<Vec<i64>, Error> {
+        // An owner gets a block before its first compact row, so without one there is nothing to search.
         let last_block = sqlx::query(LAST_BLOCK).bind(self.owner.0);
         let Some(indexed_up_to) = scalar::<i64>(lease.optional(last_block).await?)? else {
             return Ok(Vec::new());
@@ -111,7 +115,8 @@ impl Scan<'_> {
     }
 
     /// Reads the next `limit` blocks whose `after_pos` is between the exclusive bounds, and adds the ranges of positions that may
-    /// match. Returns the bounds of the remaining blocks.
+    /// match. Returns the bounds of the remaining blocks. The query only skips blocks that lack one of the first two hashes, and
+    /// `word_index::candidates` checks all of them for each row.
     async fn read_blocks(
         &self,
         lease: &mut Lease,
@@ -192,7 +197,9 @@ impl Scan<'_> {
     }
 }
 
-/// The SQL condition that a row's shared message contains all search terms. Its values are bound in `condition`.
+/// The SQL condition that a row's shared message contains all search terms. Its values are bound in `condition`. `terms.parts`
+/// are in scripts without spaces, and match as substrings. With `is_unmarked`, the terms are in the older index format, so texts
+/// in the current one, which contain the pseudo-word `MARKED`, are excluded.
 fn message_has(
     owner: AccountId,
     terms: &SearchTerms,

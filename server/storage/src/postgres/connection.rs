@@ -283,6 +283,7 @@ pub(crate) fn error(error: sqlx::Error) -> Error {
             Some(code) if code == "53300" || text.contains("no more connections allowed") => {
                 Error::Unavailable(format!("the server has {NO_FREE_CONNECTION}: {text}"))
             }
+            // Corrupt data, or a corrupt index.
             Some("XX001" | "XX002") => Error::Corrupt(text),
             Some("42501") => Error::Other(format!("{text}{MUST_OWN}")),
             // A missing or duplicate prepared statement.
@@ -311,7 +312,8 @@ pub(crate) fn commit_error(failure: sqlx::Error) -> Error {
                 .try_downcast_ref::<PgDatabaseError>()
                 .map(PgDatabaseError::severity);
             // A FATAL or PANIC error can come after the commit was written, for example while it waits for a standby. An error from
-            // a pooler does not show what happened on the server.
+            // a pooler does not show what happened on the server. The codes are a connection exception (08), a shutdown or a
+            // terminated session (57P), and an unknown completion (40003).
             let code = database.code().unwrap_or_default();
             severity == Some(PgSeverity::Error)
                 && !["08", "57P", "40003"]

@@ -62,12 +62,14 @@ pub(super) struct Hosts {
     recorded_primary: Lineage,
     /// Where to record the primary, if this process does that.
     files: Option<PrimaryFiles>,
+    /// A password that is configured apart from the URL. If it is set, `url` is not used.
     password: Option<Password>,
     /// The URL with the current credentials, if it can be read again.
     url: Option<Password>,
     /// The URL from which `all` was read, and its parsed form.
     original_url: String,
     original: Dsn,
+    /// Adds Eider's own connection options to those of a URL. It is kept for a URL that is read again.
     prepare: fn(PgConnectOptions) -> PgConnectOptions,
     /// For each server, whether the next login gets [`SLOW_LOGIN`] more time.
     is_login_slow: Vec<AtomicBool>,
@@ -198,6 +200,7 @@ impl Hosts {
             let dsn = Dsn::parse(secret).map_err(|what| sqlx::Error::Configuration(what.into()))?;
             dsn.servers()?
         };
+        // Take the credentials from the URL's last server, and replace its address with that of `host`.
         let Some(reread) = servers.pop() else {
             return Ok(host.clone());
         };
@@ -208,6 +211,7 @@ impl Hosts {
             .port(host.get_port());
         match host.get_socket() {
             Some(socket) => options = options.socket(socket).ssl_mode(host.get_ssl_mode()),
+            // The new URL names a Unix socket, which would take precedence over the address of `host`.
             None if options.get_socket().is_some() => return Ok(host.clone()),
             None => {}
         }
@@ -316,13 +320,14 @@ impl Hosts {
             is_old_primary = is_replaced_by(known) || is_replaced_by(self.recorded_primary);
             let is_other_system = seen.is_other_system(known);
             let is_promoted = !is_other_system && seen.timeline > known.timeline;
-            // A poll may find an unrelated server, so only a new connection changes the system.
+            // Another system identifier means an upgraded or unrelated server. A poll may find an unrelated one, so only a new
+            // connection switches to it. A known timeline of 0 means that no primary was identified yet, which is no failover.
             if !is_old_primary && (is_new_connection || is_promoted) {
                 has_failed_over = is_other_system || (is_promoted && known.timeline != 0);
                 state.current = index;
                 state.lineage = seen;
                 state.failovers += u64::from(has_failed_over);
-                // Also without a change, in case an earlier attempt has failed.
+                // Save even an unchanged primary, in case an earlier attempt to save it has failed.
                 if let Some(files) = &self.files {
                     files.save(seen);
                 }

@@ -1,4 +1,4 @@
-//! Events for hooks on PostgreSQL.
+//! The queues of events for hooks on PostgreSQL. The column `id` is an event's *number*, and the column `event` is its own id.
 
 use async_trait::async_trait;
 use sqlx::postgres::PgRow;
@@ -9,7 +9,7 @@ use super::statement::Builder;
 use super::{Postgres, get};
 use crate::{Error, HookBacklog, HookCursor, HookEvent, HookEventHead, HookEvents, Timestamp};
 
-/// The statement that writes events from five arrays. Their ids follow the order of the arrays.
+/// The statement that writes events from five arrays. Their numbers follow the order of the arrays.
 macro_rules! insert {
     ($columns:literal) => {
         concat!(
@@ -89,6 +89,8 @@ pub(super) async fn insert(lease: &mut Lease, events: &[HookEvent]) -> Result<()
 }
 
 impl Postgres {
+    /// The numbers that limit reads of the queues. All events up to `floor` are deleted, so reads skip their dead rows. No
+    /// further event can appear up to `settled`. Above it one can, because transactions commit out of order.
     async fn current_hook_bounds(&self, lease: &mut Lease) -> Result<Bounds, Error> {
         self.hook_bounds.lock().await.current(lease).await
     }
@@ -126,6 +128,7 @@ impl HookEvents for Postgres {
             settled,
             since,
         } = self.current_hook_bounds(&mut lease).await?;
+        // `since` changes when numbers may be issued again, for example after a failover. An older cursor is then invalid.
         let after = if cursor.since == since {
             cursor.after.max(floor)
         } else {
@@ -144,6 +147,7 @@ impl HookEvents for Postgres {
                 bytes: get::<i64>(row, 2)? as u64,
             });
         }
+        // The cursor never passes `settled`, so that a late commit is not skipped. Events above it are listed again.
         let cut_at = heads.last().filter(|_| heads.len() == limit as usize);
         let after = cut_at.map_or(settled, |last| last.number.min(settled));
         *cursor = HookCursor { after, since };

@@ -1,4 +1,5 @@
-//! Import records on PostgreSQL. Imported history bypasses the archive writer, so that it does not delay live messages.
+//! Import records on PostgreSQL. Imported history bypasses the archive writer, so that it does not delay live messages. It has
+//! its own range of positions, below the live rows of its *owner* (an account or a room).
 
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;
@@ -12,6 +13,7 @@ use super::{Postgres, get, scalar};
 use crate::imports::{HISTORY_CHANGED, places};
 use crate::{AccountId, Commit, Error, ImportMark, ImportPlace, Imports, Position, Timestamp};
 
+/// Reads a *mark*: the digest of an imported value, which shows a later *pass* (a repeated import) whether it has changed.
 fn mark(row: &PgRow) -> Result<ImportMark, Error> {
     Ok(ImportMark {
         key: get(row, 0)?,
@@ -56,6 +58,7 @@ async fn store(
     if history.messages.len() as i64 > BLOCK_MESSAGES {
         return Err(Error::Impossible("too many messages in one batch"));
     }
+    // Take the positions if `first` is still the next one, and reserve a block of message ids.
     let sql =
         "UPDATE imported_owner SET next_pos = next_pos + $3 WHERE owner = $1 AND next_pos = $2
                RETURNING nextval('message_block')";
@@ -83,6 +86,7 @@ async fn store(
     {
         return Err(HISTORY_CHANGED);
     }
+    // Rows up to `reserved_up_to` may have been copied to an archive database, which would miss rows added among them.
     let sql = "SELECT 1 FROM archive_placement WHERE owner = $1 AND reserved_up_to >= $2";
     if lease
         .optional(sqlx::query(sql).bind(owner.0).bind(first.0))
@@ -148,6 +152,7 @@ impl Imports for Postgres {
         pass: i64,
         marks: &[ImportMark],
     ) -> Result<(), Error> {
+        // An empty digest removes its mark. Other marks are written only if the owner exists, or is 0 (`NO_OWNER`).
         let sql = "WITH u AS (SELECT * FROM unnest($3::text[], $4::bytea[]) u (key, digest)),
                    gone AS (DELETE FROM imported_mark m USING u WHERE m.owner = $1 AND m.key = u.key AND u.digest = '')
                    INSERT INTO imported_mark (owner, key, digest, pass) SELECT $1, key, digest, $2 FROM u
@@ -165,6 +170,7 @@ impl Imports for Postgres {
         if let Some(found) = self.reserved_place(owner).await? {
             return Ok(found);
         }
+        // Raising `pos_floor` puts future live rows above the imported range. The writer must then drop its cached position.
         let sql = "WITH o AS (UPDATE archive_owner SET pos_floor = greatest(pos_floor, $3) WHERE owner = $1 RETURNING owner)
                    INSERT INTO imported_owner (owner, next_pos) SELECT owner, $2 FROM o ON CONFLICT DO NOTHING";
         let statement = sqlx::query(sql)
@@ -201,6 +207,7 @@ impl Imports for Postgres {
     }
 
     async fn import_withdraw(&self, owner: AccountId, id: &str) -> Result<(), Error> {
+        // The flag 2 marks a delivery debt.
         let sql = "WITH gone AS (DELETE FROM imported_id WHERE owner = $1 AND id = $2 RETURNING pos)
                    UPDATE archive SET flags = flags & ~2 WHERE owner = $1 AND pos = (SELECT pos FROM gone)";
         self.write(sqlx::query(sql).bind(owner.0).bind(id))

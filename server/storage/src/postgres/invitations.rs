@@ -1,4 +1,4 @@
-//! Invitations on PostgreSQL.
+//! Invitations on PostgreSQL. The column `kind` is 0 for a new account, 1 for a contact, and 2 for a password reset.
 
 use async_trait::async_trait;
 
@@ -19,6 +19,7 @@ async fn lock(lease: &mut Lease, account: AccountId) -> Result<(), Error> {
     lease.execute(statement).await.map(drop)
 }
 
+/// Stores an invitation, unless its account already has `limit` unexpired ones. Password resets do not count.
 async fn add(lease: &mut Lease, new: &InvitationRecord, limit: u32) -> Result<bool, Error> {
     if let Some(account) = new.account {
         lock(lease, account).await?;
@@ -55,7 +56,8 @@ async fn add(lease: &mut Lease, new: &InvitationRecord, limit: u32) -> Result<bo
 }
 
 /// Uses up an invitation, creates the account, and adds it to the invitation's groups. A concurrent registration waits at the
-/// `UPDATE`, and then sees the invitation as used. The states are 0 unused, 1 registered, 2 subscribed and 3 finished.
+/// `UPDATE`, and then sees the invitation as used. `state` is 0 while it is usable. It is 1 after a registration, or 2 after a
+/// subscription request, until the inviter and the invitee (`contact`) are in each other's rosters, and then 3.
 async fn register(
     lease: &mut Lease,
     id: &str,
@@ -77,6 +79,7 @@ async fn register(
     let Some(used) = lease.optional(statement).await? else {
         return Ok(false);
     };
+    // The invitee inherits the inviter's status as a new account, and its contact policy, so that inviting cannot evade either.
     let origin = AccountOrigin {
         trust: Trust::decode(get(&used, 0)?),
         ..AccountOrigin::default()
@@ -89,6 +92,7 @@ async fn register(
     let groups = "SELECT 1 FROM invitation_group WHERE invitation = $1 FOR SHARE";
     if !lease.all(sqlx::query(groups).bind(id)).await?.is_empty() {
         let statement = sqlx::query(JOIN_GROUPS).bind(id).bind(localpart);
+        // `MARK_ACCOUNT` queues the background work that adds the new account to the groups' rooms.
         lease.execute(statement.bind(account.0)).await?;
         lease
             .execute(sqlx::query(MARK_ACCOUNT).bind(account.0))

@@ -1,5 +1,6 @@
 //! Session-level advisory locks for the archive writer, cluster members and maintenance. Each is held until its session ends. A
-//! *run* is one process lifetime of a member, and has its own lock (see `fence`).
+//! *run* is one process lifetime of a member, and has its own lock (see `fence`). In `pg_locks`, `objsubid` is 2 for a lock with
+//! two 32-bit keys, and 1 for a lock with one 64-bit key, whose halves are in `classid` and `objid`.
 
 use sqlx::postgres::PgConnection;
 use sqlx::{AssertSqlSafe, Row};
@@ -18,7 +19,7 @@ pub(super) const ARCHIVES: i32 = 1;
 /// A cluster's maintenance lock.
 pub(super) const UPKEEP: i32 = 2;
 
-/// The lock of a run's single archive writer.
+/// The second key of the lock of a run's single archive writer. Bit 30 is set, so that it differs from the fixed keys above.
 pub(super) fn writer(run: Run) -> i32 {
     (run.incarnation as i32 & 0x3fff_ffff) | 0x4000_0000
 }

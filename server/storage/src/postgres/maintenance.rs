@@ -213,6 +213,8 @@ impl Maintenance for Postgres {
     }
 }
 
+/// Deletes a batch of obsolete rows, and returns their number: old resend keys (by which a resent message is recognised), the
+/// archives of removed accounts and rooms, shared messages that no row refers to, and deleted pubsub nodes.
 async fn sweep(lease: &mut Lease, resend_keys_before: Timestamp) -> Result<u64, Error> {
     let sql = "DELETE FROM resend_key WHERE (account, at, key) IN
                (SELECT account, at, key FROM resend_key WHERE at < $1 ORDER BY at LIMIT $2)";
@@ -233,6 +235,7 @@ async fn sweep(lease: &mut Lease, resend_keys_before: Timestamp) -> Result<u64, 
         .await?;
     deleted += scalar::<i64>(swept)?.unwrap_or(0) as u64;
     deleted += remove_node_step(lease, None).await?;
+    // Expired room name reservations, CAPTCHAs and spam counters come last, because reservations have no index by time.
     if deleted == 0 {
         for sql in SWEEP_EXPIRED {
             let statement = sqlx::query(sql).bind(resend_keys_before.0);

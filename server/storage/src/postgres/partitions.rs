@@ -1,7 +1,9 @@
 //! Creates, closes and drops the monthly partitions of `archive` and `message`.
 //!
 //! A *span* (a row of `archive_span`) is the range of positions that an owner has in one month, in total or with one peer. A past
-//! month is *closed* once its spans are recorded. Reads then open its partition only if a span matches.
+//! month is *closed* once its spans are recorded. Reads then open its partition only if a span matches. In the single row of
+//! `archive_months`, the months before `closed_below` are closed, and a trigger updates the spans of those before
+//! `tracked_below`. An *owner* is an account or a room, and a month is numbered year * 12 + month, from 0.
 
 use std::time::Duration;
 
@@ -16,7 +18,9 @@ use crate::{Error, Timestamp};
 pub(super) const NO_MONTH: i32 = 0;
 /// A month is closed this long after its end, so that commits from a member with a slow clock do not have to update spans.
 const CLOSE_AFTER_SECONDS: u64 = 3_600;
+/// The owners whose spans one transaction records.
 const STEP_OWNERS: i64 = 500;
+/// The rows that one transaction moves out of a partition.
 const STEP_ROWS: i64 = 200;
 const PAUSE: Duration = Duration::from_millis(20);
 /// After this many pauses, a drop that waits for older snapshots is left to the next run.
@@ -90,6 +94,7 @@ pub(super) async fn close_past(lease: &mut Lease, now: Timestamp) -> Result<(), 
         let Some(last) = get::<Option<i64>>(&row, 0)? else {
             break;
         };
+        // `ROLLUP` adds each month's span for all peers, which is stored under the peer ''. Spans of removed owners are deleted.
         let sql = format!(
             "INSERT INTO archive_span AS s (owner, month, peer, first_pos, last_pos, first_at)
              SELECT owner, month, coalesce(peer, ''), min(pos), max(pos), min(at) FROM archive
@@ -132,7 +137,9 @@ pub(super) async fn drop_sparse(lease: &mut Lease) -> Result<(), Error> {
         if !wait_for_older_snapshots(lease).await? {
             return Ok(());
         }
-        // Remove the dead index entries first, so that the check for remaining rows is fast while it holds the lock.
+        // Remove the dead index entries first, so that the check for remaining rows is fast while it holds the lock. The
+        // partitions also stay while they have unreferenced messages (`owners <= 0`), which the sweep deletes with their search
+        // text.
         lease
             .script(AssertSqlSafe(format!("VACUUM (TRUNCATE false) {archive}")))
             .await?;
@@ -167,7 +174,8 @@ async fn wait_for_older_snapshots(lease: &mut Lease) -> Result<bool, Error> {
     Ok(false)
 }
 
-/// Whether the partition is empty, or its rows fill less than a tenth of it, judging by a sample. A small one must be empty.
+/// Whether the partition is empty, or its rows fill less than a tenth of it, judging by a sample of about 2 MB (the fraction
+/// `share` of the table). A partition below 256 KiB must be empty.
 async fn is_sparse(lease: &mut Lease, table: &str) -> Result<bool, Error> {
     let sql = format!(
         "SELECT CASE WHEN pg_total_relation_size('{table}') < 262144 THEN NOT EXISTS (SELECT FROM {table}) ELSE

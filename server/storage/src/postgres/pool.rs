@@ -1,5 +1,5 @@
 //! A small connection pool. The pool of sqlx leaks permits when a dead connection is returned (launchbadge/sqlx issue 4349).
-//! This pool reuses a connection only if its last statement succeeded, and closes all others.
+//! This pool closes a connection whose statement was cancelled or may have broken it, or that is returned in a transaction.
 
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -124,6 +124,7 @@ impl Pool {
             )))
         });
         let mut lease = leased.inspect_err(|failure| self.record_failure(failure))?;
+        // Time on a slow network does not count against the deadline, up to `extension`. The same applies to each statement.
         lease.deadline = deadline + began.elapsed().min(extension);
         Ok(lease)
     }

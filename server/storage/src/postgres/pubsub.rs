@@ -16,6 +16,7 @@ use crate::{
     PubsubItemHead, PubsubNode, PubsubNotifications, PubsubRelation, PubsubRetention, Timestamp,
 };
 
+/// The columns of the node `n` that the function `node` reads. The last two are its number of subscriptions and its collection.
 pub(super) const NODE: &str = "n.id, n.node, n.config, n.version, n.created_at,
      coalesce((SELECT size.subscriptions FROM pubsub_size size WHERE size.node = n.id), 0),
      (SELECT child.collection FROM pubsub_child child WHERE child.node = n.id)";
@@ -53,6 +54,7 @@ pub(super) fn node(row: &PgRow, first: usize) -> Result<PubsubNode, Error> {
     })
 }
 
+/// Reads a subscription, or an affiliation, which has an empty `subid` and no end.
 pub(super) fn relation(row: &PgRow) -> Result<PubsubRelation, Error> {
     let options: Vec<u8> = get(row, 4)?;
     Ok(PubsubRelation {
@@ -169,6 +171,7 @@ impl Pubsub for Postgres {
     ) -> Result<Option<PublishOutcome>, Error> {
         check_key("the id of a pubsub item", &[&item.id])?;
         let mut lease = self.begin().await?;
+        // The node has no queued notifications up to the number `floor`, so the check of its queue's limit starts there.
         let floor = self.pubsub_floors.current().of(node);
         let result =
             publish_within(&mut lease, service, node, item, conditions, events, floor).await;
@@ -406,6 +409,7 @@ impl Pubsub for Postgres {
     }
 
     async fn pubsub_forget(&self, account: &str) -> Result<(), Error> {
+        // Deletes the address's affiliations, subscriptions and records of created nodes, unless an account has this address.
         let statement = sqlx::query("SELECT 1 FROM pubsub_forget($1)").bind(account);
         self.write(statement).await.map(drop)
     }

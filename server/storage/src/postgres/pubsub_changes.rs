@@ -67,6 +67,7 @@ pub(super) async fn create_bounded(
     create(lease, service, node, config, now).await.map(drop)
 }
 
+/// Creates a node with `owner` as its owner. `pubsub_maker` records who created it, because `nodes_max` applies per creator.
 pub(super) async fn create_for(
     lease: &mut Lease,
     service: &str,
@@ -281,6 +282,7 @@ async fn publish(
         .bind(item.at.0);
     lease.execute(statement).await?;
     let mut trimmed = Vec::new();
+    // The caller took the limits from this version of the configuration. Outdated limits could delete too many items.
     if version == conditions.version {
         set_max_age(lease, node_id, conditions.retention.seconds).await?;
         trimmed = trim(lease, node_id, conditions.retention.items).await?;
@@ -384,6 +386,7 @@ pub(super) async fn subscribe(
     if count.unwrap_or(0) >= i64::from(subscriptions_max) {
         return Err(Error::Full("subscriptions of the pubsub node"));
     }
+    // The subscriber gets only the events with numbers above `since`, and so none that are already queued.
     let sql = "INSERT INTO pubsub_subscription (node, jid, subid, state, options, ends_at, since)
                SELECT id, $2, $3, $4, $5, $6, item_seq FROM pubsub_node WHERE id = $1 ON CONFLICT DO NOTHING";
     match lease.execute(bind_subscription(sql, node, new)).await? {
@@ -392,6 +395,7 @@ pub(super) async fn subscribe(
     }
 }
 
+/// Replaces a subscription with `new` if its stored state is still `state`, and returns whether it did.
 pub(super) async fn resubscribe(
     lease: &mut Lease,
     service: &str,

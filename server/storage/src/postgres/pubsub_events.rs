@@ -1,8 +1,8 @@
 //! Pending pubsub notifications on PostgreSQL.
 //!
-//! Each node has a queue of *events*, which are numbered by `seq`. The column `told` records how far sending an event has got. A
-//! node's *floor* is a number up to which it has no events, so that reads can skip deleted rows; 0 is always valid. A deleted
-//! node stays until its queue is empty, with its service changed to `SERVICE/ID`.
+//! Each node has a queue of *events*, which are numbered by `seq`. The column `told` records how far sending an event has got, in
+//! the pubsub engine's format. A node's *floor* is a number up to which it has no events, so that reads can skip deleted
+//! rows; 0 is always valid. A deleted node stays until its queue is empty, with its service changed to `SERVICE/ID`.
 
 use async_trait::async_trait;
 use sqlx::AssertSqlSafe;

@@ -63,6 +63,7 @@ async fn register(
         .bind(new.enabled_at.0)
         .bind(i64::from(new.refusals));
     lease.execute(statement).await?;
+    // Keep `max` registrations: the new one, then those with the fewest refused notifications, and among them the newest.
     let sql = "DELETE FROM push_registration WHERE account = $1 AND device IN
                (SELECT device FROM push_registration WHERE account = $1
                 ORDER BY device <> $2, refusals, enabled_at DESC OFFSET $3)";

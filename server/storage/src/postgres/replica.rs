@@ -141,7 +141,8 @@ impl Replica {
         })
     }
 
-    /// Why the replica is not fresh. Also fails if it may not read the archive's tables.
+    /// Why the replica is not fresh. Also fails if it may not read the archive's tables: the `EXISTS` reads no row (`$1` is 0),
+    /// and only makes PostgreSQL check the privileges.
     async fn lag(&self, primary_lsn: &str) -> Result<Option<&'static str>, Error> {
         let sql = format!(
             "SELECT pg_is_in_recovery(), {IS_FRESH}, EXISTS (SELECT FROM archive_owner, ONLY archive, ONLY message,

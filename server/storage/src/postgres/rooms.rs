@@ -2,7 +2,8 @@
 //!
 //! A room owns an archive as an account does, so its id is an `AccountId`, and `removed_account` queues its archive for deletion.
 //! `room_gone` reserves the name of a destroyed room. In `room_occupant`, the column `heard` is the archive position up to which
-//! an occupant was sent all messages, and `live` says whether it was also sent all joins and leaves.
+//! an occupant was sent all messages, and `live` says whether it was also sent all joins and leaves. In `room_affiliation`,
+//! `nodes` has a bit for each kind of event of a MUC/Sub subscription, and is null without one.
 
 use std::collections::BTreeMap;
 
@@ -134,6 +135,7 @@ async fn create(
     let sql = "DELETE FROM room_gone WHERE service = $1 AND name = $2";
     let statement = sqlx::query(sql).bind(service).bind(name);
     lease.execute(statement).await?;
+    // The owner of a reserved name is stored in `meta`, because `room_gone` has no column for it.
     let statement = sqlx::query("DELETE FROM meta WHERE key = $1");
     lease
         .execute(statement.bind(RoomGone::owner_key(service, name)))
@@ -233,6 +235,7 @@ async fn destroy(lease: &mut Lease, room: i64, gone: Option<&RoomGone>) -> Resul
         return Ok(false);
     };
     let (service, name): (String, String) = (get(&names, 0)?, get(&names, 1)?);
+    // Record the room with its host, so that erasing the host later also finds the room's rows in archive databases.
     let host = service.split_once('.').map_or("", |(_, host)| host);
     record_removal(lease, AccountId(room), None, host).await?;
     for sql in [
@@ -406,6 +409,7 @@ impl Rooms for Postgres {
         let removed = hooks::end_with(&mut lease, result, events).await?;
         drop(lease);
         if removed {
+            // Without its cached position, the archive writer notices the removal, and adds no more rows.
             self.writer.forget(room).await?;
         }
         Ok(removed)
@@ -505,7 +509,9 @@ impl Rooms for Postgres {
         after: Position,
         count: u32,
     ) -> Result<Position, Error> {
-        // Rows in an archive database are assumed to have consecutive positions, which can only shorten the replay.
+        // Read `count` + 1 rows backward (`true`) from the end. If there are that many, the oldest is the answer. Otherwise the
+        // rest is counted back from `moved_up_to`, the last position in an archive database. Rows there are assumed to have
+        // consecutive positions, which can only shorten the replay.
         let sql = "SELECT CASE WHEN count(*) > $3 THEN min(pos)
                    ELSE greatest($2, (SELECT moved_up_to FROM archive_placement WHERE owner = $1) - $3 + count(*)) END
                    FROM (SELECT pos FROM archive_scan($1, $2, 9223372036854775807, true, $3 + 1)

@@ -51,6 +51,7 @@ async fn find(
     row.as_ref().map(item).transpose()
 }
 
+/// The roster's version, and its *floor*: the oldest version from which all changes are still known.
 async fn versions(lease: &mut Lease, account: AccountId) -> Result<(i64, i64), Error> {
     let sql = "SELECT roster_version, roster_floor FROM account WHERE id = $1";
     let row = lease.optional(sqlx::query(sql).bind(account.0)).await?;
@@ -58,6 +59,7 @@ async fn versions(lease: &mut Lease, account: AccountId) -> Result<(i64, i64), E
 }
 
 /// Advances the roster version and returns it. This also locks the account's row, which serialises changes to the roster.
+/// Versions follow the time, so that none is reused after a restore, or by a new account of the same name.
 async fn next_version(lease: &mut Lease, account: AccountId) -> Result<i64, Error> {
     let sql = format!(
         "UPDATE account SET roster_version = greatest(roster_version + 1, {NOW_US}) WHERE id = $1 RETURNING roster_version"
@@ -183,6 +185,7 @@ async fn changes(
     if since < floor || since > version {
         return Ok(None);
     }
+    // The change at `since` itself is read too, so that `changes_after` can check that this roster really had that version.
     let sql = items!("account = $1 AND version >= $2");
     let rows = lease
         .all(sqlx::query(sql).bind(account.0).bind(since))
@@ -262,6 +265,8 @@ async fn remove(lease: &mut Lease, account: AccountId, jid: &str) -> Result<Opti
     Ok(Some(version))
 }
 
+/// Applies many changes if the roster still has the version `version`. They get consecutive versions, those of `put` before those
+/// of `remove`. Returns the first.
 async fn write_all(
     lease: &mut Lease,
     account: AccountId,

@@ -215,6 +215,7 @@ fn add_rows(builder: &mut Builder, batch: &Commit, allocation: &Allocation) -> R
     }
 }
 
+/// Adds the shared messages: stanzas that are stored once for all rows that refer to them. The column `owners` counts those rows.
 fn add_messages(
     builder: &mut Builder,
     batch: &Commit,
@@ -241,6 +242,7 @@ fn add_messages(
     Ok(())
 }
 
+/// Adds the words of the shared messages to the full-text index.
 fn add_texts(builder: &mut Builder, batch: &Commit, allocation: &Allocation) -> Result<(), Error> {
     let contents = searchable(batch, &allocation.rows);
     let (message, content): (Vec<_>, Vec<_>) = (allocation.first_message..)
@@ -291,6 +293,7 @@ fn add_owners(builder: &mut Builder, batch: &Commit) -> Result<(), Error> {
     Ok(())
 }
 
+/// Adds the short records by which a resent message is recognised if its sender has no archive.
 fn add_resend_keys(builder: &mut Builder, batch: &Commit) -> Result<(), Error> {
     if batch.resend_keys.is_empty() {
         return Ok(());
@@ -306,7 +309,7 @@ fn add_resend_keys(builder: &mut Builder, batch: &Commit) -> Result<(), Error> {
     Ok(())
 }
 
-/// The `SELECT` that writes the batch's tombstones, if it has any.
+/// The `SELECT` that writes the batch's tombstones, if it has any. A tombstone replaces the stanza of a retracted message.
 fn tombstones(builder: &mut Builder, batch: &Commit) -> Result<Option<String>, Error> {
     if batch.tombstones.is_empty() {
         return Ok(None);

@@ -269,6 +269,7 @@ pub(crate) async fn sequences(lease: &mut Lease) -> Result<Vec<i64>, Error> {
             greatest.push(0);
             continue;
         }
+        // Ids follow the database's time, so the sequence alone is no bound. `is_called` is false if it has never issued one.
         let newest = ids::newest(table);
         let sql = format!(
             "SELECT CASE WHEN is_called THEN greatest(last_value, {newest}, (SELECT max(id) FROM {table})) ELSE 0 END

@@ -65,7 +65,7 @@ impl ArchiveMover<'_> {
             registration.reconciled_at = scalar(changed)?.ok_or(CHANGED)?;
         }
         registration.generation = generation;
-        // Owners become due in batches, because storing a tombstone waits for the lock on the owner's placement.
+        // Owners become due in batches, because a commit that retracts a message waits for the lock on the owner's placement.
         // - `d` locks the cursor `revisit_after`, which is null if no owners are left.
         // - `p` makes the next 500 owners after the cursor due.
         // - The last update advances the cursor, or clears it if `p` was empty.
@@ -176,10 +176,11 @@ impl ArchiveMover<'_> {
         // - `c` joins each copy with its placement. `known_up_to` is how far the main database expects the copy to reach, or
         //   null if no placement names this database. `is_outdated` means that they disagree on the last amendment (a tombstone
         //   or a new peer).
-        // - `due` makes an idle owner due if its copy is outdated or reaches too far, or its placement has no checksum.
+        // - `due` makes an unscheduled owner due if its copy is outdated or reaches too far, or its placement has no checksum.
         // - `discarded` queues the unknown copies for deletion, even if they were deleted before. `since = 0` skips the grace
         //   time for an erased owner, and `amendment = 0` asks for the copy to be amended while it waits.
-        // - The result lists the rooms, provided that any erasure covers room messages.
+        // - The result lists the rooms, provided that any erasure covers room messages. The copied rows between `originals_after`
+        //   and `known_up_to` still have their originals in the main database.
         let sql = format!(
             "WITH c AS MATERIALIZED (SELECT c.*, p.checksum, c.amended IS DISTINCT FROM p.amended AS is_outdated,
              CASE WHEN p.database = $1 THEN p.copied_up_to WHEN p.next_database = $1 THEN p.next_copied_up_to END AS known_up_to,

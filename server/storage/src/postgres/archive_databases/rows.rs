@@ -84,6 +84,8 @@ fn make_compact(mut row: Row) -> Row {
         *stanza = pack(stanza);
         row[UNPACKED_SIZE] = Cell::Integer(size);
     }
+    // Pseudo-words start with a colon. Those that name the owners of a shared message are dropped. `MARKED` describes how the
+    // text was split into words, so it stays.
     if let Cell::Text(content) = &mut row[WORDS] {
         let without_owners = content
             .split(' ')
@@ -93,7 +95,8 @@ fn make_compact(mut row: Row) -> Row {
     row
 }
 
-/// Applies an amendment (a tombstone, a new peer, or both) to a row in memory.
+/// Applies an *amendment*, a change made after the row was copied. `bytes` is the tombstone that replaces a retracted message,
+/// and `peer` replaces the address of the other party.
 pub(super) fn amend(row: &mut [Cell], bytes: Option<Vec<u8>>, peer: Option<String>) {
     if let Some(bytes) = bytes {
         (row[OWN_BYTES], row[UNPACKED_SIZE], row[WORDS]) =
@@ -118,6 +121,7 @@ pub(super) async fn insert(
     };
     let mut unindexed: Vec<(i64, Option<String>)> = rows.iter().map(words).collect();
     unindexed.retain(|(pos, _)| *pos > indexed);
+    // Some inserted rows are in the range of existing blocks, whose hashes lack their words.
     if inserted > unindexed.len() as u64 {
         let sql = "UPDATE archive_words SET hashes = NULL WHERE owner = $1 AND last_pos >= $2";
         lease
@@ -142,7 +146,7 @@ pub(super) enum Appended {
     UpTo(i64),
     /// The database lacks rows that were copied earlier.
     Lacking,
-    /// Rows that the main database does not know are in the way, until their grace time ends.
+    /// The copy has other rows in this range, which the main database does not know. They are deleted only after a grace time.
     Blocked,
 }
 
@@ -185,6 +189,7 @@ pub(super) async fn append(
     if are_all_in_batch == Some(false) {
         return archive.end(Ok(Appended::Blocked)).await;
     }
+    // An earlier attempt has covered a part of this range. Its rows and index blocks are replaced.
     if after < last && (are_all_in_batch.is_some() || after < copied_up_to) {
         delete(archive, owner, after, last).await?;
         copied_up_to = after;

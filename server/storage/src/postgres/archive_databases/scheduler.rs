@@ -3,7 +3,7 @@
 //! For each *owner* (an account or a room), it *reserves* the rows to move, adds them to the owner's *copy* in an archive
 //! database, and deletes the originals after a *grace time*. The owner's *placement* in the main database records the progress,
 //! and when more work is *due*. Each change is conditional on the placement's version, so a mover can stop at any point and two
-//! can run at once.
+//! can run at once. To *drain* an archive database means to move all owners out of it, so that it can be removed.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
@@ -164,7 +164,8 @@ impl<'a> ArchiveMover<'a> {
         false
     }
 
-    /// Creates a new database's tables, claims it, and looks for a restore.
+    /// Creates the tables of a database that no owner uses yet, and looks for a restore. The *claim* in between fails if the
+    /// servers of another copy of the main database are using this archive database.
     async fn prepare(&mut self, registration: &mut Registration) -> Result<(), Error> {
         let database = self.databases.named(&registration.name)?;
         database.check_not_failed()?;
@@ -269,6 +270,7 @@ impl<'a> ArchiveMover<'a> {
         placement: &Placement,
     ) -> Result<(), Error> {
         self.deletion_due = None;
+        // Retractions and deletions are applied to the copy first. `None` means that they took up this batch.
         let Some(is_intact) = self.update_copy(placement, &placement.current).await? else {
             return Ok(());
         };
@@ -283,12 +285,14 @@ impl<'a> ArchiveMover<'a> {
         } else if registration.is_draining || placement.next.is_some() {
             self.drain(placement).await
         } else if placement.moved_up_to == placement.reserved_up_to {
-            // A drain may have begun since `registration` was read.
+            // All reserved rows have moved, so only a pending deletion makes the owner due again. It stays due if a drain has
+            // begun since `registration` was read.
             let due = "due_at = coalesce((SELECT 0 FROM archive_database WHERE name = database AND is_draining), $3)";
             self.update_main(placement.update(due).bind(self.deletion_due))
                 .await
         } else if registration.has_missing {
-            // The operator may still replace this database with a better backup.
+            // The database lacks rows of another owner. The originals stay, because the operator may still replace it with a
+            // better backup.
             self.postpone(placement).await
         } else {
             self.offload(placement).await

@@ -116,8 +116,11 @@ impl MovedRows {
             .0
             .get_mut(name)
             .ok_or_else(|| unusable(name, NOT_CONFIGURED))?;
+        // Amendments are numbered per owner. Some are pending if the copy's last number differs from the placement's.
         let applied = placement.verified_state(archive).await?.amended;
         if table.name == "archive_words" {
+            // A block keeps its hashes only if it is entirely within the moved rows (above `$3`, up to `$4`), and no amendment is
+            // pending (`$5`). Without hashes, a search reads the block's rows.
             let sql = "SELECT owner, after_pos, least(last_pos, $4),
                        CASE WHEN after_pos >= $3 AND last_pos <= $4 AND $5 THEN hashes END FROM archive_words
                        WHERE owner = $1 AND after_pos > $2 AND last_pos > $3 AND after_pos < $4 ORDER BY after_pos LIMIT 50";

@@ -59,7 +59,7 @@ pub trait Ownership: Send + Sync {
     /// The identity of the primary that this member uses.
     async fn identity(&self) -> Result<DatabaseIdentity, Error>;
 
-    /// The hosts of the connection URL that do not answer, or that are a primary other than `identity`.
+    /// The PostgreSQL servers of the connection URL that do not answer, or that are a primary other than `identity`.
     async fn unconfirmed_hosts(&self, identity: &DatabaseIdentity) -> Vec<String>;
 
     /// Whether a run of this cluster has used its writable connections within this time.
