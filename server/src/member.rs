@@ -89,6 +89,7 @@ struct Member {
     pub files: Option<Arc<Files>>,
     /// The main runtime. The cluster's own tasks run on a separate one, so that load does not delay their heartbeats.
     pub main_runtime: Handle,
+    /// Knows the keeper and the links to other members. It is set after the member is built, because it calls back into it.
     pub election: Arc<OnceCell<Arc<KeeperElection>>>,
     pub peers: Peers,
     /// Whether this member is the keeper.
@@ -98,6 +99,7 @@ struct Member {
     /// `None` once the shutdown has taken the core.
     core: Arc<Mutex<Option<Core>>>,
     tls: Arc<TlsContext>,
+    /// Counts login attempts. Members tell each other about failed ones.
     attempts: Arc<Attempts>,
     /// The ACME records, and the lock that selects the member that orders certificates.
     acme_records: Arc<SharedRecords>,
@@ -111,7 +113,9 @@ struct Member {
     bosh: OnceCell<Arc<Bosh>>,
 }
 
-/// Runs a member until it is told to stop.
+/// Runs a member until it is told to stop. It joins the cluster, builds its parts, and starts the keeper election and the
+/// rebalancer, which takes and gives away its slots. Only then does it accept connections. `unsupported::start_fencing` locks
+/// members that are too old out of the database.
 pub(crate) async fn run(setup: Setup) -> Result<(), Error> {
     let config = setup.reloader.current();
     let Some((members, joined)) = join(&setup).await? else {
@@ -219,10 +223,12 @@ async fn build_member(
         local: Arc::new(move || registration(&local_core)),
     });
     let keys = login_keys(storage.as_ref(), &config).await?;
+    // Streams write to clients only while the lease is held, because another member may have taken over their sessions.
     let lease = eider_cluster::LeaseCheck::new(joined.store.lease());
     let mut streams = setup.streams(&core, tls, policy, keys, registrations);
     streams.may_write = Some(Arc::new(move || lease.is_held()));
     let streams = Arc::new(streams);
+    // Give the console and the API the certificates, the access rules and the password check.
     setup.internal.open(&streams);
     let member = Arc::new(Member {
         storage,
@@ -318,6 +324,7 @@ async fn require_upload_store(
     loop {
         let problem = store_problem.borrow_and_update().clone();
         has_worked |= problem.is_none();
+        // `is_away` means that the store is unreachable, as opposed to being the wrong store, for example.
         let problem = problem.filter(|problem| !(has_worked && problem.is_away));
         lifecycle.set_degraded_reason(
             problem.map(|p| format!("uploaded files are not served: {}", p.why)),
@@ -338,7 +345,7 @@ async fn login_keys(
     Ok(LoginKeys::new(&key, config.cluster.secret()))
 }
 
-/// The handler for in-band registration, if this member is the keeper.
+/// The handler for in-band registration, if this member is the keeper. Only the keeper's core has stream handlers.
 fn registration(core: &Mutex<Option<Core>>) -> Option<Arc<dyn BeforeLogin>> {
     let core = core.lock();
     let core = core
@@ -438,6 +445,7 @@ impl Member {
             cancel.cancel();
         });
         let leaving = async {
+            // Give away the slots and the vote, and announce the shutdown. A keeper keeps its role until its sessions are saved.
             let announce = async {
                 tokio::join!(rebalancer.leave(grace / 2), self.give_up_vote());
                 election.leave().await;
@@ -466,6 +474,8 @@ impl Member {
                 () = self.abandon_peers(rebalancer, &no_majority) => drain.await,
             }
         }
+        // All writes are finished. Give up the keeper's role, mark this run as gone in the slot table, and release the lock for
+        // ordering certificates. Then pass on the vote and the Raft leadership.
         let hand_over = async {
             election.give_away().await;
             rebalancer.end().await;
@@ -524,7 +534,8 @@ impl Member {
         }
     }
 
-    /// Serves a wire that another member has opened for anything other than a client's stream.
+    /// Serves a wire that another member has opened for anything other than a client's stream. `kind` is the wire's first byte,
+    /// and `payload` the rest of its opening message.
     pub async fn serve_wire(&self, kind: u8, payload: Bytes, requester: WireEnd) {
         match kind {
             REGISTRATION => {
@@ -551,6 +562,7 @@ impl Member {
             }
             FORWARDED_CHANNEL => _ = self.forward(payload, requester).await,
             PEER_CHANNEL => {
+                // The payload is the id of the sending run.
                 if let Some(run) = payload.first_chunk() {
                     self.peers
                         .read(u64::from_be_bytes(*run), Box::new(requester))

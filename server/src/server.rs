@@ -202,6 +202,7 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
         .map_err(Error::system(config.data_directory.display().to_string()))?;
     let registration = core.extensions.registration.clone();
     let streams = Arc::new(setup.streams(&core, tls, policy, keys, registration));
+    // Give the console and the API the certificates, the access rules and the password check.
     setup.internal.open(&streams);
     let parts = core.parts.clone();
     let serve = move |authenticated| bind::serve(parts.clone(), authenticated);
@@ -243,7 +244,8 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
 }
 
 /// Loads the hosts that were added by command, and keeps them up to date. Certificates and access rules depend on them. Does the
-/// same for the SASL mechanisms that each host does not offer, and for the list of erased accounts.
+/// same for the SASL mechanisms that each host does not offer, and for the list of erased accounts. That list has a copy in the
+/// data directory, so that accounts which a restored backup brings back are disabled before anybody can log in.
 pub(crate) async fn follow_hosts(setup: &Setup, storage: &Arc<dyn Storage>) -> Result<(), Error> {
     eider_admin::hosts::load(&**storage, &setup.reloader).await?;
     let polling = eider_admin::hosts::poll(storage.clone(), setup.reloader.clone());
@@ -386,11 +388,14 @@ pub(crate) fn start_maintenance(
     let metrics = core.parts.metrics.clone();
     let measuring = host_limits::run(metrics, storage.clone(), reloader.watch());
     tasks::spawn(stop.clone().run_until_cancelled_owned(measuring));
+    // Make inviters and invitees contacts if a crash or an outage has prevented that.
     let invitations = core.extensions.invitations.clone();
     let finishing = async move { invitations.finish_pending().await };
     tasks::spawn(stop.clone().run_until_cancelled_owned(finishing));
+    // Check accounts against their account sources.
     let rechecking = core.extensions.sourced.clone().recheck();
     tasks::spawn(stop.clone().run_until_cancelled_owned(rechecking));
+    // Close the records of file transfers that died with their server, and delete old records.
     let transfers = eider_xep::file_proxy::usage::maintain(
         storage.clone(),
         reloader.watch(),
@@ -406,6 +411,7 @@ pub(crate) fn start_maintenance(
     tasks::spawn(stop.clone().run_until_cancelled_owned(erasing));
     let groups = core.extensions.groups.clone().run();
     tasks::spawn(stop.clone().run_until_cancelled_owned(groups));
+    // Remove accounts that have awaited approval for too long.
     let expiring = core.extensions.registration.clone().expire_pending();
     tasks::spawn(stop.clone().run_until_cancelled_owned(expiring));
     if let Some(files) = files {

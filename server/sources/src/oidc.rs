@@ -31,7 +31,7 @@ pub enum Evidence {
     /// From a sign-in on the account page.
     RefreshToken {
         token: String,
-        /// `name_claim`, if the userinfo had it.
+        /// The setting `name_claim`, if the userinfo contained that claim. If the claim disappears later, the user was deleted.
         userinfo_claim: Option<String>,
     },
     /// From OAUTHBEARER.
@@ -107,6 +107,7 @@ impl Oidc {
         evidence: Evidence,
     ) -> Result<AuthenticatedUser, Rejected> {
         let settings = &self.provider.settings;
+        // With `false`, a claim that is not a valid user name is refused instead of escaped.
         let account = tokens::identify(
             naming,
             &settings.name_claim,
@@ -121,6 +122,7 @@ impl Oidc {
                 evidence,
             })
         });
+        // Remember the outcome, so that `eider check` can report a provider none of whose users can log in.
         self.provider.usability.record(&vouched);
         vouched
     }

@@ -176,13 +176,14 @@ impl HostSource {
     pub async fn list(&self, steps: &Steps) -> Result<Option<Listing>, Fault> {
         let query = |source: Arc<dyn Source>| async move { source.list(steps).await };
         let listing = self.run(LISTING_TIMEOUTS, query).await;
+        // `None` means that the source is not configured for listing, which says nothing about an outage.
         if !matches!(listing, Ok(None)) {
             self.record(listing.as_ref().err());
         }
         listing
     }
 
-    /// See [`Source::unusable`].
+    /// Why none of the users that the source has seen can log in, if that is so.
     pub fn unusable(&self) -> Option<Fault> {
         self.source.as_ref().ok()?.unusable()
     }
@@ -229,6 +230,7 @@ impl HostSource {
         if self.is_failing.load(Ordering::Relaxed) {
             let steps = Steps::default();
             match self.oidc() {
+                // One timeout for each of three requests: the discovery document, the keys and the token endpoint.
                 Some(oidc) => drop(self.ask(3, |_| Source::probe(oidc, &steps)).await),
                 None => drop(self.look_up(PROBE_NAME, &steps).await),
             }
@@ -246,6 +248,7 @@ impl HostSource {
         answer
     }
 
+    /// Like `ask`, but leaves it to the caller to record the outcome.
     async fn run<T, F: Future<Output = Result<T, Fault>>>(
         &self,
         timeouts: u32,

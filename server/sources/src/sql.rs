@@ -23,9 +23,11 @@ const CONNECTIONS_MAX: u32 = 4;
 pub(crate) struct Sql {
     host: String,
     table: AccountTable,
+    /// The hash for which the table has every user's SCRAM keys, if the configuration says so.
     scram: Option<StoredScram>,
     /// The last hash that was verified. Unknown names are checked against it, so that the time does not reveal them.
     decoy: Mutex<Option<Hash>>,
+    /// Whether any user's hash has been usable, for `eider check`.
     usability: Usability,
 }
 

@@ -40,6 +40,8 @@ pub struct Token<'a> {
 }
 
 impl Token<'_> {
+    /// Reads the header. Accepts only plain JWTs and access tokens (`at+jwt`, RFC 9068). A token with `crit` is refused, because
+    /// it requires header extensions, and none is supported.
     pub fn parse(text: &str) -> Result<Token<'_>, Rejected> {
         let header = jsonwebtoken::decode_header(text)
             .map_err(|_| Rejected::invalid("the token is not a signed JWT"))?;

@@ -49,6 +49,8 @@ struct Refused {
 }
 
 impl Refused {
+    /// Whether the password is still refused without being sent. If only another member has sent it, it is held for at most an
+    /// hour, and only while logins report it as a repeat (see `check_login`).
     fn is_held(&self, is_repeat: bool) -> bool {
         match self.hold_index {
             Some(hold_index) => self.at.elapsed().as_secs() < HOLD_MINUTES[hold_index] * 60,
@@ -57,7 +59,8 @@ impl Refused {
     }
 }
 
-/// The index in [`HOLD_MINUTES`] after another refusal. Holds stay short if the password can become right unnoticed.
+/// The index in [`HOLD_MINUTES`] after another refusal. Holds stay short if the password can become right unnoticed: they stop
+/// growing at 10 minutes if a lockout may expire by itself, and at an hour if the source does not show password changes.
 fn next_hold_index(last: Option<usize>, person: &Person) -> usize {
     let highest = if person.may_be_locked {
         1
@@ -138,7 +141,7 @@ impl HostSource {
             let empty = || Ok::<_, Fault>(Arc::default());
             let limit = self.settings.wrong_passwords_per_hour as usize;
             let mut key = hasher.hash_one(name);
-            // The aliases of an entry share its limit.
+            // An LDAP entry can have several user names. They share one limit, under the preferred name.
             if limit > 0 && self.kind == SourceKind::Ldap {
                 let (_, person) = self.entry_hash(name).await?;
                 key = person
@@ -159,6 +162,7 @@ impl HostSource {
                 .iter()
                 .find(|refused| refused.password == hash)
                 .copied();
+            // Refuse a held password unless the user's entry has changed, and hold one that only another member has sent.
             if let Some(earlier) = earlier {
                 if earlier.is_held(is_repeat) && earlier.entry == self.entry_hash(name).await?.0 {
                     return Ok(Checked::Wrong);

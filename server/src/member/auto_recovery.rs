@@ -108,6 +108,7 @@ async fn keep_renewing(renewer: Renewer, store: Store, recovery: KnownRecovery) 
     let lease = LeaseCheck::new(store.lease());
     let mut logged = None;
     loop {
+        // Members below this level do not support automatic recovery. While one is in the cluster, recovery is not armed.
         let is_supported = record::is_supported_by_all(&store, FeatureLevel::V0_3);
         let renewal = match lease.is_held() {
             Some(true) => renewer.renew(is_supported, clock::timestamp()).await,
@@ -140,7 +141,8 @@ async fn keep_renewing(renewer: Renewer, store: Store, recovery: KnownRecovery) 
     }
 }
 
-/// Starts the tasks of a serving member. Pins are saved without the option too, for `eider cluster recover`.
+/// Starts the tasks of a serving member. Pins are saved in the database even without `auto_recover`, for manual recovery.
+/// With the option, the member also reports a past recovery, and removes failed members that new ones have replaced.
 pub(super) fn start_tasks(member: &Arc<Member>, joined: &Joined, recovery: KnownRecovery) {
     let config = member.setup.reloader.current();
     let stop = || member.setup.lifecycle.soft_stop().clone();

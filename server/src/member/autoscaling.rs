@@ -130,7 +130,7 @@ async fn until_terminating(group: &Group) {
 }
 
 /// Removes this member: another one takes its vote, and then tells it to drain. Until then, it keeps serving and extends the
-/// termination hook.
+/// termination hook. Returns false if the drain has not started within `time_limit`.
 async fn leave_cluster(
     group: &Group,
     cluster: &dyn ClusterCommands,
@@ -143,7 +143,7 @@ async fn leave_cluster(
         if let Err(why) = group.wait(ENDS).await {
             tracing::warn!("cannot extend the Auto Scaling lifecycle hook: {why}");
         }
-        // The member that performs the removal may exit first, so the request is repeated.
+        // `None` names this member. The member that performs the removal may exit first, so the request is repeated.
         if let Err(why) = cluster.remove(None).await {
             tracing::info!("this member cannot leave yet: {why}");
         }

@@ -172,6 +172,7 @@ impl Member {
         // `moved_session` is set if the stream already has a session, which is moving between members. `inline` is set if the
         // client asked to bind or resume with its SASL2 login.
         let has_request = authenticated.moved_session.is_some() || authenticated.inline.is_some();
+        // `admits` means that the slot is served here and accepts new sessions.
         if self.peers.admits(slot) && !has_request {
             // Wait for the client's next request, because the slot may move before it binds or resumes.
             let input = timeout_at(
@@ -217,6 +218,7 @@ impl Member {
             if self.peers.admits(slot) {
                 return Some((view, None));
             }
+            // A keeper that is shutting down is saving its sessions, so the client waits for the next home.
             let home = Some(view.home(slot))
                 .filter(|home| *home != NOBODY && !election.is_stopping_keeper(*home));
             if let Some(link) = home.and_then(|home| election.link(home)) {
@@ -237,6 +239,7 @@ impl Member {
             return None;
         }
         let members = self.store.status().ok()?.members;
+        // `run` is the id of a member's latest process, and whether that is alive.
         let is_home = |run: Option<(raft_store::ids::Incarnation, bool)>| {
             run.is_some_and(|(run, _)| run.0 == home)
         };
@@ -275,6 +278,8 @@ async fn give_back(state: Vec<u8>, mut client: Transport) -> std::io::Result<()>
     client.shutdown().await
 }
 
+/// Routes the stream of a connected session to the new home when its slot moves. A member that is shutting down can no longer
+/// relay a stream, but can still give it back to the member that has the socket.
 impl StreamForwarder for Member {
     fn can_carry(&self, stream: &ClientStream) -> bool {
         stream.can_give_back() || !self.setup.lifecycle.soft_stop().is_cancelled()

@@ -30,7 +30,7 @@ use tokio::time::{Instant, timeout};
 use super::record;
 use super::requests::{self, COMMAND};
 
-/// The timeout for a query that only the leader can answer.
+/// The timeout for an operation that `ask` runs on another member.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// The timeout for changing a pin, and for the read barrier before the store is saved.
 const STORE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -205,7 +205,8 @@ impl MemberCommands {
         self.rebalancer.get()?.snapshot()
     }
 
-    /// The cluster's status as this member sees it, without asking the leader.
+    /// The cluster's status as this member sees it, without asking the leader. A member's `run` is the id of its latest process,
+    /// and whether that is alive.
     ///
     /// In the result, `home` is the keeper, and `deaths_borne` is the number of voters that may still fail.
     fn local_status(&self, status: &Status) -> ClusterStatus {
@@ -284,6 +285,7 @@ impl ClusterCommands for MemberCommands {
         Box::pin(async move {
             let status = self.store.status().map_err(failure)?;
             let mut view = self.local_status(&status);
+            // Only the leader knows its next membership change (`next`), and how many log entries each member lacks (`behind`).
             if !seen_here
                 && let Some(link) = self.leader(&status)
                 && let Some(leader) = ask(&link, SHOW_LOCAL_VIEW).await
@@ -311,13 +313,16 @@ impl ClusterCommands for MemberCommands {
         })
     }
 
+    /// Pins the slot of the name `typed` to `member`, or unpins it if that is `None`. The table maps each pinned slot to the
+    /// member's id and the pinned name.
     fn pin<'a>(
         &'a self,
         typed: &'a str,
         member: Option<&'a str>,
     ) -> BoxFuture<'a, Result<(), Failure>> {
         Box::pin(async move {
-            // A pinned host may have been erased, and added again without `keep_together`.
+            // A pin can be removed even if its name no longer resolves: a pinned host may have been erased, and added again
+            // without `keep_together`.
             let stale_pin = || {
                 let mut pins = self.snapshot()?.table.pins.into_iter();
                 let (slot, (_, name)) = pins.find(|(_, pin)| member.is_none() && pin.1 == typed)?;
@@ -397,6 +402,8 @@ impl ClusterCommands for MemberCommands {
         Some(members.iter().find(has_run)?.member.to_string())
     }
 
+    /// The names that send or receive the most messages between members. `others` are the rates (per second) that the other
+    /// members have counted.
     fn busiest(&self, others: Vec<(String, f64)>) -> Result<Vec<Talker>, Failure> {
         let mut rates = HashMap::<String, f64>::new();
         for (name, rate) in others.into_iter().chain(self.peers.top_talkers()) {

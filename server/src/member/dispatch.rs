@@ -53,8 +53,10 @@ pub(crate) struct Dispatcher {
     pub notices: Arc<Notices>,
     pub file_proxy: Arc<FileProxy>,
     pub groups: Arc<SharedGroups>,
+    /// The handler of administrative operations, which changes as the server starts and stops.
     pub answers: Starting,
     pub mirrors: Arc<Mirrors>,
+    /// Anonymous sessions that their old home has sent here, until this member takes their slots.
     pub anonymous: Anonymous,
     pub reloader: Option<Arc<Reloader>>,
 }
@@ -110,7 +112,8 @@ impl MessageHandler for Dispatcher {
                 .forget_where(|name| !peers.serves(peers.slot(name)));
             self.rosters.forget_all();
             self.repeat_presence(&failed_slots);
-            // A room's home may have died before it requested the push notifications for its last messages.
+            // A room's home may have died before it requested the push notifications for its last messages. The set names only
+            // newly taken slots; those that are already served here are always checked.
             self.parts.presence.push.recover(Slots::new());
             let (mirrors, dead_runs) = (self.mirrors.clone(), dead_runs.to_vec());
             tasks::spawn(async move {
@@ -124,6 +127,7 @@ impl MessageHandler for Dispatcher {
         }
         // Drop the mirrors of dead runs for the moved slots. The new homes have restored what they could, and mirrors left here
         // could later bring back sessions that have ended.
+        // `mailboxes` is `None` for a run that has died earlier.
         let is_dead = |run| dead_runs.contains(&run) || sessions.peers.mailboxes(run).is_none();
         drop(self.mirrors.inherit(is_dead, moved_slots));
         self.seats(|room, session_slot| {
@@ -169,12 +173,16 @@ impl Dispatcher {
             .collect();
         // The previous keeper, if it has just been replaced.
         let old_keeper = (moved_slots.contains(&Slot::KEEPER)).then(|| old_view.home(Slot::KEEPER));
+        // The streams to a slot's domains have ended if its old home has failed, did not exist, or was the replaced keeper.
+        // Presence on those streams may be lost, which is recorded as an outage.
         let has_ended = |slot: &Slot| {
             let home = old_view.home(*slot);
             failed_outbound.contains(slot) || home == NOBODY || old_keeper == Some(home)
         };
         let moved = Slot::of_domains().filter(|slot| moved_slots.contains(slot));
         self.parts.presence.on_outage_in(moved.filter(has_ended));
+        // Stanzas that the failed home had queued are lost, both for local users in remote rooms and for remote users (visitors)
+        // in local rooms.
         if !failed_outbound.is_empty() {
             let sessions = &self.parts.sessions;
             let is_affected =
@@ -213,7 +221,8 @@ impl Dispatcher {
         reports
     }
 
-    /// Records that a room on `run` has admitted the local session `key` as the occupant `address`.
+    /// Records that a room on `run` has admitted the local session `key` as the occupant `address`, when the room's archive ended
+    /// at `position`.
     fn seated(&self, run: Run, key: u64, address: Jid, position: i64) {
         let sessions = &self.parts.sessions;
         let Some(session) = sessions.remote_sessions.described_session(key) else {
@@ -248,6 +257,8 @@ impl Dispatcher {
         else {
             return;
         };
+        // A room is told that its occupant has missed a stanza. The error for an IQ from a host or a service goes to all members,
+        // because any of them may be waiting for the response. Other senders get an ordinary bounce.
         if stanza.kind() != Kind::Iq && self.parts.presence.is_room(from) {
             let missed = messages::Missed {
                 room: from.bare(),

@@ -54,7 +54,8 @@ pub(super) fn peers(
                     .open(requests::purpose(FORWARDED_CHANNEL, &runs))
             }
         };
-        // Flushes need not wait for the other member, because the channel tracks delivery itself.
+        // `relax`: flushes need not wait for the other member, because the channel tracks delivery itself. `cork`: the link may
+        // hold unflushed bytes back briefly.
         wire.relax();
         wire.cork();
         Some(Box::new(wire) as Box<dyn Pipe>)
@@ -76,7 +77,7 @@ pub(super) fn peers(
 
 impl Member {
     /// Carries a channel between two members that cannot reach each other. Without a link to the receiver the wire is
-    /// dropped, and the sender tries again.
+    /// dropped, and the sender tries again. `runs` has the ids of the receiving run and the sending run; the second is passed on.
     pub(super) async fn forward(&self, mut runs: Bytes, mut sender: WireEnd) -> Option<()> {
         let link = self.election.get()?.link(runs.try_get_u64().ok()?)?;
         let mut receiver = link.open(requests::purpose(PEER_CHANNEL, &runs));
@@ -237,6 +238,8 @@ impl Member {
             mirrors,
             "took over slots of accounts and rooms"
         );
+        // The view still names the old homes, because `follow` switches it later. If they are all alive, this is a handover and
+        // not a failover.
         let previous_view = peers.views()?.borrow().clone();
         let has_moved_here = |slot, from| slots.contains(&slot) && previous_view.home(slot) == from;
         session_transfer::restore_anonymous(parts, core.dispatcher.anonymous.take(has_moved_here));
@@ -289,6 +292,7 @@ impl eider_cluster::Home for Member {
             self.main_runtime.clone(),
         );
         if kind == CLIENT || kind == CLIENT_SINCE {
+            // Only `CLIENT_SINCE` carries a slot table revision, and only its sender takes the stream back if the slot moves.
             let revision = (kind == CLIENT_SINCE).then(|| purpose.try_get_u64().ok());
             let revision = revision.flatten();
             let socket = Transport::relayed(end, revision.is_some());

@@ -66,6 +66,8 @@ struct OwnRecord {
 pub(super) fn keep_updated(member: &Member, members: &Arc<Members>, streams: &StreamParts) {
     let (calls, store) = (member.setup.calls.clone(), member.store.clone());
     let records = store.clone();
+    // Two other parts read the members' records: one to check that all have an archive database, and calls to offer the TURN
+    // servers of all members.
     let is_shared = Box::new(move |name: &str| all_have_archive_database(&records, name));
     // A member starts its record only once.
     let _ = member.setup.is_archive_shared.set(is_shared);
@@ -292,6 +294,7 @@ impl OwnRecord {
             if presented.source.starts_with(&local) {
                 return None;
             }
+            // `end_point` is the certificate's hash for channel binding (RFC 5929). Its first 8 bytes are compared.
             let digest = presented.end_point.as_deref().unwrap_or_default();
             let digest = digest.first_chunk().copied().map(u64::from_be_bytes);
             let certificate = Certificate {

@@ -113,9 +113,10 @@ impl BeforeLogin for Registrations {
                 is_complete = matches!(timeout(REQUEST_TIMEOUT, reading).await, Ok(Ok(_)));
             }
             if !is_complete {
-                // Discard an incomplete answer.
+                // Discard an incomplete answer. Parsing then fails below, and the client gets an error.
                 answer.clear();
             } else if answer.is_empty() {
+                // The keeper has found that the stanza is no registration request. `None` closes the client's stream.
                 return None;
             }
             Stanza::parse_stored(answer.into())
@@ -165,6 +166,8 @@ impl MemberForwarder {
 }
 
 impl CommandForwarder for MemberForwarder {
+    /// Returns false if this member must run the request itself. Otherwise all replies have been sent, including any failure.
+    /// `before_running` marks a failure after which the operation has certainly not started.
     fn ask<'a>(&'a self, request: &'a Request, replies: &'a Replies) -> BoxFuture<'a, bool> {
         Box::pin(async move {
             let config = self.config.borrow().clone();

@@ -29,7 +29,7 @@ use crate::server::listeners::StreamKind;
 
 /// Wire kind (the first byte of a wire): a component, whose TLS terminates at the keeper.
 pub(crate) const COMPONENT: u8 = b'k';
-/// Wire kind: a remote server whose TLS terminates at the keeper. Used if either member does not support domain slots.
+/// Wire kind: a remote server whose TLS terminates at the keeper. Used until the keeper has announced whether it takes slots.
 pub(crate) const SERVER: u8 = b's';
 /// Wire kind: a remote server whose TLS terminates at the forwarding member.
 pub(crate) const SERVER_HANDED: u8 = b'S';
@@ -127,6 +127,8 @@ impl Member {
             self.election.get()?.wait_for_keeper().await,
             self.peers.views()?,
         );
+        // A server's stream normally starts here, because its domain is not known yet. It goes to the keeper only if that is
+        // missing from `runs`, the runs that have announced whether they take slots.
         let goes_to_keeper = |keeper: &Link| match stream_kind {
             StreamKind::Server(_) => !views.borrow().runs.contains(&keeper.peer.0),
             StreamKind::Component(_) => true,
@@ -209,6 +211,7 @@ impl Member {
         );
         let stop = self.setup.lifecycle.soft_stop();
         while Instant::now() < deadline && !stop.is_cancelled() {
+            // The domain has moved here. `accept_handed` serves the stream, and returns it only if it must be forwarded again.
             if self.peers.serves(slot) {
                 forwarded = servers
                     .accept_handed(&forwarded.state, forwarded.connection)

@@ -20,6 +20,7 @@ use crate::member::certificate_store::SharedRecords;
 /// Starts serving the stored certificates to clients, and challenge responses to the CA.
 pub async fn serve_stored(vault: &Vault, reloader: &Arc<Reloader>, tls: &Arc<TlsContext>) {
     let (context, own_reloader) = (tls.clone(), reloader.clone());
+    // Installs the certificates that the CA has issued for a host.
     let take = move |host: &str, issued: &[acme::Issued]| match own_reloader
         .with_config_locked(|config| context.take(config, host, issued, clock::now()))
     {
@@ -32,6 +33,7 @@ pub async fn serve_stored(vault: &Vault, reloader: &Arc<Reloader>, tls: &Arc<Tls
         tracing::warn!("cannot read the stored ACME certificates yet: {error}");
     }
     let _ = tls.published.set(published.clone());
+    // The plain HTTP port answers the CA's `http-01` challenges, and redirects other requests to HTTPS.
     tasks::spawn(plain::serve(tls.clone(), reloader.watch()));
     tasks::spawn(async move { published.follow().await });
 }

@@ -139,6 +139,7 @@ impl Core {
             servers: dispatcher.servers.clone(),
             components: OnceLock::new(),
         });
+        // `remote_domains` and `peers` were needed to build the parts that they call, so they get those parts only now.
         remote_domains.open(&(outbound.clone() as Arc<dyn OutboundRoute>), &parts.writer);
         deps.peers
             .open(&(dispatcher.clone() as Arc<dyn MessageHandler>));
@@ -146,6 +147,7 @@ impl Core {
         tasks::spawn(parts.presence.push.clone().run(parts.draining.clone()));
         let sources = extensions.sourced.sources.clone().run_background_work();
         tasks::spawn(parts.draining.clone().run_until_cancelled_owned(sources));
+        // Keep the access rules up to date with the administrators that account sources name.
         let admins = admins::follow(
             deps.storage.clone(),
             deps.config.clone(),
@@ -198,6 +200,7 @@ impl Core {
         &self,
         slots: &Slots,
     ) -> Result<(), eider_storage::Error> {
+        // New messages must get higher outbox numbers than those left by an earlier run or by the previous home.
         let last = self.parts.storage.outbox_last().await?;
         self.dispatcher.remote_domains.number_above(last);
         self.dispatcher.servers.resume_outbox(slots).await
@@ -307,6 +310,7 @@ async fn build_extension_parts(
     let (config, storage, peers) = (deps.config.clone(), &deps.storage, &deps.peers);
     let (ids, resumption_ids) = ids(storage.as_ref()).await?;
     let mut sessions = Sessions::new(Arc::default(), peers.clone());
+    // The function with which hooks send messages from a host to a JID.
     let courier = eider_admin::hook_messages::courier(deps.answers.clone());
     sessions.hooks = Hooks::start(
         config.clone(),
@@ -512,6 +516,7 @@ async fn build_extensions(
         rooms.for_presence(),
     );
     let routes = Arc::new(Routes::new(routes));
+    // Rooms use the IQ handlers to answer requests to their occupants' accounts.
     rooms.extend(&routes);
     Ok((extensions, rooms, pubsub, routes))
 }

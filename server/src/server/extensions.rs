@@ -180,6 +180,7 @@ fn shared_groups(
 fn sourced(parts: &ExtensionParts) -> Arc<SourcedAccounts> {
     let sources = Arc::new(AccountSources::new(parts.config.clone()));
     let (config, changes) = (parts.config.clone(), parts.changes.clone());
+    // `erased_at` looks up when an account was erased, so that a JWT issued before then cannot create it again.
     Arc::new(SourcedAccounts::new(sources, config, changes, erased_at))
 }
 
@@ -206,6 +207,7 @@ fn registration(parts: &ExtensionParts) -> (Arc<Registration>, Arc<Invitations>)
         storage: parts.storage.clone(),
         changes: parts.changes.clone(),
         invitations: invitations.clone(),
+        // Sends the administrators a message from the host when a new account awaits approval.
         courier: eider_admin::hook_messages::courier(parts.answers.clone()),
         policy: parts.policy.clone(),
         metrics: parts.metrics.clone(),

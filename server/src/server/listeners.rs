@@ -40,6 +40,7 @@ pub(crate) fn bind(config: &Config) -> Result<(Vec<listener::Bound>, Vec<String>
         }
         let what = format!("{listener}, {}:{}", settings.address, settings.port);
         let bound = match listener::bind(&config.listeners, listener) {
+            // A web, s2s or component listener with the default settings is optional, because another program may use its port.
             Err(error) if config.listeners.is_default_listener(listener) => {
                 let consequence = match listener {
                     Listener::S2s(_) => "remote servers cannot connect",
@@ -126,6 +127,7 @@ pub(crate) fn accept<S, F, M, G>(
                     }
                 };
                 let accept_stream = accept_stream.clone();
+                // `begin` serves the whole stream. It returns `None`, because there is no logged-in client to pass to `serve`.
                 let begin = move |_, connection| {
                     let served = accept_stream(connection, kind);
                     async move {

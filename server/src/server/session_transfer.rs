@@ -83,12 +83,13 @@ pub(crate) fn restore(parts: &Arc<SessionParts>, claimed: ClaimedSessions) -> us
             restored.sm.resume = Duration::ZERO;
             restored.handle.push.set_resume_seconds(0);
         }
+        // Combine the account's acknowledgements from the database with those that its mirrors know.
         let known = acknowledged.entry(saved.account).or_default();
         known.add(bind::acknowledged(&watermark));
         known.add(restored.mirrored.clone().unwrap_or_default());
         sessions.push((saved, restored));
     }
-    // If two sessions have the same full JID, the mirrored one is older and must lose.
+    // If two sessions have the same full JID, the first to register wins. The mirrored one is older, so it goes last.
     sessions.sort_by_key(|(_, restored)| restored.mirrored.is_some());
     // Register all sessions before starting any: offline delivery must know which messages are already in their queues.
     sessions.retain(|(saved, restored)| {
@@ -131,6 +132,7 @@ fn register(
         *handle.resends.lock() =
             (parts.resends).watch_saved(account, &lineage, Instant::now(), now);
     }
+    // `usize::MAX` lifts the limit on an account's sessions, because this session has already been admitted.
     if sessions
         .insert(handle, acknowledged.clone(), usize::MAX)
         .is_err()
@@ -245,6 +247,7 @@ async fn save_closed_slots(parts: &SessionParts, slots: &Slots) {
         (sessions_of(parts, slots).into_iter()).partition(|handle| handle.has_stream());
     drain_sessions(&connected).await;
     drain_sessions(&waiting).await;
+    // A ledger outlives its account's sessions until its acknowledgements are written. Here it would become stale after the move.
     parts
         .sessions
         .forget_retained_ledgers(|name| slots.contains(&peers.slot(name)));

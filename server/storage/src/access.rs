@@ -7,7 +7,8 @@ use crate::sql::{Row, Sql, statement};
 use crate::values::split;
 use crate::{AccountId, Error, Timestamp};
 
-/// Who created a link or a hook. Names can be reused, so an administrator's right is tied to an id.
+/// Who created a hook, or a link for an invitation or a password reset. Names can be reused, so the right of an administrator is
+/// tied to the id of their account or API token.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Creator {
     /// The name for people, as in the audit log. For an account, it is the bare JID.

@@ -34,7 +34,7 @@ struct Grant {
     bearer_until: i64,
     /// When the provider first refused the refresh token; 0 if it has vouched for the person since.
     refused_at: i64,
-    /// The setting `name_claim`, if the last userinfo contained that claim.
+    /// The setting `name_claim`, if the last userinfo contained that claim. If the claim disappears, the user was deleted.
     userinfo_claim: Option<String>,
 }
 
@@ -155,7 +155,8 @@ impl Grants {
             ("refresh_token", token.as_str()),
         ];
         let answer = provider.redeem(&request).await;
-        // Store a rotated token before any other request can fail.
+        // Store a rotated token before any other request can fail. This update and the next change nothing if a login has
+        // replaced or dropped the token meanwhile.
         let rotated = answer
             .as_ref()
             .ok()

@@ -32,7 +32,7 @@ pub struct Tokens {
 pub struct Renewal {
     /// `None` if the provider sent no claims.
     pub person: Option<Person>,
-    /// See [`claims::name_claim_in`].
+    /// The setting `name_claim`, if the userinfo contains that claim. The next renewal checks that it still does.
     pub userinfo_claim: Option<String>,
 }
 
@@ -40,6 +40,7 @@ pub struct Renewal {
 pub struct Provider {
     pub settings: OidcSettings,
     pub issuer: Arc<Issuer>,
+    /// Whether any user has been able to log in, for `eider check`.
     pub(super) usability: Usability,
 }
 
@@ -94,7 +95,8 @@ impl Provider {
         }
     }
 
-    /// Reads the claims of renewed tokens. `None` if they show that the person may no longer log in.
+    /// Reads the claims of renewed tokens. `None` if they show that the person may no longer log in. `userinfo_claim` is the
+    /// value from the previous sign-in or renewal.
     pub async fn renewal(
         &self,
         tokens: &Tokens,
@@ -108,6 +110,8 @@ impl Provider {
                 .await
                 .map_err(Fault::new)?;
         }
+        // Authelia still renews the token of a deleted user, and only drops the name from the userinfo. So the userinfo is
+        // needed if it had the name before, or if an option depends on groups that the ID token lacks.
         let had_name = userinfo_claim == Some(settings.name_claim.as_str());
         let is_needed = had_name || claims::lacks_groups(settings, &token);
         let info = self.user_info(tokens, is_needed).await.map_err(Fault)?;
@@ -116,6 +120,8 @@ impl Provider {
             return Ok(None);
         }
         let all = claims::merged(token, &info).map_err(Fault::new)?;
+        // Without any claims, the renewal alone counts, unless claims are needed. An error means that the person is refused, for
+        // example because they have left `login_group`.
         let person = (is_needed || !all.is_null())
             .then(|| claims::person(settings, &all))
             .transpose();

@@ -147,6 +147,7 @@ impl Hash {
             Hash::BcryptSha256(hash) => {
                 verify_bcrypt(&hex(digest::digest(&digest::SHA256, bytes).as_ref()), hash)
             }
+            // WordPress may have hashed the password with backslashes before quotes, so `wordpress::verify` tries both forms.
             Hash::WordPressBcrypt(hash) => wordpress::verify(password, |form| {
                 verify_bcrypt(&wordpress::prehash(form), hash)
             }),

@@ -120,7 +120,8 @@ impl Issuer {
         Ok(self.newer_than(Some(known.fetched)).await.unwrap_or(known))
     }
 
-    /// Fetches the endpoints and keys, unless another caller has just done so, or it is too early.
+    /// Fetches the endpoints and keys, unless another caller has just done so, or it is too early. `known` is the fetch time of
+    /// the copy that the caller already has.
     fn newer_than(
         self: &Arc<Self>,
         known: Option<Instant>,

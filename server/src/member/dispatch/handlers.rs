@@ -1,6 +1,6 @@
 //! The handler of each message from another cluster member. `eider_core::peers::messages` says what the messages mean.
-//!
-//! `source` names the sending process, and `receipt` sends the reply. A *doubt* marks a stanza that may be a duplicate, and a
+//! `source` names the sending process, and `source.repeated` is set if it sent the message before, to a home that then failed.
+//! `receipt` sends the reply, or reports a failure if it is dropped. A *doubt* marks a stanza that may be a duplicate, and a
 //! *guest* is the local stand-in for a session on another member.
 
 use std::sync::Arc;
