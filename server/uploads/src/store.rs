@@ -90,6 +90,7 @@ async fn verify(store: &dyn BlobStore, storage: &dyn Storage) -> Result<(), Erro
             let new_mark = format!("{MARKER}{}", new_id());
             store.mark(&new_mark).await.map_err(unusable)?;
             let recorded = storage.meta_init(MARKER_KEY, new_mark.as_bytes()).await?;
+            // Another member has recorded its marker first.
             if recorded != new_mark.as_bytes() {
                 store.remove(&new_mark).await.map_err(unusable)?;
             }
@@ -102,6 +103,7 @@ async fn verify(store: &dyn BlobStore, storage: &dyn Storage) -> Result<(), Erro
     } else {
         Err(Error::OtherStore {
             place: store.place(),
+            // Like every file, the marker is stored under the first two characters of its name.
             mark: format!("{}/{mark}", &mark[..2]),
         })
     }
@@ -112,7 +114,8 @@ async fn verify(store: &dyn BlobStore, storage: &dyn Storage) -> Result<(), Erro
 pub struct StoreProblem {
     /// A human-readable reason.
     pub why: String,
-    /// True if the store is unreachable, which may affect all cluster members. False if, for example, it is the wrong store.
+    /// True if the store is unreachable or not checked yet, and false if, for example, it is the wrong store. If a store that has
+    /// worked becomes unreachable, this member stays ready, because the outage may affect all members.
     pub is_away: bool,
 }
 
@@ -234,7 +237,7 @@ pub fn new_id() -> String {
 }
 
 /// The id of an imported file, derived from its decoded URL path on the old server. Only the last two segments (the secret id
-/// and the file name) are hashed, because the prefix was configurable there.
+/// and the file name) are hashed, because the prefix was configurable there. A path in Eider's own format keeps its id.
 pub fn imported_id(path: &str) -> String {
     let own = path
         .strip_prefix(PATH)

@@ -229,7 +229,7 @@ impl Archives {
     ) -> Answer {
         let mut query = Query::parse(payload).map_err(|error| query_error(&error))?;
         if request.senders == Some(Senders::Hidden) && query.with.is_some() {
-            // Filtering by sender would reveal the real JID behind a nickname.
+            // Filtering by sender would reveal the real JID behind a nickname. The room's own address selects all messages.
             let is_all = query
                 .with
                 .as_ref()
@@ -239,6 +239,7 @@ impl Archives {
                 return Err(refuse(StanzaCondition::Forbidden));
             }
         }
+        // `node` selects the archive of a pubsub node, which neither an account nor a room has.
         if query.node.is_some() {
             return Err(refuse(StanzaCondition::ItemNotFound));
         }
@@ -315,17 +316,20 @@ impl Archives {
                 return Err(refuse(StanzaCondition::FeatureNotImplemented));
             }
         };
+        // `until` is the id in a `<before/>` that comes with an `<after/>`. It selects the messages between the two.
         if let Some(until) = &paging.until {
             let until = position(until)?;
             filter.before = Some(filter.before.map_or(until, |before| before.min(until)));
         }
         let named_positions: Vec<Position> = positions.values().copied().collect();
+        // An id that this server has issued is decoded without a query, so its message may have been deleted.
         self.all_exist(account, &named_positions).await?;
         let config = &request.config.archive;
         let limit = paging
             .max
             .unwrap_or(config.page_messages)
             .min(config.page_max_messages);
+        // A limit of 0 asks only for the count (XEP-0059 §2.7). For any other page, nothing is counted.
         let count_max = if limit == 0 { MAX_COUNTED } else { 0 };
         Ok((
             filter,
@@ -364,8 +368,8 @@ impl Archives {
         let backwards = page.direction == Direction::Backward;
         let rows = rows_that_fit(&archive_page.rows, backwards, MAX_PAGE_BYTES);
         let complete = archive_page.complete && rows.len() == archive_page.rows.len();
-        // With Bind 2, offline messages are fetched from the archive. When the client acknowledges such a result, the message
-        // counts as delivered, which clears its `debt` flag.
+        // With Bind 2, offline messages are fetched from the archive, and acknowledging a result clears its delivery debt. A
+        // message with such a debt is sent even if the user has deleted its conversation.
         let counts_as_delivery =
             request.session.fetches_owed() && request.session.account == Some(request.owner);
         let delivery = |row: &ArchivedRow| {
@@ -416,6 +420,7 @@ impl Archives {
             Some(Senders::After(boundary)) => row.pos > boundary,
             Some(Senders::All) => true,
         };
+        // An imported message keeps the id and the time that it had on the old server.
         let old_id = imported_id(&stored, request.archive.as_str());
         let is_imported = old_id.is_some() || row.pos.is_imported();
         let original_time = is_imported.then(|| imported_time(&stored, request.archive.as_str()));
@@ -439,6 +444,7 @@ impl Archives {
         let mut forwarded = String::with_capacity(row.bytes.len() + WRAPPING_BYTES);
         forwarding::write(&mut forwarded, &stored, Some(&delay));
         let xml = message.to_xml();
+        // Insert the forwarded message into the empty `<result/>` as text, which avoids building an element tree for it.
         let (before, after) = xml.split_once("/></message>").expect("the result is empty");
         let xml = format!("{before}>{forwarded}</result></message>{after}");
         Stanza::parse_stored(Bytes::from(xml)).ok()

@@ -60,7 +60,7 @@ pub struct Avatars {
     presence: Weak<Presence>,
     /// The hash of each account's avatar, cached for [`Avatars::current`].
     hashes: Cache<AccountId, Option<Arc<str>>>,
-    /// Whether strangers may see each account's avatar.
+    /// Whether strangers (users who are not contacts) may see each account's avatar.
     public: Cache<AccountId, bool>,
 }
 
@@ -69,7 +69,7 @@ pub struct AvatarParts {
     pub pep: Arc<Pep>,
     /// Rebroadcasts an account's presence when its avatar has changed.
     pub presence: Weak<Presence>,
-    /// The capacity of the hash cache, in accounts.
+    /// The capacity of each of the two caches, in accounts.
     pub entries: usize,
 }
 
@@ -162,6 +162,7 @@ impl Avatars {
             .with_child(publish)
             .with_child(access_model("open"));
         match self.pep.publish(account, &pubsub).await {
+            // The node exists with another access model.
             Err(error) if error.condition == StanzaCondition::Conflict => {}
             result => return result,
         }
@@ -171,7 +172,8 @@ impl Avatars {
     }
 
     /// Publishes a profile's name (XEP-0172) and photo to the account's contacts, if they differ from the last ones. `before` is
-    /// the result of the previous call. A user's own avatar stays, and nothing is published to a node that others can read.
+    /// the result of the previous call. The photo does not replace an avatar that the user has set, and nothing is published to a
+    /// node whose access model is not `presence`.
     ///
     /// # Errors
     /// If the database fails.
@@ -279,6 +281,7 @@ impl Avatars {
         let Some(metadata) = self.item(account, ns::AVATAR_METADATA, None).await? else {
             return Some(None);
         };
+        // An `<info/>` with a URL describes an image outside PEP. Metadata without any children means that there is no avatar.
         let Some(info) = metadata
             .children()
             .find(|info| info.is("info", ns::AVATAR_METADATA) && info.attr("url").is_none())
@@ -354,7 +357,7 @@ impl Avatars {
         if vcard::parse_update(client_update.as_ref()) == Update::Hash(hash.to_string()) {
             return presence.clone();
         }
-        // The hash of a private avatar would identify its owner in an anonymous room.
+        // Presence with a recipient may go to an anonymous room, where the hash of a private avatar would identify its owner.
         if presence.to().is_some() && !hash.is_empty() && !self.is_public(id, presence).await {
             return presence.clone();
         }

@@ -138,6 +138,7 @@ impl Blocking {
         change: Change,
     ) -> Answer {
         let texts = |jids: &[Jid]| jids.iter().map(|jid| jid.as_str().to_owned()).collect();
+        // On success, this holds the addresses that were unblocked.
         let changed = match &change {
             Change::Block(jids) => {
                 if jids
@@ -182,7 +183,8 @@ impl Blocking {
         Ok(None)
     }
 
-    /// Drops the copies of a block list that may have changed.
+    /// Drops the cached copy of a block list that may have changed. It also sets `may_block` on the account's sessions, because
+    /// rooms skip the block list for a session without that flag.
     pub(crate) fn invalidate(&self, account: &BareJid) {
         self.cache.forget(account.as_str());
         for session in self.sessions.of(account.as_str()) {

@@ -49,6 +49,7 @@ pub(crate) const PRIVATE_SPEC: Spec = Spec {
 pub struct Bookmarks {
     storage: Arc<dyn Storage>,
     pep: Arc<Pep>,
+    /// Is notified of changes, because bookmarks show which rooms the user has left or muted.
     push: Arc<Push>,
     /// One request at a time for each account, because a change is several writes.
     locks: Mutex<HashMap<AccountId, Weak<tokio::sync::Mutex<()>>>>,
@@ -127,12 +128,14 @@ impl Bookmarks {
         let Some(mut locked) = locked else {
             let answer = self.pep.request(request).await?;
             if request.is_own() {
+                // A client that publishes a read marker (XEP-0490) clears that chat's notifications on the other devices.
                 self.push
                     .note_published(&request.from, &request.payload)
                     .await;
             }
             return Ok(answer);
         };
+        // A list that is published to the legacy node is applied here. Every other request goes on to PEP.
         if node == Some(ns::BOOKMARKS_OLD) {
             match PubsubRequest::parse(&request.payload, request.set) {
                 Ok(PubsubRequest::Items(_)) => locked.note_seen(&locked.stores.list()),
@@ -161,7 +164,8 @@ impl Bookmarks {
             self.push
                 .note_bookmarks(locked.session, &before, &after)
                 .await;
-            // A bookmark can mute its room (XEP-0492), which changes the badge.
+            // A bookmark can mute its room (XEP-0492), which changes the unread count on the app's icon. No single chat is
+            // concerned, so the account's own address is passed as the chat.
             self.push.note_changed_state(&request.to, &request.to).await;
         }
         Ok(answer)
@@ -202,6 +206,7 @@ pub(crate) fn is_legacy(element: &Element) -> bool {
 }
 
 impl Locked<'_> {
+    /// Records on the session that its client knows this list. Its next `write` is compared with that.
     fn note_seen(&self, list: &List) {
         self.session.set_bookmarks_seen(fingerprints(list));
     }

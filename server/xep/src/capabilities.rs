@@ -50,6 +50,7 @@ struct PendingQueries {
     by_id: HashMap<u64, PendingQuery>,
     /// The other clients that advertise a queried hash, by cache key.
     waiting: HashMap<String, Waiters>,
+    /// The number of sessions in all queues of `waiting`.
     waiting_count: usize,
 }
 
@@ -60,6 +61,7 @@ struct Waiters {
     sessions: VecDeque<Weak<SessionHandle>>,
 }
 
+/// A query to `session` about `caps`. Other sessions wait for its answer under the cache key `key`.
 struct PendingQuery {
     session: Weak<SessionHandle>,
     caps: Caps,
@@ -68,6 +70,7 @@ struct PendingQuery {
 
 /// The cache of capability hashes, and the queries that are waiting for an answer.
 pub struct Capabilities {
+    /// Verified answers under `key`, and unverified ones under `session_key`.
     known: Cache<String, Arc<Interests>>,
     pending: Mutex<PendingQueries>,
 }
@@ -107,6 +110,7 @@ impl Capabilities {
 
     /// Queries the client, or queues it behind another client with the same hash.
     fn query_or_wait(self: &Arc<Self>, session: &Arc<SessionHandle>, caps: Caps) {
+        // An answer cannot be verified without a known hash algorithm, so no other client waits for it.
         let key = match caps.hash.as_deref().and_then(Hash::from_name) {
             Some(_) => key(&caps),
             None => session_key(&caps, session),
@@ -131,7 +135,8 @@ impl Capabilities {
         }
     }
 
-    /// Asks the client, on its account's behalf (XEP-0060 §9.2).
+    /// Queries the client, on its account's behalf (XEP-0060 §9.2). `sessions` are the other clients that wait for the answer. A
+    /// background task passes the query on to one of them if this client becomes unreachable or does not answer in time.
     fn ask(
         self: &Arc<Self>,
         pending: &mut PendingQueries,
@@ -186,7 +191,8 @@ impl Capabilities {
         pending.by_id.contains_key(&id)
     }
 
-    /// If the queried client cannot answer and a waiting one can, they swap places. The first may yet resume its session.
+    /// If the queried client cannot answer and a waiting one can, they swap places. The first stays in the queue, because it may
+    /// yet resume its session. Returns `None` if nothing has changed.
     fn skip_unreachable_client(
         self: &Arc<Self>,
         pending: &mut PendingQueries,
@@ -266,6 +272,7 @@ impl Capabilities {
         changes
     }
 
+    /// Removes the query that `iq` answers. The answer must come from the queried session, and be for the query's sender.
     fn take_query(&self, session: &Arc<SessionHandle>, iq: &Stanza) -> Option<PendingQuery> {
         let id: u64 = iq.id()?.strip_prefix(ID_PREFIX)?.parse().ok()?;
         let query_sender = query_sender(session);
@@ -327,6 +334,7 @@ fn update_interests(
     }
 }
 
+/// The cache key for a verified answer: the name of the hash algorithm, and the hash.
 fn key(caps: &Caps) -> String {
     format!("{}\n{}", caps.hash.as_deref().unwrap_or_default(), caps.ver)
 }

@@ -40,7 +40,7 @@ pub const SPEC: Spec = Spec {
 const KEY_NAME: &str = "captcha_key";
 /// Characters in a solution.
 const LENGTH: usize = 6;
-/// Challenges per minute for one address, and for all. This also limits the stored attempts.
+/// Challenges per minute for one IP address, and for all. Each answered challenge is stored, so this limits those rows too.
 const PER_ADDRESS_MAX: u32 = 20;
 const TOTAL_MAX: u32 = 2_000;
 
@@ -48,13 +48,14 @@ const TOTAL_MAX: u32 = 2_000;
 pub struct Captchas {
     storage: Arc<dyn Storage>,
     key: OnceCell<hmac::Key>,
-    /// By address, and in total under `None`.
+    /// Counts the challenges of each IP address, and their total under `None`.
     issued: Mutex<PerMinute<Option<IpAddr>>>,
 }
 
 /// The signature of a challenge's expiry and nonce, and its solution as indexes into [`GLYPHS`].
 fn derive(key: &hmac::Key, host: &str, signed: &str) -> (String, Vec<usize>) {
     let tag = hmac::sign(key, format!("{host} {signed}").as_bytes());
+    // The first half of the HMAC goes into the id. The solution comes from the second half, which the client never sees.
     let (public, secret) = tag.as_ref().split_at(16);
     let solution = secret[..LENGTH]
         .iter()
@@ -120,6 +121,7 @@ impl Captchas {
         let missing =
             || refuse("this host requires a CAPTCHA; request the registration form and answer it");
         let (id, answer) = register::captcha_answer(query).ok_or_else(missing)?;
+        // An id has the form `EXPIRY.NONCE.SIGNATURE`, with the expiry in microseconds since 1970.
         let (signed, signature) = id.rsplit_once('.').ok_or_else(missing)?;
         let (expected, solution) = derive(self.key().await?, host, signed);
         constant_time::verify_slices_are_equal(expected.as_bytes(), signature.as_bytes())

@@ -80,6 +80,7 @@ pub type Configured = Box<dyn Fn(&Request) -> Vec<Arc<dyn Command>> + Send + Syn
 /// A started command that waits for the requester to submit its form.
 struct Execution {
     requester: Jid,
+    /// The host to which the command was sent.
     service: BareJid,
     node: String,
     since: Instant,
@@ -218,6 +219,7 @@ impl Commands {
         Ok(Some(reply.into_element()))
     }
 
+    /// Records an execution that waits for its form. Fails if the server has too many, or the limit per session is 0.
     fn remember(
         &self,
         request: &Request,
@@ -255,6 +257,7 @@ impl Commands {
         Ok(())
     }
 
+    /// Handles the second request of the execution `id`, which submits its form or cancels it. No command has further stages.
     async fn proceed(
         &self,
         request: &Request,

@@ -153,6 +153,7 @@ fn contacts(host: &Host) -> Option<Form> {
             form = form.with(Field::new(var, FieldKind::ListMulti).values(addresses.clone()));
         }
     }
+    // The first field is `FORM_TYPE`.
     (form.fields.len() > 1).then_some(form)
 }
 
@@ -269,11 +270,13 @@ impl Disco {
     async fn host_info(&self, request: &Request) -> Result<Element, StanzaError> {
         let info = host_info(&request.config, request.host());
         let Some(node) = request.payload.attr("node") else {
+            // XEP-0355 §7.2: `::` queries the components for the features of the host, and `:bare:` for those of an account.
             return Ok(with_delegated_features(&self.remote_domains, request, "::", info).await);
         };
         if node == ns::AMP {
             return Ok(amp::info().to_element());
         }
+        // XEP-0115 §6.2: a client that does not know the host's capabilities hash queries the node that is named after it.
         let own = Caps::new(CAPS_NODE, Hash::Sha1, &info).ok();
         if own.is_some_and(|caps| caps.disco_node() == node) {
             return Ok(Info {

@@ -1,5 +1,6 @@
 //! The SOCKS5 proxy for file transfers (XEP-0065). It pairs two incoming connections, and never connects anywhere itself.
 //!
+//! Both connections of a transfer (a *bytestream*) name the same hash. One party then *activates* it with an IQ.
 //! Connections wait in `pending.rs` until `bytestreams.rs` gets the request to activate them. Then `relay.rs` copies their
 //! bytes, within the quotas of `usage.rs`. In a cluster, clients are given the address of the member that serves their account.
 //! The account can move before the activation, so a member that does not have the connections asks all others.

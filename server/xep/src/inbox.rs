@@ -54,13 +54,15 @@ pub struct Inbox {
     archives: Arc<Archives>,
     bookmarks: Arc<Bookmarks>,
     push: Arc<Push>,
-    /// Where the last conversation of a page was in the list, by session and address. It may move before the next page is read.
+    /// The sort position of the last conversation of a page, by session key and the conversation's address. A new message can
+    /// move that conversation to the top, so the next page continues from this position instead.
     page_ends: Cache<(u64, String), Place>,
 }
 
 /// The parts of an `<inbox/>` request.
 struct Query {
     is_unread_only: bool,
+    /// Whether each entry comes with its latest message.
     has_messages: bool,
     /// If set, only archived conversations are listed, or only the others.
     archived: Option<bool>,
@@ -236,7 +238,8 @@ impl Inbox {
         let cut = paging.page_of(&list, PAGE_MAX, |one| &one.with);
         let (range, _) = cut.ok_or_else(|| unknown_anchor(listed.is_incomplete))?;
 
-        // A page that is too large must keep the entries next to its anchor.
+        // `latest_messages` drops the last entries if the messages are too large for one response. A backward page must lose its
+        // first entries instead, so that no gap remains before the conversation that the client named. It is reversed meanwhile.
         let mut page = list[range].to_vec();
         if paging.is_backwards() {
             page.reverse();
@@ -260,7 +263,7 @@ impl Inbox {
             count: Some(list.len()),
         };
         if listed.is_incomplete || rows.is_incomplete {
-            // The specification has no way to say this. The totals are left out, and the attribute is that of XEP-0313.
+            // XEP-0430 cannot mark a list as incomplete. The totals are left out, and the attribute is that of XEP-0313.
             fin = Element::new("fin", ns::INBOX).with_attr("complete", "false");
             set.index = None;
             set.count = None;
@@ -325,6 +328,7 @@ impl Inbox {
             details(entry),
         );
         if let Some(query_id) = query_id {
+            // An imported message keeps the time that it had on the old server.
             let imported = row
                 .pos
                 .is_imported()

@@ -145,10 +145,15 @@ pub(crate) const SPECS: &[&Spec] = &[
 fn is_served(spec: &Spec, config: &Config, host: &Host) -> bool {
     spec.switch.is_none_or(|feature| host.has(feature))
         && match spec.number {
+            // Offline messages.
             160 => host.offline_messages,
+            // External services, which lists the relay for calls.
             215 => config.calls.is_on(),
+            // Namespace delegation to components.
             355 => components::is_delegating(config, host),
+            // Avatar conversion and bookmarks, whose switches can be those of vCards and private XML.
             398 | 402 => host.has(Feature::Pep),
+            // Full-text search.
             431 => archive::has_fulltext(config, host),
             _ => true,
         }
@@ -202,7 +207,8 @@ pub struct Request {
     pub from: Jid,
     /// The recipient: the domain of a host or of one of its components, or an account's bare JID.
     pub to: BareJid,
-    /// The requester's session, if it is a local client.
+    /// The requester's session. For a federated user or a component, this is a stand-in without an `account`. `None` if the
+    /// server makes the request itself, for example when a room passes on a query for an occupant's vCard.
     pub session: Option<Arc<SessionHandle>>,
     /// The configuration at the time when the request arrived.
     pub config: Arc<Config>,
@@ -313,7 +319,7 @@ pub struct Route {
     pub target: Target,
     pub ns: &'static str,
     pub name: &'static str,
-    /// Who may send the request. Requests to the server itself are open to anyone.
+    /// Who may send the request. It is ignored for `Target::Server`, to which anyone may send requests.
     pub access: Access,
     /// The feature that a host must have enabled.
     pub switch: Option<Feature>,

@@ -199,6 +199,7 @@ impl Pep {
             access: Access::Anyone,
             switch: Some(Feature::Pep),
             handler: handler(&parts, |(bookmarks, avatars), request| async move {
+                // Refuses to publish a nickname or a vCard4 with a name that is assigned to another user.
                 avatars.pep().check_names(&request).await?;
                 let answer = bookmarks.pubsub(&request).await?;
                 avatars.after(&request).await;
@@ -336,7 +337,7 @@ impl Pep {
         let InterestChange::New(mut nodes) = learned else {
             return;
         };
-        // Include the nodes whose items may not have been sent yet.
+        // Starting the task aborts the one that is running, whose nodes may not all have been sent. So send all nodes again.
         if session.last_items.is_under_way()
             && let Some(interests) = session.interests()
         {
@@ -356,6 +357,7 @@ impl Pep {
             if let Some(account) = to.account
                 && let Ok(contacts) = pep.parts.rosters.contacts(account).await
             {
+                // The subscription state `to` means that the account sees the contact's presence.
                 let seen = contacts.iter().filter(|contact| contact.state.to());
                 services.extend(seen.map(|contact| contact.jid.clone()));
             }
@@ -367,6 +369,7 @@ impl Pep {
 
     /// Sends the last items of a service's nodes, as fast as the client reads them.
     async fn last_items(&self, service: &BareJid, to: &SessionHandle, nodes: &[String]) {
+        // A federated contact's items are sent by its own server.
         if self.parts.config.borrow().host(service.domain()).is_none() {
             return;
         }
@@ -386,6 +389,7 @@ impl Pep {
                     for notice in notices {
                         let stanza = Stanza::from_element(&notice.message);
                         let addressed = stanza.rewrite().to(to.full.clone()).build();
+                        // Leave the other half of the mailbox free for other stanzas.
                         to.mailbox.half_empty().await;
                         to.mailbox.push_when_room(Delivery::copy(addressed)).await;
                     }
@@ -397,8 +401,8 @@ impl Pep {
         }
     }
 
-    /// Handles a change to a contact's presence subscription, roster groups or blocking. Explicit subscriptions that lose access
-    /// end before this returns. A contact who gains access gets the last items in the background.
+    /// Handles a change to a contact's presence subscription. Its explicit subscriptions to nodes that it can no longer access
+    /// end before this returns. `sees_more` means that it has gained the subscription, and gets the last items in the background.
     pub async fn contact_changed(
         self: &Arc<Self>,
         account: &BareJid,

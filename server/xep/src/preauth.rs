@@ -65,6 +65,7 @@ struct Stream {
 }
 
 impl TokenRegistration {
+    /// Whether invitations can be redeemed at this host. They cannot if its accounts come from a source such as LDAP.
     fn accepts_tokens(&self, host: &str) -> bool {
         let config = self.config.borrow();
         let host = config.host(host);
@@ -119,7 +120,8 @@ impl Registrar for Stream {
                     let config = self.shared.config.borrow();
                     Ok(Some(register::form(&config.registration.instructions)))
                 }
-                // XEP-0077 §5. Registration is among the stream features, and after an error slixmpp would never log in.
+                // XEP-0077 §5: a request for the form without a token gets instructions instead of an error. Registration is
+                // among the stream features, and after an error the client library slixmpp would never log in.
                 (None, Some(_), None) if !is_set && self.needs_invitation() => {
                     let instructions =
                         Element::new("instructions", ns::REGISTER).with_text(INVITATION_ONLY);
@@ -140,6 +142,7 @@ impl Registrar for Stream {
                 Err(error) => {
                     self.shared.metrics.stanza_error(&error);
                     self.failures += 1;
+                    // `None` closes the stream.
                     error_reply(request, &error).filter(|_| self.failures <= FAILURES_MAX)
                 }
             }
@@ -170,6 +173,7 @@ impl Stream {
     }
 
     async fn register(&self, invitation: &Invitation, query: &Element) -> Answer {
+        // `true` selects the error conditions for a sender who has no account yet.
         let request = Request::parse(query).map_err(|error| error.to_error(true))?;
         let Request::Set { username, password } = request else {
             return Err(StanzaError::new(StanzaCondition::UnexpectedRequest));

@@ -64,7 +64,8 @@ pub fn routes(parts: &Arc<Blocking>) -> Vec<Route> {
     }]
 }
 
-/// XEP-0191 §5: a change to the block list changes the default list. Only clients that read their lists get the push.
+/// XEP-0191 §5: a change to the block list changes the default list. The push has only the list's name, and goes only to
+/// clients that have read their lists.
 pub(crate) async fn push_default(parts: &Blocking, session: &SessionHandle) {
     let mut sessions = parts.sessions.of(session.bare.as_str());
     sessions.retain(|one| one.privacy.get().is_some_and(|state| state.is_interested));
@@ -126,6 +127,7 @@ async fn set(parts: &Arc<Blocking>, request: &Request, session: &SessionHandle) 
         Change::Active(name) => Some((session.key, name.clone())),
         _ => None,
     };
+    // Load the stored lists into the account's sessions. If the database fails, that is retried in the background.
     let applied = presence.apply_lists(&account, active).await;
     if applied.is_err() {
         presence.apply_lists_later(&account);
@@ -190,7 +192,8 @@ async fn store(
         let after = changed(parts, session, &before, change)?;
         let json = serde_json::to_string(&after).expect("lists have a JSON form");
         let json = (!after.lists.is_empty()).then_some(json.as_str());
-        // Activating a list can store something too: the default list of an account that had only a block list.
+        // Skip the write if nothing has changed. Activating a list can need one: an account that had only a block list gets a
+        // default list from it, which is not stored yet.
         if *change == Change::Active(None) || json == record.privacy_lists.as_deref() {
             return Ok((Vec::new(), Vec::new()));
         }
@@ -201,6 +204,7 @@ async fn store(
             .map(|jid| jid.as_str().to_owned())
             .collect();
         let (jids, version) = (Vec::from_iter(jids), record.block_list.version);
+        // The write succeeds only if the block list still has the version that was read. Every write increments it.
         let stored = parts.storage.privacy_set(record.id, json, &jids, version);
         let stored = stored.await;
         // The cache is invalidated even after an error, because the change may have been stored.
@@ -250,6 +254,7 @@ fn changed(
             after.default.take_if(|default| default == name);
         }
     }
+    // Whether another session loses the list that applies to it. Without an active list, that is the default list.
     let is_lost = |active: &Option<String>| match active {
         Some(name) => before.lists.contains_key(name) && !after.lists.contains_key(name),
         None => before.default.is_some() && before.default != after.default,
@@ -263,6 +268,7 @@ fn changed(
 
 /// Refuses a change that exceeds a limit, unless the lists were at least as large before.
 fn check_limits(request: &Request, before: &Lists, after: &Lists) -> Result<(), StanzaError> {
+    // The three sizes, in the order of `limits` below. Items that form the block list count only towards its limit.
     let sizes = |lists: &Lists| {
         let items: usize = lists.lists.values().map(Vec::len).sum();
         let blocks = lists.blocks(&request.to).len();

@@ -86,11 +86,13 @@ impl Registrations {
     async fn answer(&self, request: &Request) -> Answer {
         let bad = |text| StanzaError::new(StanzaCondition::BadRequest).text(text);
         let (session, payload) = (request.own_session()?, &request.payload);
+        // A handle without a resource is a component or an administrator that acts for the account.
         if session.account.is_none() || session.full.is_bare() {
             let text = "only the clients of registered accounts can use push notifications";
             return Err(StanzaError::new(StanzaCondition::NotAllowed).text(text));
         }
         let done = match (payload.name(), request.set) {
+            // The public key with which a browser subscribes to Web Push (RFC 8292).
             ("vapid", false) => {
                 let service = payload.attr("service").unwrap_or("webpush");
                 let key = self.push.vapid_key(session.bare.domain(), service).await?;
@@ -106,10 +108,12 @@ impl Registrations {
                     chat.ok_or_else(|| bad("jid must be the bare JID of a contact or a room"))?;
                 let seconds = payload.attr("seconds").map(str::parse::<u32>).transpose();
                 let seconds = seconds.map_err(|_| bad("seconds must be a whole number"))?;
+                // Without `seconds` the mute has no end, and 0 ends it.
                 let change = Change {
                     mute: Some(Mute::for_seconds(seconds)),
                     ..Change::default()
                 };
+                // Muting needs no details of the conversation, such as its last message.
                 let target = conversations::Target::default();
                 self.push
                     .change_state(&session.full, &chat, change, target)
@@ -151,6 +155,8 @@ impl Registrations {
             return refuse(StanzaCondition::NotAcceptable, text);
         }
         let host = session.bare.domain();
+        // If the client names its own host as the app server, this server sends the notifications itself (direct push). A
+        // configured push service needs no more checks. Otherwise, the domain of the client's Web Push endpoint is checked.
         let service = if settings.service.as_str() == host {
             match self.push.check_direct(host, settings)? {
                 Some(endpoint) => endpoint,

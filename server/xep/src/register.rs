@@ -49,7 +49,7 @@ pub struct RegistrationParts {
     pub changes: AccountChanges,
     /// The invitations, which can reserve names.
     pub invitations: Arc<Invitations>,
-    /// Who may register from where.
+    /// The access rules, which decide from which IP addresses clients may register.
     pub policy: Arc<Policy>,
     /// Sends messages to administrators.
     pub courier: HostMessageSender,
@@ -84,6 +84,7 @@ impl RecentRegistrations {
         self.by_address.retain(|_, created| prune(created));
         let of_host = self.by_host.get(host).map_or(0, Vec::len);
         let of_address = self.by_address.get(&address).map_or(0, Vec::len);
+        // The hourly limits for one IP address, and for the host from all addresses together. `None` is unlimited.
         let (from_address, from_all) = (
             config.registration.from_address(),
             config.registration.from_all(),
@@ -168,6 +169,7 @@ impl Registration {
     async fn change(&self, request: &Request) -> Answer {
         let session = request.own_session()?;
         let is_own_host = request.to.domain() == session.bare.domain();
+        // Anonymous and federated users have no `account`.
         let (true, Some(_), Some(localpart)) =
             (is_own_host, session.account, session.bare.localpart())
         else {
@@ -184,6 +186,7 @@ impl Registration {
             localpart: localpart.to_owned(),
             host: session.bare.domain().to_owned(),
         };
+        // `false` selects the error conditions for a sender who already has an account.
         let wanted =
             RegisterRequest::parse(&request.payload).map_err(|error| error.to_error(false))?;
         match wanted {
@@ -321,6 +324,7 @@ impl Registration {
         if host.registration_captcha {
             self.captchas.check(&host.name, &query).await?;
         }
+        // IPv6 addresses are counted by their /64 network.
         let address = counted_address(peer.ip());
         if !self
             .recent
@@ -341,8 +345,10 @@ impl Registration {
             return Err(refuse(StanzaCondition::Conflict));
         }
         let hooks = &self.parts.changes.sessions.hooks;
+        // A registration filter (a hook) can refuse the account. `None` means that there is no invitation.
         hooks.check_registration(&jid, peer.ip(), None).await?;
         let mut new = NewAccount::with_password(&password);
+        // The spam limits for new accounts apply from now on.
         new.origin.trust = Trust::NewSince(eider_base::clock::timestamp());
         new.origin.awaits_approval = host.registration_approval;
         self.create(config, host, account, new).await?;

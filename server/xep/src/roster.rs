@@ -43,7 +43,9 @@ pub fn routes(rosters: &Arc<Rosters>, presence: &Arc<Presence>) -> Vec<Route> {
 async fn get(rosters: &Rosters, request: Request) -> Answer {
     let known_version = parse_get(&request.payload).map_err(|e| e.to_error())?;
     let session = request.own_session()?.clone();
+    // RFC 6121 §2.1.6: a session that has requested the roster gets its pushes from now on.
     session.set_interested();
+    // An anonymous user has no roster.
     let Some(account) = session.account else {
         return Ok(Some(query(None, [])));
     };
@@ -78,6 +80,7 @@ async fn set(rosters: Arc<Rosters>, presence: Arc<Presence>, request: Request) -
     let change = parse_set(&request.payload, &limits).map_err(|e| e.to_error())?;
     let session = request.own_session()?;
     let (Change::Put { jid, .. } | Change::Remove { jid }) = &change;
+    // Refuse anonymous users, and an account that names itself as the contact.
     let account = session
         .account
         .filter(|_| jid.as_str() != session.bare.as_str())
@@ -103,6 +106,7 @@ fn component_subscription(
     session: &SessionHandle,
     contact: &Jid,
 ) -> Option<Subscription> {
+    // A component acts for the account (XEP-0356) through a handle without a resource.
     let is_sent_by_component = session.full.resource().is_none();
     let is_of_component = request.config.component(contact.domain()).is_some();
     let item = request.payload.first_child();
@@ -140,6 +144,7 @@ impl RosterEdit<'_> {
                     self.rosters
                         .put(self.account, &jid, name, &groups, self.subscription, limits);
                 let push = put.await.map_err(|e| e.to_error())?;
+                // A contact who is now subscribed gets the account's current presence.
                 let effects = match self.subscription {
                     Some(Subscription::From | Subscription::Both) => {
                         self.presence.shown(self.bare, &jid.bare())

@@ -1,4 +1,6 @@
 //! XEP-0363: HTTP File Upload. Answers requests for upload and download URLs, which `uploads/src/http.rs` serves.
+//!
+//! A *slot* here is such a pair of URLs for one file. It is unrelated to the slots of a cluster.
 
 use std::sync::Arc;
 
@@ -197,16 +199,20 @@ pub fn end(config: &Config, purpose: Purpose, now: Timestamp) -> Timestamp {
         Purpose::Ephemeral(_) => uploads.ephemeral_days,
         Purpose::Permanent => uploads.permanent_days,
     };
+    // With 0 days, the retention has no end. Timestamps are in microseconds.
     let retention_end = match days {
         0 => i64::MAX,
         days => now.0.saturating_add(i64::from(days) * 86_400_000_000),
     };
     match purpose {
+        // The client has named an expiry time, which cannot extend the configured retention.
         Purpose::Ephemeral(end) => Timestamp(retention_end.min(end)),
         _ => Timestamp(retention_end),
     }
 }
 
+/// Records the upload within the limits of its account and host. `lasting_bytes_max` limits profile and permanent files, which
+/// are never deleted to make room for new ones.
 async fn reserve(
     storage: &dyn Storage,
     config: &Config,

@@ -33,7 +33,7 @@ pub(crate) const SPEC: Spec = Spec {
 const RESULTS_MAX: u32 = 50;
 const INSTRUCTIONS: &str =
     "Enter the beginning of a name or an email address. The first 50 matches are shown.";
-/// The only field of the command.
+/// The only field of the command: whether all users of the host may find the account.
 const LISTED: &str = "listed";
 
 /// The address of a user, and the values of [`FIELDS`].
@@ -95,6 +95,7 @@ impl UserSearch {
         {
             return Ok(Some(query));
         }
+        // Each word becomes a search term that is tied to its field by the field's number. A user must match all terms.
         let mut wanted = Vec::new();
         for (number, (name, _)) in FIELDS.into_iter().enumerate() {
             let value = match &form {
@@ -111,7 +112,8 @@ impl UserSearch {
         }))
     }
 
-    /// Finds the users who match the terms, except those who block the searcher.
+    /// Finds the users who match the terms, except those who block the searcher. Privacy lists do not apply, because no stanza is
+    /// exchanged. A `card` holds the values of a user's search fields.
     async fn find(
         &self,
         request: &Request,

@@ -86,7 +86,7 @@ impl VCards {
         }
     }
 
-    /// XEP-0398 §7: the photo is a copy of the PEP avatar, so only those get it who may read that.
+    /// XEP-0398 §7: the photo is a copy of the PEP avatar, so it is removed for a requester who may not read the avatar.
     async fn without_private_photo(
         &self,
         request: &Request,
@@ -167,8 +167,10 @@ impl VCards {
         self.avatars
             .vcard_written(request, account, photo.as_ref(), &before, &photo_hash)
             .await;
+        // Update the index of the user search. A failure is reported only at the end, because the vCard is already stored.
         let indexed = user_search::vcard_changed(&*self.storage, &request.to, account).await;
-        // Shared groups list the account under this name. If it has changed, the host's groups must be read again.
+        // Shared groups list the account under the name from its profile, or else from its vCard. If that differs from the name
+        // in their cached `view` of the account, the host's groups must be read again.
         let name = given
             .name
             .or_else(|| user_search::name_in_vcard(&request.to, &card));

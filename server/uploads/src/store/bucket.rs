@@ -49,7 +49,9 @@ const FINALISE_LOCKS: usize = 64;
 pub struct Bucket {
     client: Client,
     name: String,
+    /// The configured beginning of every key.
     prefix: String,
+    /// The bucket's location, for messages.
     place: String,
     /// When the credentials that were fetched last expire.
     expiry: Expiry,
@@ -83,7 +85,7 @@ struct Page {
     next: Option<String>,
 }
 
-/// A file that a client has uploaded to the bucket, and that is not finalised yet.
+/// The metadata of a file that a client has uploaded to the bucket, read from its temporary or its final key.
 pub struct Arrival {
     pub size: u64,
     /// The content type that the client sent.
@@ -147,6 +149,7 @@ impl Bucket {
         }
     }
 
+    /// The final key of a file.
     fn key(&self, id: &str) -> String {
         format!("{}{}/{id}", self.prefix, &id[..2])
     }
@@ -467,6 +470,7 @@ where
     let status = error
         .raw_response()
         .map(|response| response.status().as_u16());
+    // Stores refuse a request that they do not implement in different ways. `promote` falls back to `relay` on `Unsupported`.
     let kind = match code.as_str() {
         "NotFound" | "NoSuchKey" => io::ErrorKind::NotFound,
         "AccessDenied" | "Forbidden" => io::ErrorKind::PermissionDenied,

@@ -142,8 +142,8 @@ impl<'a> Stores<'a> {
         Ok(items.flat_map(Element::children).cloned().collect())
     }
 
-    /// Writes `list` to each store that differs from it. `submitted` is a legacy list that a client has just sent; the store
-    /// that it names takes everything except room bookmarks from it.
+    /// Writes `list` to each store that differs from it. `submitted` is a legacy list that a client has just sent, with the store
+    /// that it was sent to. That store also keeps its order and its other content, such as URL bookmarks.
     pub async fn write(
         &mut self,
         list: &List,
@@ -156,6 +156,7 @@ impl<'a> Stores<'a> {
             return Err(StanzaError::over("pep_items").text(text));
         }
         self.write_native(list).await?;
+        // The new content of a legacy store, or `None` if it needs no write. No copy is created for an empty list.
         let updated = |store: Legacy, stored: Option<&Element>| {
             let submitted = submitted.filter(|(to, _)| *to == store);
             let previous = submitted.map(|(_, storage)| storage).or(stored);
@@ -234,6 +235,7 @@ pub(super) async fn publish(
         Element::new("publish-options", ns::PUBSUB).with_child(form(ns::PUBSUB_PUBLISH_OPTIONS));
     let publish = pubsub(verb("publish", node).with_child(item)).with_child(required);
     match pep.publish(account, &publish).await {
+        // The node exists with other options (XEP-0060 §7.1.5).
         Err(error) if error.condition == StanzaCondition::Conflict => {}
         other => return other,
     }

@@ -30,6 +30,7 @@ impl Rng {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;
+        // The top 24 bits, which is the precision of an `f32`, give a fraction from 0 to 1.
         low + (high - low) * (self.0 >> 40) as f32 / (1 << 24) as f32
     }
 }
@@ -65,6 +66,7 @@ impl Canvas {
         for row in around(y, HEIGHT) {
             for column in around(x, WIDTH) {
                 let distance = (column as f32 - x).hypot(row as f32 - y);
+                // 0 (black) inside the dot and 5 (white) outside, with a soft edge of one pixel.
                 let grey = (distance - radius + 0.5).clamp(0.0, 1.0) * 5.0;
                 let pixel = &mut self.pixels[row * WIDTH + column];
                 // Six shades keep the file small.
@@ -81,6 +83,7 @@ impl Canvas {
         let scale = (rng.between(3.3, 4.1), rng.between(4.6, 5.8));
         let (sin, cos) = rng.between(-0.22, 0.22).sin_cos();
         let radius = rng.between(1.7, 2.4);
+        // Maps a point of the glyph to the canvas: scales and rotates it around the glyph's middle, which is (3, 4).
         let place = |digits: &[u8]| {
             let x = (f32::from(digits[0] - b'0') - 3.0) * scale.0;
             let y = (f32::from(digits[1] - b'0') - 4.0) * scale.1;
@@ -97,6 +100,7 @@ impl Canvas {
 
 /// The PNG image of these indexes into [`GLYPHS`].
 pub fn draw(glyphs: &[usize], seed: u64) -> Vec<u8> {
+    // The seed must not be 0, where xorshift would stay forever.
     let mut rng = Rng(seed | 1);
     let mut canvas = Canvas {
         pixels: vec![u8::MAX; WIDTH * HEIGHT],

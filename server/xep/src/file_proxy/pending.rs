@@ -34,8 +34,9 @@ struct Waiting {
 /// The connections that wait for their bytestream to be activated.
 #[derive(Default)]
 pub(super) struct Pending {
+    /// Counts and limits the connections that are not activated yet, in total and per IP address.
     limits: Arc<ListenerLimits>,
-    /// One or two connections for each hash.
+    /// One or two connections for each hash. Both parties name the same hash in their SOCKS5 requests (XEP-0065 §6.3.2).
     by_hash: Mutex<HashMap<String, Vec<Waiting>>>,
 }
 
@@ -82,10 +83,11 @@ impl Pending {
     }
 }
 
-/// Binds the first of the addresses. The next is tried only if this machine lacks IPv6.
+/// Binds the first address that works, so that a machine without IPv6 falls back to IPv4. A port in use is an error at once.
 fn bind(settings: &ListenerOptions) -> io::Result<TcpListener> {
     let mut last = io::Error::from(io::ErrorKind::InvalidInput);
     for address in settings.socket_addresses().unwrap_or_default() {
+        // With `false`, the IPv6 wildcard accepts IPv4 connections too.
         match bind_address(address, false) {
             Err(error) if error.kind() != io::ErrorKind::AddrInUse => last = error,
             bound => return bound,
@@ -175,6 +177,8 @@ impl FileProxy {
         Ok(())
     }
 
+    /// Applies the limit and the access rules for the client's IP address, and then reads its SOCKS5 request. Behind a load
+    /// balancer (`proxy_networks`), that address comes from the PROXY protocol header.
     async fn handshake(
         &self,
         socket: &mut TcpStream,

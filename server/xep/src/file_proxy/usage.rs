@@ -19,7 +19,7 @@ use super::FileProxy;
 /// How often the record of a running transfer is stored.
 pub(super) const UPDATE_INTERVAL: Duration = Duration::from_secs(60);
 const MIN_RESERVATION_BYTES: u64 = 16 << 20;
-/// This is also the most that a crash can leave out of a record.
+/// Each reservation stores the record, so this is also the most that a crash can leave out of it.
 const MAX_RESERVATION_BYTES: u64 = 64 << 20;
 /// How long a transfer waits for a database that fails.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -121,6 +121,7 @@ impl Meter {
     pub async fn allowed(&mut self, wanted: usize) -> Result<usize, Outcome> {
         let mut failing_since = None;
         while self.reserved <= self.record.bytes {
+            // Reservations grow with the transfer, so that a large one needs fewer queries.
             let bytes = self.bytes().saturating_mul(4);
             let bytes = bytes.clamp(MIN_RESERVATION_BYTES, MAX_RESERVATION_BYTES);
             match self.reserve(bytes).await {
@@ -144,6 +145,8 @@ impl Meter {
         }
     }
 
+    /// Stores the record, and reserves `bytes` beyond those already relayed. With 0, the reservation stays as it is. `Ended`
+    /// means that the host no longer has the proxy, or that the record was ended or deleted meanwhile.
     async fn reserve(&mut self, bytes: u64) -> Result<Allowance, Error> {
         let config = self.proxy.config.borrow().clone();
         let host = config.host(&self.record.host);
@@ -192,7 +195,7 @@ fn may_retry(failing_since: &mut Option<Instant>) -> bool {
     failing_since.get_or_insert_with(Instant::now).elapsed() < RETRY_TIMEOUT
 }
 
-/// Stores the outcome with its events, and returns the unused bytes to the quotas.
+/// Stores the outcome with its webhook events, and returns the unused bytes to the quotas.
 async fn end(
     storage: &dyn Storage,
     config: &Config,
@@ -229,6 +232,7 @@ pub async fn maintain(storage: Arc<dyn Storage>, watch: ConfigWatch, started: Ti
     }
 }
 
+/// Ends the running transfers whose records were last updated before `stale`, and deletes old records and quota counters.
 async fn clean_up(storage: &dyn Storage, config: &Config, stale: Timestamp) -> Result<(), Error> {
     for mut record in storage.transfer_stale(stale, ROWS_PER_STEP).await? {
         end(storage, config, &mut record, Outcome::Interrupted).await?;

@@ -30,6 +30,7 @@ impl Accounts {
     /// The available resources of an account that this server serves, except those that are invisible to `viewer`.
     pub fn available(&self, account: &BareJid, viewer: &Jid) -> Vec<Jid> {
         let all = self.sessions.of(account.as_str()).into_iter();
+        // Only an available session has a priority.
         let shown = all.filter(|one| one.priority().is_some() && one.shows_to(viewer));
         shown.map(|one| one.full.clone()).collect()
     }
@@ -55,6 +56,7 @@ pub(crate) fn local_resources(
 ) -> Vec<(Jid, bool)> {
     let mut all = sessions.of(entity.as_str());
     if all.is_empty() {
+        // A federated contact's clients are known from the presence that they have sent.
         all = remote_domains.present(entity);
     }
     all.retain(|session| session.priority().is_some() && session.full.resource().is_some());
@@ -144,6 +146,7 @@ impl Audience for Accounts {
     ) -> BoxFuture<'a, Vec<(Jid, bool)>> {
         Box::pin(async move {
             let peers = &self.sessions.peers;
+            // If the entity's home is another member, only that member knows its clients.
             let Some(slot) = peers.remote_slot(&entity.to_jid()) else {
                 return local_resources(&self.sessions, &self.remote_domains, entity, node);
             };
