@@ -207,8 +207,9 @@ pub struct Request {
     pub from: Jid,
     /// The recipient: the domain of a host or of one of its components, or an account's bare JID.
     pub to: BareJid,
-    /// The requester's session. For a federated user or a component, this is a stand-in without an `account`. `None` if the
-    /// server makes the request itself, for example when a room passes on a query for an occupant's vCard.
+    /// The requester's session. A federated user has a stand-in without an `account`, and a component or an administrator that
+    /// acts for an account has one without a resource. `None` if the server makes the request itself, for example when a room
+    /// passes on a query for an occupant's vCard.
     pub session: Option<Arc<SessionHandle>>,
     /// The configuration at the time when the request arrived.
     pub config: Arc<Config>,
