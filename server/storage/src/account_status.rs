@@ -145,7 +145,9 @@ pub(crate) use group_policy;
 
 /// The columns of an [`AccountStatus`], for a table with the alias `a`.
 ///
-/// An account without a contact policy gets the strictest of its groups, or else that of its host, with the prefix `*`.
+/// An account without a contact policy gets the strictest of its groups, or else that of its host. The prefix `*` marks such a
+/// policy as inherited. `ContactPolicy::Exempt` is stored as `policy_exempt = 1`, because version 0.1 cannot read `everyone` in
+/// an account's `contact_policy`.
 macro_rules! status_columns {
     () => {
         concat!(
@@ -236,10 +238,11 @@ pub(crate) enum StatusValue {
 }
 
 impl StatusUpdate {
-    /// The statement for both engines, and its first parameter. The second is the account's id.
+    /// The statement for both engines, and its first parameter. The second is the account's id. The values of `disabled` are 0
+    /// for an enabled account, or the number of a `DisabledBy`.
     pub(crate) fn statement(&self) -> (&'static str, StatusValue) {
         use StatusValue::{Number, Text};
-        // SQLite numbers `$` parameters in the order in which they appear.
+        // The value is `$1` and the id `$2`, because SQLite numbers `$` parameters in the order in which they appear.
         macro_rules! set {
             ($column:literal, $condition:literal) => {
                 concat!(

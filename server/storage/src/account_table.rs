@@ -28,6 +28,7 @@ pub struct AccountTable {
 
 enum Engine {
     Postgres(Arc<Pool>),
+    /// The file, and the timeout of each query.
     Sqlite(PathBuf, Duration),
 }
 
@@ -44,6 +45,7 @@ impl AccountTable {
     ) -> Result<AccountTable, Error> {
         let mut config = PostgresConfig::new(url);
         config.deadline = timeout;
+        // `false`: the server need not be a primary.
         let setup = Setup::new(&config, url, timeout, false)?;
         Ok(AccountTable {
             engine: Engine::Postgres(Pool::new("source", setup, connections, timeout)),

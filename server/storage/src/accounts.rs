@@ -41,14 +41,14 @@ pub struct LoginRecord {
     pub block_list: BlockList,
     /// The privacy lists (XEP-0016) as the server has encoded them, if there are any.
     pub privacy_lists: Option<String>,
-    /// The last watermark that was written by itself. After a crash, the newest archive row may record a higher one. Reading that
-    /// row would cost more than all other fields, so `archive_watermark` does it.
+    /// The last watermark that was stored separately. Each archive row also records one, so after a crash the newest row may have
+    /// a higher watermark. Reading that row would cost more than all other fields, so only `archive_watermark` does it.
     pub watermark: Watermark,
     /// Pending inbound subscription requests.
     pub pending_requests: u32,
     /// Whether any device is registered for push notifications.
     pub has_push: bool,
-    /// Whether its private XML has states of conversations.
+    /// Whether its private XML (XEP-0049) has settings for single conversations, such as muted rooms.
     pub has_conversation_states: bool,
     pub last_activity: Option<LastActivity>,
     pub status: AccountStatus,
@@ -73,6 +73,7 @@ pub struct AccountSummary {
     pub status: AccountStatus,
 }
 
+/// Storage of accounts. If a method takes `events` and makes its change, it queues them for hooks in the same transaction.
 #[async_trait]
 pub trait Accounts: Sync {
     /// Creates an account. Returns `Conflict` if it exists.
@@ -89,7 +90,8 @@ pub trait Accounts: Sync {
             .await
     }
 
-    /// Creates an account with the given origin. Returns `Full` if the host already has `accounts_max` accounts.
+    /// Creates an account with the given origin. `name` is its host and its localpart. Returns `Full` if the host already has
+    /// `accounts_max` accounts.
     async fn account_create_within(
         &self,
         name: (&str, &str),
@@ -175,7 +177,7 @@ pub trait Accounts: Sync {
     /// The number of accounts of a host. It is read from a counter.
     async fn account_count(&self, host: &str) -> Result<u64, Error>;
 
-    /// The enabled accounts that lack SCRAM keys, in at most six groups per host. They are read from counters.
+    /// Counts the enabled accounts that lack SCRAM keys, for each host and each set of missing hashes. This reads only counters.
     async fn missing_key_counts(&self) -> Result<Vec<MissingKeyCount>, Error>;
 
     /// Writes when the account's last session ended and its status text.

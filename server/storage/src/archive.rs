@@ -75,8 +75,8 @@ pub struct NewMessage {
 #[derive(Debug, Clone)]
 pub struct OwnerRow {
     pub owner: AccountId,
-    /// When the message was received. If the owner's previous row is up to a minute later, or the system clock has not been set
-    /// yet, that row's time is stored instead.
+    /// When the message was received. So that times seldom decrease, the time of the owner's previous row is stored instead if it
+    /// is up to a minute later, or if the system clock has not been set yet.
     pub at: Timestamp,
     /// Index into [`Commit::messages`].
     pub message: usize,
@@ -161,6 +161,7 @@ pub struct Commit {
     pub push_due: Vec<PushDue>,
     /// Events about these messages, for hooks.
     pub hook_events: Vec<HookEvent>,
+    /// A callback that completes `hook_events` inside the transaction, once the positions of the rows are known.
     pub complete_events: Option<crate::CompleteEvents>,
     /// For imported messages, the old id of each row; otherwise empty. An id that its owner already has fails the commit.
     pub imported_ids: Vec<String>,
@@ -187,6 +188,7 @@ impl Commit {
 /// A commit whose outcome is not known yet. Pass it to [`Archive::archive_resolve`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unknown {
+    /// The number under which the writer records the commit's outcome.
     pub(crate) ticket: u64,
 }
 
@@ -353,7 +355,8 @@ pub struct ArchiveRetention {
 }
 
 impl ArchiveRetention {
-    /// The time that an archive's first row must precede if any row has expired, and the quota.
+    /// Returns a time and `rows_max`, for a quick test in SQL: a row can have expired only if the archive's first row is older
+    /// than that time. It is `not_before` or, if the clock was set back across that time, the end of the repeated period.
     pub(crate) fn limits(self, steps: &ClockSteps) -> (Option<i64>, Option<i64>) {
         let quota = self
             .rows_max

@@ -141,6 +141,7 @@ pub trait Clients: Sql {
         old: &Credentials,
         new: &Credentials,
     ) -> Result<bool, Error> {
+        // `missing_keys` has a bit for each hash without keys. An upgrade only adds keys, so it can only clear bits.
         let sql = "UPDATE account SET credentials = $3, missing_keys = missing_keys & $4 WHERE id = $1 AND credentials = $2";
         let update = statement!(
             sql,

@@ -103,8 +103,8 @@ pub(crate) fn decode_watermark(acked_up_to: i64, ranges: &[u8]) -> Result<Waterm
     })
 }
 
-/// Encodes a row's flags. The upper bits hold the distance to the owner's watermark, or 0 if that is unknown or too large. Each
-/// row thus updates the watermark without another write.
+/// Encodes a row's flags in the lowest three bits. The 12 bits above them hold the distance from `pos` back to the owner's
+/// watermark, or 0 if that is unknown or too large. Each row thus updates the watermark without another write.
 pub(crate) fn encode_flags(row: &OwnerRow, pos: Position) -> i16 {
     let known = row.acked_up_to > Position(0);
     let distance = known.then(|| i16::try_from(pos.0 - row.acked_up_to.0).ok());

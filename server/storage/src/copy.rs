@@ -86,6 +86,7 @@ pub async fn restore(
         Config::Sqlite(_) => "(unixepoch() * 1000000)",
         Config::Postgres(_) => NOW_US,
     };
+    // New positions start above `pos_floor`. A client whose roster version is below `roster_floor` gets the whole roster.
     let advance_counters = [
         format!(
             "UPDATE archive_owner SET pos_floor = {RESTORE_ADVANCE} + CASE WHEN pos_floor > acked_up_to THEN pos_floor ELSE acked_up_to END"
@@ -93,7 +94,8 @@ pub async fn restore(
         format!(
             "UPDATE account SET roster_version = roster_version + {RESTORE_ADVANCE}, roster_floor = roster_version + {RESTORE_ADVANCE}"
         ),
-        // A value that is already higher was set by a clock that was ahead.
+        // Positions continue at the current time. One that was later even before the advance came from a clock that was ahead,
+        // and keeps its advanced value.
         format!(
             "UPDATE archive_owner SET pos_floor = {now} WHERE pos_floor < {now} + {RESTORE_ADVANCE}"
         ),
@@ -168,6 +170,7 @@ fn name(config: &Config) -> String {
             let location = location.rsplit('@').next().unwrap_or_default();
             let is_public = |pair: &&str| {
                 let key = pair.split('=').next().unwrap_or_default();
+                // A percent-encoded key could spell `password` too.
                 !key.ends_with("password") && !key.contains('%')
             };
             let query = Vec::from_iter(query.split('&').filter(is_public)).join("&");
@@ -278,9 +281,11 @@ impl Side {
             }
             Side::Postgres(lease, _) => {
                 if table.name == "archive" {
+                    // Creates the monthly partitions that these rows need.
                     postgres_tables::prepare_months(lease, &rows).await?;
                 }
                 lease.begin().await?;
+                // A crash loses only whole batches, which the resumed copy writes again.
                 let async_commit = sqlx::query("SET LOCAL synchronous_commit = off");
                 let result = match lease.execute(async_commit).await {
                     Ok(_) => postgres_tables::write(lease, table, &rows).await,
@@ -291,6 +296,7 @@ impl Side {
         }
     }
 
+    /// The greatest id that each id sequence may have issued. The target continues above it, so that no id is reused.
     async fn sequences(&mut self) -> Result<Vec<i64>, Error> {
         match self {
             Side::Sqlite(side) => blocking(side, sqlite_tables::sequences).await,
@@ -459,6 +465,7 @@ async fn run(
         format!("DELETE FROM meta WHERE key <> '{UNFINISHED_KEY}'"),
     ];
     target.transaction(clear).await?;
+    // Postpones the secondary indexes until `end_bulk_load`.
     target.begin_bulk_load().await?;
     // The rows are copied, and then counted in the target.
     let meter = Meter::new(progress, 2 * source.row_total().await?);
@@ -503,12 +510,14 @@ async fn copy_table(
     let mut rows = source.batch(table, None).await?;
     while let Some(last) = rows.last().cloned() {
         add_rows(&mut count, &rows);
-        // Rows that an interrupted run has copied are checked too, to find those that it skipped.
+        // Sets aside the rows that PostgreSQL may reject. This includes the range that an interrupted run has copied, to find the
+        // rows that it skipped.
         let risky_rows = match target {
             Side::Postgres(..) => left_out.take_risky_rows(table, &mut rows),
             Side::Sqlite(_) => Vec::new(),
         };
         if let Some(key) = &last_copied_key {
+            // The first `table.key` cells of a row are its primary key.
             rows.retain(|row| row[..table.key] > key[..]);
         }
         let writing = async {

@@ -29,7 +29,7 @@ type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// A valid connection URL. It does not implement `Debug`, because it may contain a password.
 ///
-/// Errors and warnings continue a sentence that starts with the URL's option. They quote no value.
+/// Errors and warnings lack a subject: the caller puts the name of the URL's option in front. They never quote a value.
 pub struct Dsn {
     /// The URL of each server: `postgres://u@a,b:5433/db` is `postgres://u@a/db` and `postgres://u@b:5433/db`.
     urls: Vec<String>,
@@ -131,6 +131,8 @@ fn check_syntax(url: &str) -> Result<(), &'static str> {
         let port = end.split_once(':').map_or("", |(_, port)| port);
         port.is_empty() || port.parse::<u16>().is_ok()
     });
+    // An unencoded `/`, `?` or `#` in a password ends the server's part early, so that the `@` is in the tail. A path or a query
+    // may contain `@` too, so the password is blamed only if the port is invalid or the tail begins with `#`.
     if tail.contains('@') && !server.contains('@') && (!is_port || tail.starts_with('#')) {
         Err(
             "has a special character in its password that must be percent-encoded: write %23 for #, %2F for /, %3F for ?",
@@ -145,6 +147,7 @@ fn check_syntax(url: &str) -> Result<(), &'static str> {
 /// Decodes a query, and replaces the aliases of sqlx with libpq's names.
 fn parameters(query: &str) -> Vec<Parameter> {
     let mut all: Vec<Parameter> = Vec::new();
+    // An unencoded `?` in the password in front of the `@`, or `&` in a password parameter, turns the rest into parameters.
     let mut may_be_password = query.contains('@');
     for (index, (name, value)) in form_urlencoded::parse(query.as_bytes()).enumerate() {
         let is_word = name.chars().all(|c| c.is_alphabetic() || "_-".contains(c));

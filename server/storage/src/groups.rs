@@ -38,7 +38,7 @@ pub struct GroupPerson {
     pub localpart: String,
     /// The name in its profile.
     pub name: Option<String>,
-    /// The values of its entry in the user search, if it has one.
+    /// The values that the user search shows for it. Empty if it has no entry there.
     pub card: Vec<String>,
     pub is_disabled: bool,
 }
@@ -46,10 +46,10 @@ pub struct GroupPerson {
 /// How far the changes to an account's groups and profile have been applied.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupProgress {
-    /// The number of the last change.
+    /// The number of the last change. The column `applied` has that of the last one that is done.
     pub changed: i64,
     pub is_due: bool,
-    /// The last value of [`crate::Profiles::profile_published`].
+    /// Identifies the name and photo that were last published: the value given to [`crate::Profiles::profile_published`].
     pub published: Option<String>,
     /// JSON: the affiliations and bookmarks that groups gave the account.
     pub rooms: String,
@@ -115,7 +115,7 @@ pub trait Groups: Sql {
         self.select(statement!(sql)).await?.all(|row| row.get(0))
     }
 
-    /// The members of a host's groups, and its first `others_max` accounts.
+    /// The members of a host's groups, and its first `others_max` accounts, which see the groups that are shown to everybody.
     async fn group_people(&self, host: &str, others_max: u32) -> Result<Vec<GroupPerson>, Error> {
         let sql = "SELECT a.id, a.localpart, p.name, coalesce(e.card, '[]'), a.disabled <> 0 FROM account a
                    LEFT JOIN profile p ON p.account = a.id LEFT JOIN search_entry e ON e.account = a.id
@@ -226,10 +226,13 @@ struct MemberRow {
     from_directory: bool,
     room: Option<String>,
     room_id: Option<AccountId>,
+    /// The member's localpart, or `None` in the row with the group's settings.
     member: Option<String>,
+    /// The number of changes that have not been applied to this member yet.
     changes_due: i64,
     entry_id: Option<String>,
     contact_policy: Option<String>,
+    /// The names of the groups that see this one, joined by `@`.
     viewers: Option<String>,
 }
 

@@ -1,8 +1,9 @@
 //! Invitations (XEP-0401) and password reset links.
 //!
-//! The column `state` is 0 while an invitation is unused. It becomes 1 if the invitee registers with it, or 2 if the invitee
+//! The column `state` is 0 while an invitation has uses left. It becomes 1 if the invitee registers with it, or 2 if the invitee
 //! sends it in a subscription request. In these two states it is *pending*, and `contact` has the invitee's JID. It becomes 3
-//! once no roster change is left to make. The column `kind` has the number of an `InvitationKind`.
+//! once no roster change is left to make, which is at once if there is no inviter. The column `kind` has the number of an
+//! `InvitationKind`.
 
 use async_trait::async_trait;
 
@@ -65,14 +66,18 @@ pub struct InvitationTerms {
     pub note: Option<String>,
 }
 
+/// Adds the shared group `$3` of the host `$2` to the invitation `$1`, if that group exists.
 pub(crate) const ADD_GROUP: &str = "INSERT INTO invitation_group (invitation, name, host)
     SELECT $1, name, host FROM shared_group WHERE host = $2 AND name = $3 ON CONFLICT DO NOTHING";
+/// Makes the new account with the localpart `$2` and the id `$3` a member of the groups of the invitation `$1`.
 pub(crate) const JOIN_GROUPS: &str = "INSERT INTO group_member (host, name, localpart, account)
     SELECT host, name, $2, $3 FROM invitation_group WHERE invitation = $1
     ON CONFLICT (host, name, localpart) DO UPDATE SET account = excluded.account";
 
-/// Gives the new account `$2` the contact policy of the user who created the invitation `$1`, who could otherwise escape that
-/// policy by inviting herself. The host's default applies anyway, and is not replaced if it is the strictest policy.
+/// Gives the new account `$2` the contact policy of the inviter of the invitation `$1`, who could otherwise escape that policy by
+/// inviting herself. Only her own policy or that of her groups is copied, because the host's default applies anyway. Nothing is
+/// copied if she is exempt, if somebody else has created the invitation for her, or if the host's default is already the
+/// strictest policy, `host`.
 pub(crate) const INHERIT_POLICY: &str = concat!(
     "UPDATE account SET contact_policy = (
      SELECT nullif(coalesce(a.contact_policy, CASE a.policy_exempt WHEN 1 THEN 'everyone' END, ",
@@ -102,7 +107,7 @@ macro_rules! usable {
 }
 pub(crate) use usable;
 
-/// The value of `new_since` that an invitee inherits, as a column of a statement on `invitation`.
+/// The inviter's trust (the column `new_since`), which an invitee inherits, as a column of a statement on `invitation`.
 macro_rules! inherited_trust {
     () => {
         "(SELECT a.new_since FROM account a WHERE a.id = invitation.account)"

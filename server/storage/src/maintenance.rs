@@ -6,7 +6,8 @@ use async_trait::async_trait;
 
 use crate::{AccountId, Error, Timestamp};
 
-/// The maximum number of removal steps of archives in one transaction of a sweep. A small archive takes two steps.
+/// The maximum number of steps in one transaction of a sweep. Each step deletes a batch of a removed account's or room's archive,
+/// and a last one deletes the record of the removal, so a small archive takes two.
 pub(crate) const SWEEP_REMOVAL_STEPS: u32 = 32;
 
 /// Statements for both engines that delete some expired room name reservations, CAPTCHAs and spam counters (`stranger`). `$1` is
@@ -132,7 +133,8 @@ pub trait Maintenance {
     fn pools(&self) -> Vec<PoolState>;
 
     /// Takes the archive writer's lock, at startup and whenever a cluster member gains slots, and reloads cached archive state.
-    /// Members share the database, and each writes the archives of its own slots. Any other server needs it exclusively.
+    /// The members of a cluster share the database, and each writes the archives of its own slots. A single server needs the
+    /// database exclusively.
     ///
     /// # Errors
     /// [`Error::InUse`] if another server does not release the database.
@@ -145,8 +147,8 @@ pub trait Maintenance {
     /// Takes the cluster's maintenance lock. Returns `None` if another member holds it.
     async fn try_maintenance_lock(&self) -> Result<Option<MaintenanceLock>, Error>;
 
-    /// On PostgreSQL, creates the archive's partitions for this month and the next, and closes those of past months. Call it
-    /// at startup and daily.
+    /// On PostgreSQL, creates the archive's partitions for this month and the next. It also closes past months: it records which
+    /// positions each of them has, so that reads can skip the others. Call it at startup and daily.
     async fn prepare_ahead(&self, now: Timestamp) -> Result<(), Error>;
 
     /// Returns the space of deleted messages to the file system. It works in short steps, but can take a long time in total.

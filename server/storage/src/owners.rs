@@ -1,5 +1,7 @@
 //! Declares whose data a table or a key of `meta` holds, and generates the statements that delete it from these declarations.
 //!
+//! A *removal* deletes an account and its own data. An *erasure* also deletes what other rows still record about it.
+//!
 //! `tests/tests/erasure` checks each declaration of personal data against a removal, an erasure and an export.
 
 use self::OfAccount::{Deleted, Erased, InCode, Kept, Swept};
@@ -41,7 +43,7 @@ pub enum OfAccount {
     Swept(&'static str),
     /// They outlast a removal. A generated statement deletes them when the account is erased.
     Erased(Rows),
-    /// The code in this file edits the rows that mention the account.
+    /// The code in the named source file edits the rows that mention the account.
     InCode(&'static str),
     /// They outlast an erasure, for this reason. The manual must list them.
     Kept(Rows, &'static str),
@@ -58,7 +60,7 @@ pub enum OfHost {
     Column(&'static str),
     /// Like `Column`, with an SQL condition. `{host}` stands for the name, and `{find}` for the function that locates a substring.
     Matching(&'static str),
-    /// The code in this file deletes them.
+    /// The code in the named source file deletes them.
     ByCode(&'static str),
     /// They stay, for this reason.
     Stays(&'static str),
@@ -145,7 +147,8 @@ pub const META_KEYS: &[MetaKey] = &[
         account: &[InCode("core/src/hooks/added.rs")],
         host: OfHost::ByCode("admin/src/operations/hooks/registry.rs"),
     },
-    // These keys have only a salted hash of the account's name.
+    // These keys have only a salted hash of the account's name. The range of keys matches the prefix `name/HOST/`, because `0`
+    // follows `/` in ASCII.
     MetaKey {
         name: "name/",
         account: &[],
@@ -156,6 +159,7 @@ pub const META_KEYS: &[MetaKey] = &[
         account: &[Kept(Rows::Where("key = 'notices'"), "the host's texts")],
         host: OfHost::ByCode("admin/src/hosts/erase.rs"),
     },
+    // These keys end with a room's JID. Its host is the part after the first dot that follows the `@`.
     MetaKey {
         name: "room_destroyed_by/",
         account: &[InCode("storage/src/erasures.rs")],

@@ -32,7 +32,7 @@ const UUID_HYPHENS: [usize; 4] = [8, 13, 18, 23];
 /// Shorter runs of base64 and shorter repeats save too little.
 const BASE64_GROUPS_MIN: usize = 4;
 const REPEAT_MIN: usize = 6;
-/// How many earlier attribute values and domains a repeat can refer to.
+/// The maximum number of *anchors*: the offsets of earlier attribute values and domains, to which a repeat can refer.
 const ANCHORS_MAX: usize = 12;
 
 /// One phrase per line, at most 256. Stored rows refer to them by number: never change a line, and remember that the previous
@@ -98,6 +98,8 @@ pub(crate) fn pack(stanza: &[u8]) -> Vec<u8> {
     while let Some(&byte) = stanza.get(at) {
         let (earlier, rest) = stanza.split_at(at);
         let mut consumed = None;
+        // A domain or an attribute value may begin here. It can repeat an earlier one, and becomes an anchor if its offset fits
+        // into a byte.
         if byte == b'@' || matches!(previous_byte, b'\'' | b'"') {
             consumed = pack_repeat(earlier, &anchors[..anchor_count], rest, &mut out);
             let is_value = byte == b'@' || byte.is_ascii_alphanumeric();

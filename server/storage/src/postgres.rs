@@ -71,7 +71,9 @@ use writer::Writer;
 
 pub(crate) struct Postgres {
     config: PostgresConfig,
+    /// The range of row numbers in which queued hook events can exist, so that reads skip deleted rows.
     hook_bounds: tokio::sync::Mutex<hook_bounds::BoundsTracker>,
+    /// Where the event queues of busy pubsub nodes begin, for the same purpose.
     pubsub_floors: pubsub_floors::FloorCache,
     /// Logins, rosters, and every small read and write.
     login: Arc<Pool>,
@@ -82,6 +84,7 @@ pub(crate) struct Postgres {
     /// Long operations: counts, dumps and checks.
     console: Arc<Pool>,
     writer: Writer,
+    /// The background task that writes the archive's search index.
     indexer: Indexer,
     databases: ArchiveDatabases,
 }
@@ -89,10 +92,13 @@ pub(crate) struct Postgres {
 impl Postgres {
     pub(crate) async fn open(config: &PostgresConfig) -> Result<Postgres, Error> {
         let deadline = config.deadline;
+        // A cluster member connects under the identity of its process, so that it can be fenced. It migrates first, without the
+        // writer's lock, because other members keep serving.
         let membership = config.run.map(|run| Membership::new(Some(run)));
         if membership.is_some() {
             members::migrate_beside_others(config).await?;
         }
+        // The flag is whether the server must be a primary. A statement timeout of zero disables that timeout.
         let quick = Setup::new(config, &config.url, deadline, true)?.with_membership(membership);
         let long = quick.with_statement_timeout(Duration::ZERO);
         let console = Pool::new(
@@ -125,6 +131,7 @@ impl Postgres {
             None => None,
         };
         let archive = Pool::new("archive", quick, config.archive_connections, deadline);
+        // For the background task that moves old rows to archive databases.
         let mover = Pool::new("mover", long, MOVER_CONNECTIONS, deadline);
         Ok(Postgres {
             databases: ArchiveDatabases::new(config, login.clone(), mover)?,

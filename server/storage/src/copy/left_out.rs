@@ -112,12 +112,14 @@ async fn try_write(
     }
     match target.write(table, vec![row.to_vec()]).await {
         Ok(()) => Ok(None),
+        // Only `Other` means that the statement was refused. Errors such as a lost connection stop the copy.
         Err(Error::Other(reason)) => Ok(Some(reason)),
         Err(failure) => Err(failure),
     }
 }
 
-/// Describes a row by its table, owner and key.
+/// Describes a row for the operator: by its table, the account or pubsub node that its first column refers to, and the texts in
+/// its first three columns.
 async fn name(source: &mut Side, table: &'static Table, row: &[Cell]) -> Result<String, Error> {
     let mut words = vec![table.name.to_owned()];
     let parent = match table.columns[0].0 {
@@ -128,6 +130,8 @@ async fn name(source: &mut Side, table: &'static Table, row: &[Cell]) -> Result<
     if let (Cell::Integer(id), Some(parent)) =
         (&row[0], TABLES.iter().find(|table| table.name == parent))
     {
+        // The batch after `id - 1` begins with the parent. Its cells 1 and 2 are an account's host and localpart, or a node's
+        // service and name.
         let before = Some(vec![Cell::Integer(id - 1)]);
         let found = source.batch(parent, before).await?;
         let names = found

@@ -194,6 +194,7 @@ impl Tls {
             }
             None => None,
         };
+        // With a CA file, libpq verifies the certificate in `prefer` and `require` too. `disable` and `allow` stay as they are.
         let mode = match requested.unwrap_or(Prefer) {
             VerifyFull => VerifyFull,
             mode @ (Disable | Allow) => mode,
@@ -226,6 +227,7 @@ impl Tls {
         let options = options.ssl_mode(mode);
         match &self.root {
             Some(path) if !path.contains("-----BEGIN") => options.ssl_root_cert(path),
+            // Without a CA, the empty PEM replaces any that sqlx has read from the environment.
             pem => options.ssl_root_cert_from_pem(pem.clone().unwrap_or_default().into_bytes()),
         }
     }

@@ -1,4 +1,7 @@
 //! The transactions that change a shared group. In their statements, `$1` is the host and `$2` the name of the group.
+//!
+//! An account is *due* until the changes to its groups, which `group_account.changed` counts, have been applied to it. A *viewer*
+//! is a group whose members see this one. The viewer with the empty name stands for all accounts of the host.
 
 use std::collections::BTreeSet;
 
@@ -26,6 +29,7 @@ const ADD_MEMBERS: &str = "INSERT INTO group_member (host, name, localpart, acco
     WHERE host = $1 AND localpart IN (SELECT value FROM NAMES)
     AND EXISTS (SELECT 1 FROM shared_group g WHERE g.host = $1 AND g.name = $2)
     ON CONFLICT (host, name, localpart) DO UPDATE SET account = excluded.account";
+/// Also deletes the rows that removed accounts have left behind, in which `account` is NULL.
 const REMOVE_MEMBERS: &str = "DELETE FROM group_member
     WHERE host = $1 AND name = $2 AND (account IS NULL OR localpart IN (SELECT value FROM NAMES))";
 // Here and in `REMOVE`, invitations are changed before members, so that the transaction waits for a concurrent registration.
@@ -121,6 +125,7 @@ fn changes(
     let added = encode_strings(&Vec::from_iter(new.difference(&old).cloned()));
     let removed = encode_strings(&Vec::from_iter(old.difference(&new).cloned()));
     let changed = encode_strings(&Vec::from_iter(old.symmetric_difference(&new).cloned()));
+    // Accounts are marked through their membership rows, so that must happen after the additions and before the removals.
     statements.extend([
         statement!(with_names(dialect, ADD_MEMBERS), host, name, added),
         statement!(with_names(dialect, MARK_NAMED_DUE), host, name, changed),

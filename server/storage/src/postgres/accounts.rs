@@ -349,6 +349,7 @@ async fn remove(lease: &mut Lease, id: AccountId) -> Result<bool, Error> {
     let Some(jid) = scalar::<String>(lease.optional(sqlx::query(sql).bind(id.0)).await?)? else {
         return Ok(false);
     };
+    // The recorded removal lets a later erasure find the account's rows in archive databases.
     let host = jid.split_once('@').map_or("", |(_, host)| host);
     record_removal(lease, id, Some(&jid), host).await?;
     lease
@@ -368,7 +369,8 @@ async fn remove(lease: &mut Lease, id: AccountId) -> Result<bool, Error> {
     Ok(true)
 }
 
-/// Deletes a part of a removed account's archive. Returns 0 once nothing is left and its removal mark is deleted.
+/// Deletes a part of a removed account's or room's archive. Once nothing is left, it deletes the row in `removed_account`, which
+/// marks the removal as unfinished, and returns 0.
 pub(super) async fn remove_step(lease: &mut Lease, id: AccountId) -> Result<u64, Error> {
     let (mut deleted, _) = delete_rows(lease, id, "true", 0, &[], REMOVE_STEP_ROWS).await?;
     for sql in crate::owners::after_removal() {
@@ -397,8 +399,8 @@ pub(super) async fn delete_rows(
 ) -> Result<(u64, i64), Error> {
     // `o` finds the range of positions and monthly partitions to delete, and `d` deletes the rows. `r` lowers the reference
     // counts of their shared messages. `archive_trim_spans` deletes the per-month position ranges that have no rows left.
-    // Until the next vacuum, the search for the oldest rows passes those that earlier steps deleted. The lower bounds keep the
-    // deletion from passing them again.
+    // Until the next vacuum, the search for the oldest rows has to skip those that earlier steps deleted. The lower bounds keep
+    // the deletion from scanning them again. The `IS NOT NULL` tests only give types to parameters that `condition` may not use.
     let sql = format!(
         "WITH o AS MATERIALIZED (SELECT min(pos) AS low, max(pos) AS high, min(month) AS since, max(month) AS until FROM
          (SELECT pos, month FROM archive WHERE owner = $1 AND $2::bigint IS NOT NULL AND $3::bigint[] IS NOT NULL

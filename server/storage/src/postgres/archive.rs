@@ -20,6 +20,8 @@ use crate::{
     Watermark,
 };
 
+/// The newest position that the owner `$1` was ever assigned. If that row is deleted, `pos_floor` (the newest position that
+/// retention has deleted) or the watermark still covers it.
 pub(super) const LAST_POSITION: &str = "SELECT greatest(pos_floor, acked_up_to,
     (SELECT pos FROM archive_newest($1))) FROM archive_owner WHERE owner = $1";
 
@@ -34,6 +36,7 @@ impl Postgres {
 
     /// Marks the replica as failed after a query error, unless the query was only cancelled for blocking the standby's replay.
     pub(super) fn note_replica_failure(&self, error: &Error, began: Instant) {
+        // A timeout is `Unavailable` too, but comes only at the deadline.
         let is_cancelled =
             matches!(error, Error::Unavailable(_)) && began.elapsed() < self.config.deadline;
         if let Some(replica) = self.replica.as_ref().filter(|_| !is_cancelled) {
@@ -190,6 +193,7 @@ impl Archive for Postgres {
         let limits = owners.iter().map(|(_, retention)| retention.limits(&steps));
         let (times, quotas): (Vec<Option<i64>>, Vec<Option<i64>>) = limits.unzip();
         // An owner is due if its oldest row has expired, if it has a quota and any row, or if its oldest moved row has expired.
+        // `OFFSET 0` keeps the planner from turning the lookup by key into a scan of the table.
         let sql = "SELECT owner FROM unnest($1::bigint[], $2::bigint[], $3::bigint[]) u (owner, before, quota)
                    WHERE (SELECT min(at) < before FROM archive_scan(u.owner, 0, $4, false, 1, 1) WHERE before IS NOT NULL)
                    OR (quota IS NOT NULL AND EXISTS (SELECT FROM archive_newest(u.owner)))
@@ -298,7 +302,8 @@ async fn retain(
     // A plan for the average owner might sort a large archive in each step, and a custom plan costs time for each partition.
     let plans = "SET LOCAL plan_cache_mode = force_generic_plan; SET LOCAL enable_sort = off; SET LOCAL enable_seqscan = off";
     lease.script(sqlx::AssertSqlSafe(plans.to_owned())).await?;
-    // Rows below `cutoff` are deleted. Within a backward clock step, each row's own time decides.
+    // Rows below the position `cutoff` are deleted. If the clock was set back across `not_before`, the rows from there up to
+    // `step_end` are not in the order of their times, so each row's own time decides.
     let (mut cutoff, mut step_end) = (0, 0);
     let not_before = retention.not_before.unwrap_or_default();
     if retention.not_before.is_some() {
@@ -340,6 +345,7 @@ async fn retain(
     )
     .await?;
     if deleted > 0 {
+        // The search index would still reveal the words of the deleted rows, and archive databases may have copies of them.
         word_index::forget(lease, owner, last).await?;
         record_deletion(lease, owner, last, last.min(all_deleted_below - 1)).await?;
     }

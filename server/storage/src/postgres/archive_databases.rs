@@ -66,10 +66,11 @@ pub struct ArchiveDatabaseStatus {
 #[derive(Clone)]
 struct Registration {
     name: String,
+    /// A random id that the archive database stores too, so that a wrong URL is noticed.
     id: String,
     /// A number that both databases store and change together. A difference reveals a restore.
     generation: i64,
-    /// The generation that the archive database is about to get, or has just got.
+    /// The generation that the archive database is about to get, or has just got. The two databases cannot change it atomically.
     next_generation: Option<i64>,
     /// When a restore was last noticed.
     reconciled_at: i64,
@@ -148,7 +149,7 @@ impl ArchiveDatabases {
 
     async fn registrations(&self) -> Result<Vec<Registration>, Error> {
         // The three conditions joined by `OR` are `is_used`: an owner is in the database, is moving to it, or has left a copy
-        // that is not deleted yet. The last `EXISTS` is `has_missing`.
+        // that is not deleted yet. The last `EXISTS` is `has_missing`. `min` and `OFFSET 0` steer the planner to the indexes.
         let sql = "SELECT name, id, generation, is_draining,
                    (SELECT min(database) FROM archive_placement WHERE database >= name) IS NOT DISTINCT FROM name
                    OR EXISTS (SELECT FROM archive_placement WHERE next_database = name OFFSET 0)
@@ -204,6 +205,8 @@ impl ArchiveDatabases {
         })
     }
 
+    /// Reports only a database's most important problem. In order: the servers of another main database have *claimed* the
+    /// right to change it, it fails its check, or work on it fails.
     async fn check_one(&self, registration: Registration) -> ArchiveDatabaseStatus {
         let problem = match self.named(&registration.name) {
             Ok(database) => {
@@ -264,6 +267,7 @@ impl ArchiveDatabases {
     ) -> BoxFuture<'a, Result<bool, Error>> {
         Box::pin(async move {
             self.register().await?;
+            // Setting `revisit_after` makes all owners of this database due, so that the mover acts on the change.
             let sql = "UPDATE archive_database SET is_draining = $2, revisit_after = 0 WHERE name = $1 RETURNING 1";
             Ok(!self
                 .run_on_main(sqlx::query(sql).bind(name).bind(is_draining))
@@ -281,6 +285,8 @@ impl ArchiveDatabases {
                 return Ok(None);
             };
             let database = self.named(name)?;
+            // The database may have been replaced by an empty one, so its tables may be created. The claim fails if the servers
+            // of another main database use it.
             database.prepare(&id, true).await?;
             self.claim(&database, &mut database.for_mover(&id).await?)
                 .await?;

@@ -37,7 +37,7 @@ impl ArchiveDatabases {
         }
     }
 
-    /// Whether a copy with the amendment `applied` lacks an amendment of a moved row.
+    /// Whether a copy whose last amendment has the number `applied` lacks an amendment of a moved row.
     async fn is_outdated(&self, placement: &Placement, applied: i64) -> Result<bool, Error> {
         let pending = self
             .pending_amendments(placement.owner, applied, placement.moved_up_to)
@@ -45,16 +45,20 @@ impl ArchiveDatabases {
         Ok(get::<Option<i64>>(&pending[0], 1)?.is_some())
     }
 
-    /// The next amendments after the number `applied`, of rows up to a position. A number that a restore has made unknown says
-    /// nothing about the copy, so they then start again with the first. If there are none, the only row has just the last number.
+    /// The next amendments after the number `applied`, of rows up to a position. The columns are the number, the position, the
+    /// tombstone and the new peer. If there are none, the only row has the owner's last number and is otherwise NULL.
+    ///
+    /// After a restore, the main database may not know `applied`. The state of the copy is then unknown, so the amendments start
+    /// again with the first.
     async fn pending_amendments(
         &self,
         owner: AccountId,
         applied: i64,
         up_to: i64,
     ) -> Result<Vec<PgRow>, Error> {
-        // `latest` is the number of the owner's last amendment. `known` is `applied` if the main database knows that number,
-        // and otherwise 0. The left join returns a row even if no amendment follows `known`.
+        // `latest` is the number of the owner's last amendment. `known` is `applied` if the main database knows that number, and
+        // otherwise 0. A row's new amendment replaces its old one, so the number may survive only as `previous` of the next
+        // amendment. The left join returns a row even if no amendment follows `known`.
         let sql = "WITH latest AS (SELECT coalesce((SELECT amended FROM archive_placement WHERE owner = $1),
                    (SELECT max(number) FROM archive_amendment WHERE owner = $1), 0) AS number),
                    known AS (SELECT CASE WHEN number = $2 OR (SELECT $2 IN (n.number, n.previous) FROM archive_amendment n
@@ -84,6 +88,7 @@ impl ArchiveDatabases {
         if last == applied {
             return Ok(false);
         }
+        // Fails if the servers of another main database, such as the original of this clone, use the archive database.
         self.claim(database, archive).await?;
         let owner = owner.0;
         database::begin(archive).await?;
@@ -118,8 +123,9 @@ impl ArchiveDatabases {
 }
 
 impl Postgres {
-    /// Replaces the peer `old` with `new` in an owner's rows up to a position, in all databases. Rows can move in both directions
-    /// meanwhile, so the main database is changed before and after the archive database is read.
+    /// Replaces the peer (the other side of a conversation) `old` with `new` in an owner's rows up to a position, in all
+    /// databases. Rows can move in both directions meanwhile, so the main database is changed before and after the archive
+    /// database is read.
     pub(in crate::postgres) async fn replace_peer(
         &self,
         owner: AccountId,
@@ -130,6 +136,7 @@ impl Postgres {
         let mut moved: Vec<i64> = Vec::new();
         loop {
             let mut main = self.begin().await?;
+            // `archive_amend` needs this lock, which keeps the owner's rows from being moved during the transaction.
             let lock = "SELECT 1 FROM archive_owner WHERE owner = $1 FOR KEY SHARE";
             main.execute(sqlx::query(lock).bind(owner.0)).await?;
             // Changes the main database's rows, and records an amendment for each of them and for each position in `moved`.
@@ -152,6 +159,7 @@ impl Postgres {
                 before: Some(Position(up_to.0.saturating_add(1))),
                 ..ArchiveFilter::default()
             });
+            // Opening applies the amendments recorded above, so the scan finds only moved rows that still have the old peer.
             let mut archive = self.databases.open(&placement).await?;
             let keys = Scan::new(owner, &filter, Direction::Forward, STEP_AMENDMENTS)
                 .keys(&mut archive)

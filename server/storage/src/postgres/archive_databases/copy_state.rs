@@ -27,6 +27,7 @@ pub(super) fn checksum(positions: impl Iterator<Item = i64>) -> i64 {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(super) struct CopyState {
+    /// When the owner was assigned to this database. It distinguishes this copy from those of earlier assignments.
     assigned_at: i64,
     copied_up_to: i64,
     /// The number of the last amendment (a tombstone or a new peer) that was applied.
@@ -88,13 +89,14 @@ impl CopyState {
         let added = checksum_between(archive, owner, self.checked_up_to, up_to).await?;
         let removed = checksum_between(archive, owner, self.checked_after, after).await?;
         let checksum = self.checksum + added - removed;
+        // After a mismatch, all rows are read, unless the loss is already known or the copy is still being filled.
         if placement.checksum == Some(checksum)
             || placement.is_missing
             || up_to < placement.moved_up_to
         {
             return Ok(checksum);
         }
-        // Version 0.2.0 may have changed the checked rows.
+        // Version 0.2.0 does not update the stored checksum, and may have changed the rows that it covers.
         checksum_between(archive, owner, after, up_to).await
     }
 

@@ -27,7 +27,7 @@ impl Grace {
         since.max(self.reconciled_at) + self.length
     }
 
-    /// The grace times that began up to this time have ended.
+    /// The grace times that began up to this time have ended. It is 0 until one grace time has passed since the last restore.
     fn cutoff(&self) -> i64 {
         if self.end(0) <= self.now {
             self.now - self.length
@@ -44,7 +44,8 @@ struct Discard {
 }
 
 impl ArchiveMover<'_> {
-    /// Applies a batch of amendments or deletions to a copy. If none are left, returns whether it has exactly the moved rows.
+    /// Applies a batch of amendments or deletions to a copy, or stores the checksum that the placement lacks. Returns `None`
+    /// after such work, so that the caller starts again. Otherwise it returns whether the copy has exactly the moved rows.
     pub(super) async fn update_copy(
         &mut self,
         placement: &Placement,
@@ -74,7 +75,7 @@ impl ArchiveMover<'_> {
         Ok(Some(is_intact))
     }
 
-    /// Returns whether more changes may be due.
+    /// Applies a batch of amendments or, if none is pending, of deletions. Returns whether more changes may be due.
     async fn apply_changes(
         &mut self,
         database: &Database,
@@ -95,7 +96,8 @@ impl ArchiveMover<'_> {
         }
         let expired = self.expired_up_to(placement).await?;
         database::begin(archive).await?;
-        // Waits for a batch that was read before the deletion (see `rows::append`).
+        // Locks the copy. This waits for a batch that was read before the deletion and is still being appended, which could
+        // otherwise bring deleted rows back.
         let lock = sqlx::query("SELECT 1 FROM archive_copy WHERE owner = $1 FOR UPDATE");
         archive.execute(lock.bind(owner.0)).await?;
         let more = self.delete_outside(archive, placement, copy, expired).await;
@@ -133,10 +135,11 @@ impl ArchiveMover<'_> {
         copy: &Assignment,
         expired_up_to: i64,
     ) -> Result<bool, Error> {
-        // Otherwise another mover may have copied more rows, and may be about to delete their originals.
+        // If the placement has changed, another mover may have copied more rows, and may be about to delete their originals.
         placement.check_unchanged(self.databases).await?;
         let owner = placement.owner;
         let state = CopyState::read(archive, owner).await?.unwrap_or_default();
+        // The copy caches the checksum of a range of rows. That range must not include the rows that are deleted below.
         state.store_checked_range(archive, placement, copy).await?;
         if expired_up_to > 0 {
             let sql = "UPDATE archive_copy SET deleted_up_to = $2 WHERE owner = $1 AND deleted_up_to < $2";
@@ -201,6 +204,8 @@ impl ArchiveMover<'_> {
         Ok(())
     }
 
+    /// Applies a batch of amendments to a discarded copy, which a restore may bring back into use. Once none is left, clears the
+    /// discard's `amendment`, unless a newer one has arrived.
     async fn amend_discard(
         &self,
         registration: &Registration,
@@ -231,6 +236,7 @@ impl ArchiveMover<'_> {
             .await?;
         database::begin(&mut archive).await?;
         let more = self.delete_copy(&mut archive, registration, discard).await;
+        // The discard is done if no rows are left, or if the copy is in use again.
         match archive.end(more).await {
             Ok(true) => return Ok(()),
             Err(error) if error != CHANGED => return Err(error),
@@ -251,7 +257,8 @@ impl ArchiveMover<'_> {
         discard: &Discard,
     ) -> Result<bool, Error> {
         let owner = discard.owner;
-        // Unlike an update, an insert also waits for a first batch that is not committed yet (see `rows::append`).
+        // Locks the copy and marks it as empty. Unlike an update, an insert also waits for a first batch that is not committed
+        // yet (see `rows::append`).
         let sql = "INSERT INTO archive_copy VALUES ($1, 0, 0, 0) ON CONFLICT (owner)
                    DO UPDATE SET copied_up_to = 0, checksum = 0, checked_after = 0, checked_up_to = 0";
         archive.execute(sqlx::query(sql).bind(owner.0)).await?;

@@ -96,6 +96,7 @@ pub(super) struct Database {
 impl Database {
     pub(super) fn new(main: &PostgresConfig, name: &str, url: &str) -> Result<Database, Error> {
         let config = settings(main, url);
+        // `true`: the server must be a primary.
         let read_setup = Setup::new(&config, url, config.deadline, true)?;
         let mover_setup = read_setup.with_statement_timeout(MOVER_DEADLINE);
         Ok(Database {
@@ -172,7 +173,7 @@ impl Database {
         let failure = self.probe(registration).await.err().map(reason);
         self.failure.lock().clone_from(&failure);
         if failure.is_some() {
-            // The probe explains these failures, and also shows when they end.
+            // The pools' own recent failures have the same cause, and would still be reported after the probe succeeds again.
             self.reads.forget_failure();
             self.mover.forget_failure();
         }

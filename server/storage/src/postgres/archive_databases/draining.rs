@@ -15,6 +15,7 @@ use crate::{Direction, Error};
 const COPY_AGAIN: &str = "next_copied_up_to = 0";
 
 impl ArchiveMover<'_> {
+    /// Whether a database is being drained, or is not configured.
     pub(super) fn is_draining(&self, name: &str) -> bool {
         !self
             .registrations
@@ -38,6 +39,7 @@ impl ArchiveMover<'_> {
         let Some(name) = self.choose_target(placement.owner).await? else {
             return self.postpone(placement).await;
         };
+        // The time of an assignment identifies its copy, so it must exceed all earlier ones even if the clock was set back.
         let assign = format!(
             "next_database = $3, {COPY_AGAIN}, next_assigned_at = greatest({NOW_US}, assigned_at + 1, next_assigned_at + 1)"
         );
@@ -69,6 +71,7 @@ impl ArchiveMover<'_> {
     /// Does the next step of moving an owner to the archive database `next`: copies a batch or, once the copy is complete and the
     /// grace time has passed, compares its checksum and makes `next` the current database.
     async fn relocate(&mut self, placement: &Placement, next: &Assignment) -> Result<(), Error> {
+        // `writable` lists the databases that this server may change, and `targets` those that may also receive new rows.
         if !self.writable.contains(&next.name) {
             return self.postpone(placement).await;
         }
@@ -92,7 +95,7 @@ impl ArchiveMover<'_> {
                 rows::append(self.databases, &mut target, placement, next, &batch, up_to).await?;
             drop(target);
             let copied = match copied {
-                // After a restore, a copy that has no moved rows left may not exist.
+                // There is nothing to read back. After a restore, a current copy that has no moved rows left may not even exist.
                 Appended::UpTo(copied) if batch.is_empty() => copied,
                 Appended::UpTo(copied) => {
                     let databases = self.databases;
@@ -101,7 +104,9 @@ impl ArchiveMover<'_> {
                         .await?;
                     copied
                 }
+                // The next database has lost rows that were copied earlier, so copying starts again.
                 Appended::Lacking => 0,
+                // Rows from before a restore are in the way until their grace time ends.
                 Appended::Blocked => return self.wait_for_deletion(placement).await,
             };
             self.result.rows += batch.len() as u64;

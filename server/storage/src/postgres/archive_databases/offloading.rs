@@ -23,7 +23,7 @@ use crate::postgres::{NOW_US, get};
 use crate::{AccountId, ArchiveFilter, Direction, Error, PosRange, Position, Timestamp};
 
 const EXAMINED_OWNERS: i64 = 50;
-/// Beyond this, an owner whose reservation fails waits until all owners are examined again.
+/// The most failed reservations that are queued for a retry. Any other owner waits until all owners are examined again.
 const RETRIES_MAX: usize = 1_000;
 /// The `SET` clause that restarts copying after the last moved row.
 const COPY_AGAIN: &str = "copied_up_to = moved_up_to";
@@ -34,6 +34,7 @@ impl ArchiveMover<'_> {
         if let Some((owner, database)) = self.failed_reservations.pop_front() {
             self.try_reserve(owner, database).await;
         }
+        // `examined_up_to` is `None` once all owners were examined. `targets` are the databases that can receive rows now.
         let Some(after) = self.examined_up_to.filter(|_| !self.targets.is_empty()) else {
             return Ok(());
         };
@@ -73,11 +74,12 @@ impl ArchiveMover<'_> {
     /// Reserves the old rows below the first undelivered one. The newest row stays, because logins and commits read it.
     async fn reserve(&mut self, owner: AccountId, database: Option<String>) -> Result<(), Error> {
         let mut main = self.databases.main().await?;
+        // If the clock was set back across `move_before`, only the rows before the repeated period are certainly old enough.
         let (before, _) = clock_steps(&mut main).await?.around(self.move_before);
         let acked = watermark(&mut main, owner).await?.acked_up_to.0;
         // `old` finds the first row that is too new to move, or else the newest row. `paid` lowers that bound to an account's
-        // first delivery debt above its watermark. The result is the last position below the bound, and an import's next
-        // position.
+        // first delivery debt above its watermark. The result is the last position below the bound, and the next position of an
+        // import into this archive, by which the reservation below detects that the import has advanced.
         let sql = "WITH old AS MATERIALIZED (SELECT least(archive_first_at($1, $2), max(pos)) AS bound
                    FROM archive_scan($1, 0, $4, true, 1, 1)),
                    paid AS MATERIALIZED (SELECT least(bound, (SELECT min(pos) FROM archive_scan($1, $3, bound, false, 1, 2)
@@ -121,7 +123,8 @@ impl ArchiveMover<'_> {
             .bind(next_import_pos);
         let mut main = self.databases.main().await?;
         begin_change(&mut main, owner, reserve).await?;
-        // Rows that were deleted before they were reserved can still have copies from before a restore.
+        // Rows that retention deleted before they were reserved can still have copies from before a restore. If no moved rows
+        // exist, `deleted_up_to` is raised to hide those copies. `pos_floor` is the newest position that retention has deleted.
         let sql = "UPDATE archive_placement SET deleted_up_to = greatest(deleted_up_to, least(reserved_up_to,
                    (SELECT pos_floor FROM archive_owner WHERE owner = $1),
                    (SELECT min(pos) - 1 FROM archive_scan($1, 0, $2, false, 1, 1))))
@@ -135,7 +138,8 @@ impl ArchiveMover<'_> {
     /// Copies or releases the next batch of reserved rows.
     pub(super) async fn offload(&mut self, placement: &Placement) -> Result<(), Error> {
         let (target, up_to) = (&placement.current, placement.reserved_up_to);
-        // Copies from before a restore may have changes that the restore has undone in their originals.
+        // If a restore was noticed after the last batch was copied, the copies of rows that have not moved yet are made again.
+        // They may have changes that the restore has undone in their originals.
         let predates_restore =
             (placement.copied_at + 1..=self.grace.now).contains(&self.grace.reconciled_at);
         if predates_restore && target.copied_up_to > placement.moved_up_to {
@@ -170,7 +174,9 @@ impl ArchiveMover<'_> {
         .await?;
         let copied = match copied {
             Appended::UpTo(copied) => copied,
+            // The archive database has lost rows that were copied earlier.
             Appended::Lacking => return self.update_main(placement.update(COPY_AGAIN)).await,
+            // Rows from before a restore are in the way until their grace time ends.
             Appended::Blocked => return self.wait_for_deletion(placement).await,
         };
         self.result.rows += batch.len() as u64;
@@ -201,6 +207,7 @@ impl ArchiveMover<'_> {
         let copies = scan.keys(&mut archive).await?;
         let state = CopyState::read(&mut archive, owner).await?;
         drop(archive);
+        // Both databases must have the same positions and times, apart from the rows that retention has deleted.
         let is_live = |key: &&(Position, Timestamp)| key.0.0 > placement.deleted_up_to;
         let live: Vec<_> = originals.iter().filter(is_live).collect();
         let is_complete = copies.iter().filter(is_live).eq(live.iter().copied());
@@ -228,6 +235,7 @@ impl ArchiveMover<'_> {
             first: Position(placement.moved_up_to + 1),
             last: Position(last),
         }];
+        // The limit is one more than a batch, so that a row which has appeared since the comparison shows in the count.
         let condition = "pos >= ($3::bigint[])[1] AND pos <= $2 AND flags & 1 = 1";
         let (deleted, _) =
             delete_rows(&mut main, owner, condition, last, &range, BATCH_ROWS + 1).await?;
@@ -239,9 +247,12 @@ impl ArchiveMover<'_> {
     }
 }
 
-/// Replaces the main database's blocks up to a position with an empty first block. Moved rows bring their own blocks back.
+/// Cuts the positions up to `up_to` out of the main database's search index. Each row of `archive_words` is a *block* with the
+/// word hashes of the positions above `after_pos` up to `last_pos`. The hashes are empty if there are no words, and NULL if a
+/// search must read the rows. Rows that return from an archive database get new blocks.
 async fn cut_search_index(main: &mut Lease, owner: AccountId, up_to: i64) -> Result<(), Error> {
-    // The first statement deletes the blocks that begin below the position, and keeps the part of them that reaches above it.
+    // The first statement deletes the blocks that begin below the position, and keeps the part of them that reaches above it. The
+    // second adds an empty first block for the moved rows.
     for sql in [
         "WITH d AS (DELETE FROM archive_words WHERE owner = $1 AND after_pos < $2 RETURNING last_pos, hashes = '' AS is_empty)
          INSERT INTO archive_words AS w SELECT $1, $2, max(last_pos), CASE WHEN bool_and(is_empty IS TRUE) THEN ''::bytea END

@@ -18,6 +18,7 @@ pub(super) const CHANGED: Error = Error::Conflict("the placement of the archive 
 /// An owner's assignment to an archive database.
 pub(super) struct Assignment {
     pub name: String,
+    /// The id that the database must have stored, so that a wrong URL is noticed.
     pub id: String,
     /// The time of the assignment. It identifies the copy, because copies from earlier assignments may be deleted.
     pub assigned_at: i64,
@@ -36,8 +37,10 @@ pub(in crate::postgres) struct Placement {
     pub(super) moved_up_to: i64,
     /// Rows up to here may have been copied. All are delivered, and imports cannot add any.
     pub(super) reserved_up_to: i64,
+    /// The latest time of any moved row. A query that starts after it needs no archive database.
     pub(super) newest_moved_at: i64,
-    /// The checksum of the moved rows (see `copy_state`). `None` after version 0.2.0 has changed them, or a loss was accepted.
+    /// The checksum of the moved rows' positions (see `copy_state`). `None` if it is unknown, because version 0.2.0 has changed
+    /// the rows or the operator has accepted a loss.
     pub(super) checksum: Option<i64>,
     /// When the last row was copied.
     pub(super) copied_at: i64,

@@ -44,6 +44,7 @@ pub(in crate::postgres) trait Read: Sync {
 /// Which databases a read uses.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::postgres) enum Source {
+    /// The primary servers of the main database and the archive database, never the read replica.
     Primaries,
     /// The read replica instead of the main database, if it is fresh.
     Replica,
@@ -52,6 +53,8 @@ pub(in crate::postgres) enum Source {
 }
 
 impl Postgres {
+    /// Reads an owner's recent rows and, if necessary, its moved rows. If the archive database fails, it starts again on the
+    /// primary, because the placement may have been outdated.
     pub(in crate::postgres) async fn read_archive<R: Read>(
         &self,
         owner: AccountId,
@@ -82,6 +85,7 @@ impl Postgres {
             match self.read_moved(read, &placement).await {
                 Ok(moved) => return Ok(read.join(moved, recent)),
                 Err(error) => {
+                    // If moved rows are missing, this has the mover examine the owner and report the loss.
                     self.databases.note_failed_read(&placement, &error).await;
                     failed = Some((placement, error));
                 }
@@ -207,6 +211,7 @@ impl Read for Page<'_> {
         archive_query::page(lease, owner, self.filter, self.request, &steps).await
     }
 
+    /// Moved rows are older, so a backward page needs them only if the recent rows have run out. A count needs them too.
     fn needs_moved(&self, recent: &ArchivePage, placement: &Placement) -> bool {
         let needs_rows = match self.request.direction {
             Direction::Forward => self
@@ -218,6 +223,7 @@ impl Read for Page<'_> {
         (needs_rows || recent.count.is_some()) && reaches_moved(self.filter, placement)
     }
 
+    /// Takes the page that comes first in the request's direction, and fills it from the other one up to the limits.
     fn join(&self, moved: ArchivePage, recent: ArchivePage) -> ArchivePage {
         let request = self.request;
         let count = moved
